@@ -127,7 +127,7 @@ impl Backends {
     }
 }
 
-fn page<'a>(devices: impl Iterator<Item = Scanned<'a>>, size: usize) -> admin::ListKnownDevicesResponse {
+fn page(devices: impl Iterator<Item = Scanned>, size: usize) -> admin::ListKnownDevicesResponse {
     let (mut page, mut bytes) = (admin::ListKnownDevicesResponse::default(), 0);
     for (number, scanned) in devices.enumerate() {
         page.next_page_token = scanned.key.to_string();

@@ -87,7 +87,7 @@ fn after_failures<'h>(
 ) -> Option<(HoldId, BackoffHold<'h>)> {
     let release = &catalog.releases().get(release)?.body;
     let retry = catalog.products().get(&release.product)?.body.retry?;
-    let failures = &health.trials(&release.id)?.devices.get(device)?.failures;
+    let failures = &health.trial(&release.id, device)?.failures;
     let limit = usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1);
     let until = failures[(failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff);
     let id = memory_id(&release.product, device, &release.bundle);

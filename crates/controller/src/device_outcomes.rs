@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, ReleaseId, Timestamp};
 
 use crate::adaptive::{Offer, Standing, Timing};
 use crate::event::Ending;
-use crate::fleet::Known;
+use crate::fleet::Loaded;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::known_devices::value_of;
@@ -62,30 +62,36 @@ pub fn count_outcomes(
     let (membership, silent_after) = (Membership::of(catalog, product), silent_after(product));
     let is_silent = |seen: Option<&Seen>| seen.is_some_and(|seen| seen.at.plus(silent_after) <= now);
     let timing = Timing::of(&view, health);
-    let standing = |trial, seen: Option<&Seen>| {
+    let standing = |trial: Option<&Trial>, seen: Option<&Seen>| {
         Some(timing?.standing(trial, Offer { at: seen.and_then(|seen| seen.offer_of(release)), has_slot: false }, now))
     };
-    let mut counts: BTreeMap<(Option<u32>, &str, Option<&ReleaseId>), OutcomeCounts> = BTreeMap::new();
-    let trials = health.trials(release).map(|trials| &trials.devices);
-    for (key, trial) in trials.into_iter().flatten() {
-        let known = Known::find(catalog, health, &product.id, key);
-        let group = (trial.first_in, value_of(&membership, &known, attribute), trial.before.as_ref());
-        *counter(counts.entry(group).or_default(), Some(trial), standing(Some(trial), known.seen), is_silent(known.seen)) += 1;
-    }
-    for (key, seen) in health.seen(&product.id).into_iter().flatten() {
-        let has_reported = || trials.is_some_and(|trials| trials.contains_key(key)) || seen.runs.as_ref() == Some(release);
-        if seen.offered.as_ref() != Some(release) || has_reported() {
-            continue;
+    let mut counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts> = BTreeMap::new();
+    let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
+        let known = device.known();
+        let before = trial.map_or_else(|| known.seen?.runs.clone(), |trial| trial.before.clone());
+        let group = (trial.and_then(|trial| trial.first_in), value_of(&membership, &known, attribute).to_owned(), before);
+        *counter(counts.entry(group).or_default(), trial, standing(trial, known.seen), is_silent(known.seen)) += 1;
+    };
+    let mut attempts = health.attempts(release).peekable();
+    let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
+    let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.runs.as_ref() != Some(release);
+    // Both are in key order. An attempt has no device if it was reported at the limit of devices.
+    for device in Loaded::scan(catalog, health, &product.id, None) {
+        while let Some((key, trial)) = attempts.next_if(|(key, _)| *key < device.key) {
+            count(&find(&key), Some(&trial));
         }
-        let known = Known::find(catalog, health, &product.id, key);
-        let group = (None, value_of(&membership, &known, attribute), seen.runs.as_ref());
-        *counter(counts.entry(group).or_default(), None, standing(None, Some(seen)), is_silent(Some(seen))) += 1;
+        match attempts.next_if(|(key, _)| *key == device.key) {
+            Some((_, trial)) => count(&device, Some(&trial)),
+            None if device.known().seen.is_some_and(is_offered) => count(&device, None),
+            None => {}
+        }
     }
+    attempts.for_each(|(key, trial)| count(&find(&key), Some(&trial)));
     let stage = |index: u32| Some(view.policy.stages.get(usize::try_from(index).ok()?)?.name.clone());
     let named = counts.into_iter().map(|((index, value, before), counted)| OutcomeCounts {
         stage: index.and_then(stage),
-        value: value.to_owned(),
-        before: before.cloned(),
+        value,
+        before,
         ..counted
     });
     Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })

@@ -3,7 +3,7 @@
 use tidegate_model::{Catalog, StepAction, Timestamp};
 
 use crate::adaptive::{self, Slots, Tests};
-use crate::fleet::Known;
+use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
 use crate::health::Health;
 use crate::ledger::Rules;
@@ -77,7 +77,8 @@ impl DeviceReports<'_> {
         let release = rollout.release();
         for (_, reported) in self.health.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
             let reporters = reported.reporters_in(release.rollout.stage_index);
-            let reporters = reporters.map(|key| Known::find(self.catalog, self.health, &release.product, key));
+            let reporters: Vec<_> = reporters.map(|key| Loaded::find(self.catalog, self.health, &release.product, key)).collect();
+            let reporters = reporters.iter().map(Loaded::known);
             counted.record_problem(reporters.filter(|known| !rules.is_isolated(known)).map(|known| rules.cell_of(&known)));
         }
     }

@@ -1,7 +1,6 @@
 //! Compares versions of persistent maps. Shared nodes are skipped, so the cost is that of the changes.
 
 use imbl::{OrdMap, OrdSet, ordmap, ordset};
-use tidegate_model::DeviceKey;
 
 pub(crate) fn changed_keys<'a, K: Ord, V: PartialEq>(
     old: &'a OrdMap<K, V>,
@@ -10,15 +9,6 @@ pub(crate) fn changed_keys<'a, K: Ord, V: PartialEq>(
     old.diff(new).map(|item| match item {
         ordmap::DiffItem::Add(key, _) | ordmap::DiffItem::Remove(key, _) | ordmap::DiffItem::Update { new: (key, _), .. } => key,
     })
-}
-
-/// Like [`changed_keys`], where an absent map is empty.
-pub(crate) fn changed_rows<'a, V: PartialEq>(
-    old: Option<&'a OrdMap<DeviceKey, V>>,
-    new: Option<&'a OrdMap<DeviceKey, V>>,
-) -> impl Iterator<Item = &'a DeviceKey> {
-    let in_both = old.zip(new).into_iter().flat_map(|(old, new)| changed_keys(old, new));
-    in_both.chain(old.xor(new).into_iter().flat_map(OrdMap::keys))
 }
 
 pub(crate) fn changed_members<'a, K: Ord>(old: &'a OrdSet<K>, new: &'a OrdSet<K>) -> impl Iterator<Item = &'a K> {

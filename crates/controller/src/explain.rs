@@ -159,7 +159,7 @@ fn cells(
 
 fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
     // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
-    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| !trials.devices.is_empty());
+    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.devices > 0);
     let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
     let outcomes = match ledger {
         Some(ledger) => ledger.summary().by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect(),

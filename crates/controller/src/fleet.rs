@@ -1,13 +1,57 @@
 //! Known devices: registered or seen. Cohort membership is computed from the current catalog, so it does not depend on whether a
 //! sighting came before or after a rule.
 
+use std::cmp::Ordering;
+use std::sync::Arc;
+
 use tidegate_eligibility::Membership;
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
 
 use crate::health::{Health, Seen};
 
-/// A device with its record and its last sighting.
+/// A device's record, and its last sighting as read from the evidence.
+pub(crate) struct Loaded<'a> {
+    pub(crate) key: DeviceKey,
+    record: Option<&'a Device>,
+    seen: Option<Arc<Seen>>,
+}
+
+impl<'a> Loaded<'a> {
+    /// Looks up a device; record and sighting may both be absent.
+    pub(crate) fn find(catalog: &'a Catalog, health: &Health, product: &ProductId, key: &DeviceKey) -> Self {
+        let record = catalog.devices().get(&(product.clone(), key.clone())).map(|stored| &stored.body);
+        Self { key: key.clone(), record, seen: health.device(product, key) }
+    }
+
+    /// The registered and the seen devices of a product in key order, from `first` on.
+    pub(crate) fn scan(
+        catalog: &'a Catalog,
+        health: &'a Health,
+        product: &'a ProductId,
+        first: Option<DeviceKey>,
+    ) -> impl Iterator<Item = Self> {
+        let records = catalog.devices().range((product.clone(), first.clone().unwrap_or_else(min_key))..);
+        let mut records = records.take_while(move |((of, _), _)| of == product).map(|(_, device)| &device.body).peekable();
+        let mut seen = health.devices(product, first).peekable();
+        std::iter::from_fn(move || {
+            let order = match (records.peek(), seen.peek()) {
+                (Some(record), Some((seen, _))) => record.key.cmp(seen),
+                (Some(_), None) => Ordering::Less,
+                (None, _) => Ordering::Greater,
+            };
+            let record = if order.is_le() { records.next() } else { None };
+            let (key, seen) = if order.is_ge() { seen.next() } else { None }.unzip();
+            Some(Self { key: key.or_else(|| Some(record?.key.clone()))?, record, seen })
+        })
+    }
+
+    pub(crate) fn known(&self) -> Known<'_> {
+        Known { key: &self.key, record: self.record, seen: self.seen.as_deref() }
+    }
+}
+
+/// A borrowed [`Loaded`].
 #[derive(Clone, Copy)]
 pub(crate) struct Known<'a> {
     pub(crate) key: &'a DeviceKey,
@@ -16,13 +60,6 @@ pub(crate) struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    /// Looks up a device; record and sighting may both be absent.
-    pub(crate) fn find(catalog: &'a Catalog, health: &'a Health, product: &ProductId, key: &'a DeviceKey) -> Self {
-        let record = catalog.devices().get(&(product.clone(), key.clone())).map(|stored| &stored.body);
-        let seen = health.seen(product).and_then(|devices| devices.get(key));
-        Self { key, record, seen }
-    }
-
     fn reported(&self, name: &str) -> Option<&'a str> {
         let attributes = &self.seen?.facts.attributes;
         attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
@@ -80,8 +117,8 @@ impl<'a> Fleet<'a> {
         &self.catalog.releases().get(id).expect("ledgers exist only for releases of their catalog").body
     }
 
-    pub(crate) fn find(&self, key: &'a DeviceKey) -> Known<'a> {
-        Known::find(self.catalog, self.health, &self.product.id, key)
+    pub(crate) fn find(&self, key: &DeviceKey) -> Loaded<'a> {
+        Loaded::find(self.catalog, self.health, &self.product.id, key)
     }
 
     /// `None` if the device is unknown, or the product does not serve it.
@@ -90,45 +127,13 @@ impl<'a> Fleet<'a> {
         if is_served { self.membership.cohort(known.record, known) } else { None }
     }
 
-    /// The registered devices, then the unregistered ones that the product serves.
-    pub(crate) fn devices(&self) -> impl Iterator<Item = Known<'a>> {
-        let seen = self.health.seen(&self.product.id);
-        let registered = registered(self.catalog, &self.product.id).map(move |((_, key), device)| Known {
-            key,
-            record: Some(&device.body),
-            seen: seen.and_then(|seen| seen.get(key)),
-        });
-        registered.chain(unregistered(self.catalog, self.health, self.product))
+    /// The registered and the seen devices.
+    pub(crate) fn devices(&self) -> impl Iterator<Item = Loaded<'a>> {
+        Loaded::scan(self.catalog, self.health, &self.product.id, None)
     }
 }
-
-pub(crate) type Row<'a> = (&'a (ProductId, DeviceKey), &'a std::sync::Arc<tidegate_model::Stored<Device>>);
 
 /// The smallest valid key.
 pub(crate) fn min_key() -> DeviceKey {
     DeviceKey::new(" ").expect("a space is printable")
-}
-
-/// A product's device records in key order, starting at `first`.
-pub(crate) fn registered_from<'a>(
-    catalog: &'a Catalog,
-    product: &ProductId,
-    first: DeviceKey,
-) -> impl Iterator<Item = Row<'a>> + use<'a> {
-    let product = product.clone();
-    catalog.devices().range((product.clone(), first)..).take_while(move |((of, _), _)| *of == product)
-}
-
-fn registered<'a>(catalog: &'a Catalog, product: &ProductId) -> impl Iterator<Item = Row<'a>> + use<'a> {
-    registered_from(catalog, product, min_key())
-}
-
-/// Devices without a record, if the product serves them.
-fn unregistered<'a>(catalog: &'a Catalog, health: &'a Health, product: &'a Product) -> impl Iterator<Item = Known<'a>> {
-    let seen = health.seen(&product.id).filter(|_| product.allow_unregistered);
-    let has_records = registered(catalog, &product.id).next().is_some();
-    seen.into_iter().flatten().filter_map(move |(key, seen)| {
-        let is_registered = has_records && catalog.devices().contains_key(&(product.id.clone(), key.clone()));
-        (!is_registered).then_some(Known { key, record: None, seen: Some(seen) })
-    })
 }

@@ -1,17 +1,19 @@
 //! The evidence: known devices and their install outcomes.
 //!
 //! An event is resolved against the catalog once, at ingestion ([`Attribution`]). Evidence is then a deterministic function of
-//! the ingested sequence. [`rows`] serializes it.
+//! the ingested sequence. [`rows`] serializes it, and [`tables`] lets its owner keep most of it on disk.
 
 mod attribution;
 pub(crate) mod codes;
 mod crashes;
 mod ids;
 mod inference;
+mod layered;
 mod lookup;
 pub mod rows;
 mod running;
 mod seen;
+pub mod tables;
 pub(crate) mod totals;
 pub(crate) mod trial;
 mod version_counts;
@@ -35,6 +37,7 @@ use crate::event::{Event, EventKind, IngestResult, Sighting};
 use crate::health::codes::Reports;
 use crate::health::crashes::CrashComparison;
 use crate::health::ids::SeenIds;
+use crate::health::tables::{TableId, Tables};
 use crate::health::totals::{Counted, Totals};
 use crate::health::trial::{Baseline, Moment, Trial};
 use crate::health::version_counts::VersionCounts;
@@ -45,19 +48,21 @@ use crate::limits;
 pub(crate) struct Trials {
     product: ProductId,
     bundle: BundleId,
-    pub(crate) devices: OrdMap<DeviceKey, Trial>,
+    pub(crate) table: TableId,
+    /// The number of rows in `table`.
+    pub(crate) devices: usize,
     /// Codes of failures.
     codes: OrdMap<String, Reports>,
-    /// Totals of `devices`.
+    /// Totals of `table`.
     totals: Totals,
     /// Totals of evicted attempts.
     forgotten: Totals,
 }
 
 impl Trials {
-    fn new(product: ProductId, bundle: BundleId) -> Self {
+    fn new(product: ProductId, bundle: BundleId, table: TableId) -> Self {
         let (totals, forgotten) = (Totals::default(), Totals::default());
-        Self { product, bundle, devices: OrdMap::new(), codes: OrdMap::new(), totals, forgotten }
+        Self { product, bundle, table, devices: 0, codes: OrdMap::new(), totals, forgotten }
     }
 }
 
@@ -76,10 +81,9 @@ type LocalRollback = (ProductId, BundleId, DeviceKey);
 #[derive(Clone, Debug, Default)]
 pub struct Health {
     ids: SeenIds,
-    seen: OrdMap<ProductId, OrdMap<DeviceKey, Seen>>,
+    tables: Tables,
+    device_tables: OrdMap<ProductId, TableId>,
     seen_total: usize,
-    /// Interned device facts.
-    shared_facts: OrdSet<Arc<SeenFacts>>,
     versions: VersionCounts,
     crashes: CrashComparison,
     trials: OrdMap<ReleaseId, Trials>,
@@ -95,18 +99,6 @@ pub struct Health {
     pub(crate) failed_trials: OrdMap<(ReleaseId, DeviceKey), (usize, Timestamp)>,
 }
 
-/// Most devices report identical facts, which are stored once.
-fn intern(shared: &mut OrdSet<Arc<SeenFacts>>, facts: SeenFacts) -> Arc<SeenFacts> {
-    if let Some(known) = shared.get(&facts) {
-        return Arc::clone(known);
-    }
-    let facts = Arc::new(facts);
-    if shared.len() < limits::SHARED_FACTS_MAX {
-        shared.insert(Arc::clone(&facts));
-    }
-    facts
-}
-
 impl Health {
     /// No evidence at all.
     #[must_use]
@@ -116,26 +108,30 @@ impl Health {
 
     /// Records a sighting.
     pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
-        let facts = SeenFacts::of(sighting);
-        self.upsert_seen(&sighting.product, &sighting.device, at, Some(facts), SeenFacts::default);
-        self.record_running(&sighting.product, &sighting.device, sighting.runs.as_ref(), at);
-        let seen = self.seen.get_mut(&sighting.product).and_then(|devices| devices.get_mut(&sighting.device));
-        if let Some((seen, offered)) = seen.zip(sighting.offered.as_ref()).filter(|(seen, _)| seen.offered != sighting.offered) {
-            (seen.offered, seen.offered_at) = (Some(offered.clone()), Some(at));
+        let Sighting { product, device, runs, offered, .. } = sighting;
+        let Some(mut seen) = self.touch(product, device, at, || SeenFacts::of(sighting)) else { return };
+        if !seen.facts.are_those_of(sighting) {
+            self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
+            seen.facts = Arc::new(SeenFacts::of(sighting));
+            self.crashes.count(product, &seen.facts, seen.runs.as_ref(), true);
         }
+        self.record_running(product, &mut seen, runs.as_ref(), at);
+        if offered.is_some() && *offered != seen.offered {
+            (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
+        }
+        self.put_device(product, device, seen);
     }
 
     /// Whether a sighting is worth recording: the device is new, has changed, or was not seen for `interval_ms`.
     #[must_use]
     pub fn is_informative(&self, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
-        let known = self.seen.get(&sighting.product).and_then(|devices| devices.get(&sighting.device));
-        known.is_none_or(|seen| {
+        self.device(&sighting.product, &sighting.device).is_none_or(|seen| {
             let runs_another = sighting.runs.is_some() && sighting.runs != seen.runs;
             let is_offered_another = sighting.offered.is_some() && sighting.offered != seen.offered;
             runs_another
                 || is_offered_another
                 || at.since(seen.at).as_millis() >= interval_ms
-                || *seen.facts != SeenFacts::of(sighting)
+                || !seen.facts.are_those_of(sighting)
         })
     }
 
@@ -145,7 +141,10 @@ impl Health {
         for change in changes {
             match change {
                 CatalogChange::Put(Object::Device(device)) => {
-                    self.upsert_seen(&device.body.product, &device.body.key, at, None, SeenFacts::default);
+                    let (product, key) = (&device.body.product, &device.body.key);
+                    if let Some(seen) = self.touch(product, key, at, SeenFacts::default) {
+                        self.put_device(product, key, seen);
+                    }
                 }
                 CatalogChange::Put(Object::Release(release)) => self.record_gate(&release.body),
                 CatalogChange::Remove(ObjectRef::Release(release)) => {
@@ -197,14 +196,25 @@ impl Health {
             attributes: about.iter().map(|about| ("cohort".to_owned(), about.cohort.to_string())).collect(),
             tags: BTreeSet::new(),
         };
-        self.upsert_seen(&event.product, &event.device, at, None, presumed);
-        self.record_stability(event, about, at);
-        if event.kind.is_crash_or_restart() {
-            let is_counted = about.is_some_and(|about| about.stage.is_some() && self.record_trial(about, event, at));
-            if about.is_none() {
-                self.record_unattributed_crash(event, at);
+        let mut seen = self.touch(&event.product, &event.device, at, presumed);
+        let is_counted = self.record_attempt(event, about, seen.as_ref().and_then(|seen| seen.runs.as_ref()), at);
+        if let Some(seen) = &mut seen {
+            self.record_stability(event, seen, about, at);
+            if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
+                self.record_running(&event.product, seen, about.map(|about| &about.release), at);
             }
-            return if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed };
+        }
+        seen.into_iter().for_each(|seen| self.put_device(&event.product, &event.device, seen));
+        if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed }
+    }
+
+    /// Updates the device's attempt, and returns whether the event counts for a stage. `runs` is the release before the event.
+    fn record_attempt(&mut self, event: &Event, about: Option<&Attribution>, runs: Option<&ReleaseId>, at: Timestamp) -> bool {
+        if event.kind.is_crash_or_restart() {
+            if let (None, Some(runs)) = (about, runs) {
+                self.record_unattributed_crash(event, runs, at);
+            }
+            return about.is_some_and(|about| about.stage.is_some() && self.record_trial(about, event, runs, at));
         }
         let bundle = about.map(|about| &about.bundle).or(event.bundle.as_ref());
         if let Some(bundle) = bundle.filter(|_| event.kind == EventKind::RolledBackLocally)
@@ -212,12 +222,7 @@ impl Health {
         {
             self.roll_backs.insert((event.product.clone(), bundle.clone(), event.device.clone()));
         }
-        let is_counted = about.is_some_and(|about| self.record_trial(about, event, at) && about.stage.is_some());
-        // This comes last, because a new attempt records the previous release.
-        if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
-            self.record_running(&event.product, &event.device, about.map(|about| &about.release), at);
-        }
-        if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed }
+        about.is_some_and(|about| self.record_trial(about, event, runs, at) && about.stage.is_some())
     }
 
     /// Number of ingested events.
@@ -226,9 +231,9 @@ impl Health {
         self.arrivals
     }
 
-    /// Removes a batch of expired event ids. Ingestion also removes a few per event.
+    /// Expires old event ids, as ingesting an event does.
     pub fn expire_ids(&mut self, at: Timestamp) {
-        self.ids.sweep(at, limits::EVENT_IDS_SWEPT_AT_ONCE);
+        self.ids.advance(at);
     }
 
     /// Number of event ids retained for deduplication.
@@ -247,55 +252,79 @@ impl Health {
             .map(|(release, _)| release.clone())
             .collect();
         for release in about {
-            let trials = self.trials.get_mut(&release);
-            if let Some((trial, totals)) = trials.and_then(|trials| Some((trials.devices.get_mut(device)?, &mut trials.totals))) {
-                let before = Counted::of(trial);
-                trial.clear_failures();
-                totals.note(before, Counted::of(trial));
+            if let Some((trial, trials)) = self.trial(&release, device).zip(self.trials.get_mut(&release)) {
+                let mut cleared = Trial::clone(&trial);
+                cleared.clear_failures();
+                trials.totals.note(Counted::of(&trial), Counted::of(&cleared));
+                self.tables.put_attempt(trials.table, device, cleared);
             }
             self.failed_trials.remove(&(release, device.clone()));
         }
     }
 
-    pub(crate) fn seen(&self, product: &ProductId) -> Option<&OrdMap<DeviceKey, Seen>> {
-        self.seen.get(product)
+    pub(crate) fn device_table(&self, product: &ProductId) -> Option<TableId> {
+        self.device_tables.get(product).copied()
+    }
+
+    pub(crate) fn device(&self, product: &ProductId, device: &DeviceKey) -> Option<Arc<Seen>> {
+        self.tables.devices.get(self.device_table(product)?, device)
+    }
+
+    /// The seen devices of a product in key order, from `first` on.
+    pub(crate) fn devices(
+        &self,
+        product: &ProductId,
+        first: Option<DeviceKey>,
+    ) -> impl Iterator<Item = (DeviceKey, Arc<Seen>)> + use<'_> {
+        self.device_table(product).map(|table| self.tables.devices.range(table, first)).into_iter().flatten()
     }
 
     pub(crate) fn trials(&self, release: &ReleaseId) -> Option<&Trials> {
         self.trials.get(release)
     }
 
-    /// Creates or refreshes a sighting. `reported` replaces the stored facts; a new device without them gets `presumed`.
-    fn upsert_seen(
+    pub(crate) fn trial(&self, release: &ReleaseId, device: &DeviceKey) -> Option<Arc<Trial>> {
+        self.tables.attempts.get(self.trials.get(release)?.table, device)
+    }
+
+    /// The attempts at a release, in key order.
+    pub(crate) fn attempts(&self, release: &ReleaseId) -> impl Iterator<Item = (DeviceKey, Arc<Trial>)> + use<'_> {
+        self.trials.get(release).map(|trials| self.tables.attempts.range(trials.table, None)).into_iter().flatten()
+    }
+
+    /// The device's row as of a contact at `at`, which the caller must put back. A new device gets the `presumed` facts, or `None` at
+    /// the limit of devices.
+    fn touch(
         &mut self,
         product: &ProductId,
         device: &DeviceKey,
         at: Timestamp,
-        reported: Option<SeenFacts>,
         presumed: impl FnOnce() -> SeenFacts,
-    ) {
-        let devices = self.seen.entry(product.clone()).or_default();
-        if let Some(seen) = devices.get_mut(device) {
-            seen.at = seen.at.max(at);
-            if let Some(reported) = reported.filter(|reported| *reported != *seen.facts) {
-                self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
-                self.crashes.count(product, &reported, seen.runs.as_ref(), true);
-                seen.facts = intern(&mut self.shared_facts, reported);
-            }
-        } else if self.seen_total < limits::SIGHTINGS_MAX {
-            let facts = intern(&mut self.shared_facts, reported.unwrap_or_else(presumed));
-            devices.insert(device.clone(), Seen { at, facts, runs: None, offered: None, offered_at: None, crashed_at: None });
+    ) -> Option<Seen> {
+        if let Some(seen) = self.device(product, device) {
+            return Some(Seen { at: seen.at.max(at), ..Arc::unwrap_or_clone(seen) });
+        }
+        (self.seen_total < limits::SIGHTINGS_MAX).then(|| {
             self.seen_total += 1;
             self.versions.note(product, None, None, at);
-        }
+            Seen { at, facts: Arc::new(presumed()), runs: None, offered: None, offered_at: None, crashed_at: None }
+        })
+    }
+
+    fn put_device(&mut self, product: &ProductId, device: &DeviceKey, seen: Seen) {
+        let table = self.ensure_device_table(product);
+        self.tables.put_device(table, device, seen);
+    }
+
+    fn ensure_device_table(&mut self, product: &ProductId) -> TableId {
+        self.device_table(product).unwrap_or_else(|| *self.device_tables.entry(product.clone()).or_insert(self.tables.create()))
     }
 
     /// Records crashes, restarts and uptime.
-    fn record_stability(&mut self, event: &Event, about: Option<&Attribution>, at: Timestamp) {
+    fn record_stability(&mut self, event: &Event, seen: &mut Seen, about: Option<&Attribution>, at: Timestamp) {
         if !event.kind.is_crash_or_restart() && event.run_minutes == 0 {
             return;
         }
-        let Some(seen) = self.seen.get_mut(&event.product).and_then(|devices| devices.get_mut(&event.device)) else { return };
         let Some(runs) = about.map(|about| &about.release).or(seen.runs.as_ref()) else { return };
         self.crashes.add_totals(runs, event.kind, event.run_minutes);
         let is_repeated = seen.crashed_at.is_some_and(|last| at < last.plus(limits::CRASH_INTERVAL_MIN));
@@ -306,10 +335,11 @@ impl Health {
     }
 
     /// A crash that names no release belongs to the one that the device runs.
-    fn record_unattributed_crash(&mut self, event: &Event, at: Timestamp) {
-        let runs = self.seen.get(&event.product).and_then(|devices| devices.get(&event.device)?.runs.as_ref());
-        if let Some(trial) = runs.and_then(|runs| self.trials.get_mut(runs)?.devices.get_mut(&event.device)) {
+    fn record_unattributed_crash(&mut self, event: &Event, runs: &ReleaseId, at: Timestamp) {
+        if let Some((trial, trials)) = self.trial(runs, &event.device).zip(self.trials.get(runs)) {
+            let mut trial = Arc::unwrap_or_clone(trial);
             trial.ingest((event.kind, &event.code), event.at, Moment { at, arrival: self.arrivals }, None);
+            self.tables.put_attempt(trials.table, &event.device, trial);
         }
     }
 
@@ -324,9 +354,8 @@ impl Health {
         self.crashes.stats.get(release).is_some_and(|stats| stats.is_worse(since))
     }
 
-    fn record_running(&mut self, product: &ProductId, device: &DeviceKey, runs: Option<&ReleaseId>, at: Timestamp) {
-        let seen = self.seen.get_mut(product).and_then(|devices| devices.get_mut(device));
-        if let Some((seen, runs)) = seen.zip(runs).filter(|(seen, runs)| seen.runs.as_ref() != Some(*runs)) {
+    fn record_running(&mut self, product: &ProductId, seen: &mut Seen, runs: Option<&ReleaseId>, at: Timestamp) {
+        if let Some(runs) = runs.filter(|runs| seen.runs.as_ref() != Some(*runs)) {
             let before = seen.runs.replace(runs.clone());
             self.crashes.count(product, &seen.facts, before.as_ref(), false);
             self.crashes.count(product, &seen.facts, Some(runs), true);
@@ -335,21 +364,22 @@ impl Health {
     }
 
     /// Adds an event to its attempt; false if that is new and the limit of attempts is reached.
-    fn record_trial(&mut self, about: &Attribution, event: &Event, at: Timestamp) -> bool {
-        let is_known = self.trials.get(&about.release).is_some_and(|trials| trials.devices.contains_key(&event.device));
+    fn record_trial(&mut self, about: &Attribution, event: &Event, runs: Option<&ReleaseId>, at: Timestamp) -> bool {
+        let known = self.trial(&about.release, &event.device);
+        let is_known = known.is_some();
         if !is_known && self.is_full() {
             return false;
         }
-        let runs = || self.seen.get(&event.product)?.get(&event.device)?.runs.clone();
-        let before = if is_known { None } else { runs().filter(|runs| *runs != about.release) };
-        let trials =
-            self.trials.entry(about.release.clone()).or_insert_with(|| Trials::new(event.product.clone(), about.bundle.clone()));
-        let trial = trials.devices.entry(event.device.clone()).or_insert_with(|| Trial::new(about.stage, before));
+        let new = || Trial::new(about.stage, runs.filter(|runs| **runs != about.release).cloned());
+        let mut trial = known.map_or_else(new, Arc::unwrap_or_clone);
+        let new = || Trials::new(event.product.clone(), about.bundle.clone(), self.tables.create());
+        let trials = self.trials.entry(about.release.clone()).or_insert_with(new);
         let moment = Moment { at, arrival: self.arrivals };
-        let before = Counted::of(trial);
+        let before = Counted::of(&trial);
         trial.ingest((event.kind, &event.code), event.at, moment, about.stage);
-        trials.totals.note(before, Counted::of(trial));
+        trials.totals.note(before, Counted::of(&trial));
         if !is_known {
+            trials.devices += 1;
             self.trials_total += 1;
         }
         if let Some(last) = trial.last_failure().filter(|_| event.kind.ending().is_some_and(crate::event::Ending::is_failure)) {
@@ -359,6 +389,7 @@ impl Health {
                 reports.ingest(&event.device, about.stage);
             }
         }
+        self.tables.put_attempt(trials.table, &event.device, trial);
         true
     }
 
@@ -375,7 +406,7 @@ impl Health {
             let state = catalog.releases().get(release).map(|release| release.body.rollout.state);
             let is_watched = matches!(state, Some(RolloutState::Active | RolloutState::Paused));
             let is_deleted = state.is_none();
-            (is_deleted || !is_watched && !trials.devices.is_empty()).then(|| Finished { release: release.clone(), is_deleted })
+            (is_deleted || !is_watched && trials.devices > 0).then(|| Finished { release: release.clone(), is_deleted })
         };
         self.trials.iter().filter_map(finished).collect()
     }
@@ -395,11 +426,12 @@ impl Health {
     pub fn forget(&mut self, finished: &[Finished]) {
         for Finished { release, is_deleted } in finished {
             let Some(mut trials) = self.trials.remove(release) else { continue };
-            self.trials_total -= trials.devices.len();
+            self.trials_total -= trials.devices;
+            self.tables.attempts.retain(trials.table, |_| false);
             if *is_deleted {
                 self.crashes.stats.remove(release);
             } else {
-                trials.devices = OrdMap::new();
+                (trials.table, trials.devices) = (self.tables.create(), 0);
                 let totals = std::mem::take(&mut trials.totals);
                 totals.iter().for_each(|(stage, counted)| trials.forgotten.add(stage, counted));
                 self.trials.insert(release.clone(), trials);

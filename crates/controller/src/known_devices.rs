@@ -1,12 +1,11 @@
 //! Device inventory queries.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::fleet::{Known, min_key, registered_from};
+use crate::fleet::{Known, Loaded};
 use crate::health::Health;
 
 /// A registered device, or one that was seen.
@@ -54,9 +53,9 @@ impl DeviceFilter {
 
 /// A device visited by a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Scanned<'a> {
+pub struct Scanned {
     /// Its key.
-    pub key: &'a DeviceKey,
+    pub key: DeviceKey,
     /// The device, if the filter admits it.
     pub device: Option<KnownDevice>,
 }
@@ -68,18 +67,22 @@ pub fn known_devices<'a>(
     product: &'a Product,
     last: Option<&'a DeviceKey>,
     filter: &'a DeviceFilter,
-) -> impl Iterator<Item = Scanned<'a>> + 'a {
+) -> impl Iterator<Item = Scanned> + 'a {
     let membership = Membership::of(catalog, product);
-    merged(catalog, health, product, last).map(move |known| {
+    let devices = Loaded::scan(catalog, health, &product.id, last.cloned());
+    devices.skip_while(move |device| Some(&device.key) == last).map(move |loaded| {
+        let known = loaded.known();
         let cohort = membership.cohort(known.record, &known);
-        Scanned { key: known.key, device: filter.admits(&known, cohort).then(|| to_known_device(&known, cohort)) }
+        let device = filter.admits(&known, cohort).then(|| to_known_device(&known, cohort));
+        Scanned { key: loaded.key, device }
     })
 }
 
 /// Looks up one device; `None` if it is neither registered nor seen.
 #[must_use]
 pub fn known_device(catalog: &Catalog, health: &Health, product: &Product, key: &DeviceKey) -> Option<KnownDevice> {
-    let known = Known::find(catalog, health, &product.id, key);
+    let loaded = Loaded::find(catalog, health, &product.id, key);
+    let known = loaded.known();
     let is_known = known.record.is_some() || known.seen.is_some();
     is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort(known.record, &known)))
 }
@@ -93,13 +96,13 @@ pub fn count_versions(
     attribute: Option<&str>,
 ) -> BTreeMap<(Option<ReleaseId>, String), u64> {
     let membership = Membership::of(catalog, product);
-    // Names are cloned once for each count, not for each device.
-    let mut counts: BTreeMap<(Option<&ReleaseId>, &str), u64> = BTreeMap::new();
-    for known in merged(catalog, health, product, None) {
-        let runs = known.seen.and_then(|seen| seen.runs.as_ref());
-        *counts.entry((runs, value_of(&membership, &known, attribute))).or_default() += 1;
+    let mut counts = BTreeMap::new();
+    for loaded in Loaded::scan(catalog, health, &product.id, None) {
+        let known = loaded.known();
+        let runs = known.seen.and_then(|seen| seen.runs.clone());
+        *counts.entry((runs, value_of(&membership, &known, attribute).to_owned())).or_default() += 1;
     }
-    counts.into_iter().map(|((runs, value), devices)| ((runs.cloned(), value.to_owned()), devices)).collect()
+    counts
 }
 
 /// Value of an attribute by which devices are counted; `cohort` is the cohort that a device is in. Empty if it has none.
@@ -110,33 +113,6 @@ pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attri
         Some(name) => known.resolved_attribute(name),
     };
     value.unwrap_or_default()
-}
-
-/// Merges registered and seen devices in key order.
-fn merged<'a>(
-    catalog: &'a Catalog,
-    health: &'a Health,
-    product: &'a Product,
-    last: Option<&'a DeviceKey>,
-) -> impl Iterator<Item = Known<'a>> {
-    let first = last.cloned().unwrap_or_else(min_key);
-    let mut records = registered_from(catalog, &product.id, first.clone()).peekable();
-    let seen = health.seen(&product.id).into_iter();
-    let mut seen = seen.flat_map(move |devices| devices.range(first.clone()..)).peekable();
-    let last = last.cloned();
-    let merged = std::iter::from_fn(move || {
-        let order = match (records.peek(), seen.peek()) {
-            (Some(((_, recorded), _)), Some((seen, _))) => recorded.cmp(seen),
-            (Some(_), None) => Ordering::Less,
-            (None, Some(_)) => Ordering::Greater,
-            (None, None) => return None,
-        };
-        let record = if order.is_le() { records.next() } else { None };
-        let seen = if order.is_ge() { seen.next() } else { None };
-        let key = record.map(|((_, key), _)| key).or(seen.map(|(key, _)| key))?;
-        Some(Known { key, record: record.map(|(_, device)| &device.body), seen: seen.map(|(_, seen)| seen) })
-    });
-    merged.skip_while(move |known| last.as_ref() == Some(known.key))
 }
 
 fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {

@@ -1,15 +1,16 @@
 //! Keeps a [`Ledger`] for each rollout in step with the catalog and the evidence.
 //!
-//! Both are persistent maps, so comparing them with their previous versions costs only as much as has changed. A ledger is rebuilt
-//! when its rules change, such as when a stage opens. All rebuilds of a product share one scan of its devices.
+//! An update costs only as much as has changed: the catalog is compared with its previous version, and the evidence logs its changes.
+//! A ledger is rebuilt when its rules change, such as when a stage opens. All rebuilds of a product share one scan of its devices.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
 
-use crate::diff::{changed_keys, changed_members, changed_rows};
-use crate::fleet::{Fleet, Known};
+use crate::diff::{changed_keys, changed_members};
+use crate::fleet::{Fleet, Loaded};
 use crate::health::Health;
+use crate::health::tables::{Changes, TableId};
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
@@ -52,16 +53,22 @@ impl Ledgers {
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
         let mut stale = Stale::between(&previous.catalog, catalog);
         let records: Vec<_> = changed_keys(previous.catalog.devices(), catalog.devices()).collect();
+        let changes = health.changes_since(&previous.health);
         for (product, rollouts) in wanted {
             let Some(new) = Fleet::of(catalog, health, product) else { continue };
-            let old = Fleet::of(&previous.catalog, &previous.health, product).filter(|old| old.has_same_cohorts(&new));
+            let old = Fleet::of(&previous.catalog, &previous.health, product)
+                .filter(|old| old.has_same_cohorts(&new))
+                .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
             for view in rollouts {
                 let (id, rules) = (&view.release().id, || Rules::of(catalog, health, &view));
                 let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
-                if let Some(mut tracked) =
-                    before.remove(id).filter(|tracked| tracked.ledger.is_usable_at(now) && has_same_rules(tracked))
+                let table = |health: &Health| health.trials(id).map(|trials| trials.table);
+                let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
+                if let Some(mut tracked) = before
+                    .remove(id)
+                    .filter(|tracked| has_same_table && tracked.ledger.is_usable_at(now) && has_same_rules(tracked))
                 {
                     tracked.ledger.begin(now);
                     kept.insert(id.clone(), tracked);
@@ -69,9 +76,9 @@ impl Ledgers {
                     built.insert(id.clone(), Tracked { ledger: Box::new(Ledger::new(rules, now)), outsiders: BTreeSet::new() });
                 }
             }
-            if let Some(old) = old.filter(|_| !kept.is_empty()) {
+            if let Some((old, changes)) = old.filter(|_| !kept.is_empty()) {
                 let records = records.iter().filter(|(of, _)| of == product).map(|(_, key)| key);
-                rows_read += apply_changes(&mut kept, (&old, &new), records, &stale);
+                rows_read += apply_changes(&mut kept, (&old, &new), records, changes, &stale);
             }
             rows_read += build(&mut built, &new);
             kept.append(&mut built);
@@ -89,11 +96,12 @@ impl Ledgers {
 
 impl Tracked {
     /// Adds or removes the device as `fleet` has it. `cohort` is its cohort there.
-    fn apply(&mut self, fleet: &Fleet<'_>, release: &Release, known: Known<'_>, cohort: Option<&CohortId>, change: Change) {
+    fn apply(&mut self, fleet: &Fleet<'_>, release: &Release, device: &Loaded<'_>, cohort: Option<&CohortId>, change: Change) {
+        let (known, trial) = (device.known(), fleet.health.trial(&release.id, &device.key));
         let row = DeviceRow {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
-            trial: fleet.health.trials(&release.id).and_then(|trials| trials.devices.get(known.key)),
+            trial: trial.as_deref(),
             is_on_roster: release.rollout.admitted.contains(known.key),
             is_dismissed: release.rollout.dismissed.contains(known.key),
         };
@@ -116,20 +124,20 @@ fn build(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<'_>) -> u64 {
     let mut by_cohort: BTreeMap<&CohortId, Vec<(&Release, &mut Tracked)>> = BTreeMap::new();
     for (id, tracked) in ledgers {
         let release = fleet.release(id);
-        for key in fleet.health.trials(id).into_iter().flat_map(|trials| trials.devices.keys()) {
-            let known = fleet.find(key);
-            let cohort = fleet.cohort_of(&known);
+        for (key, _) in fleet.health.attempts(id) {
+            let device = fleet.find(&key);
+            let cohort = fleet.cohort_of(&device.known());
             if cohort != Some(&release.cohort) {
-                tracked.apply(fleet, release, known, cohort, Change::Add);
+                tracked.apply(fleet, release, &device, cohort, Change::Add);
             }
             rows += 1;
         }
         by_cohort.entry(&release.cohort).or_default().push((release, tracked));
     }
-    for known in fleet.devices() {
-        let cohort = fleet.cohort_of(&known);
+    for device in fleet.devices() {
+        let cohort = fleet.cohort_of(&device.known());
         for (release, tracked) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
-            tracked.apply(fleet, release, known, cohort, Change::Add);
+            tracked.apply(fleet, release, &device, cohort, Change::Add);
         }
         rows += 1;
     }
@@ -142,21 +150,21 @@ fn apply_changes<'a>(
     ledgers: &mut BTreeMap<ReleaseId, Tracked>,
     (old, new): (&Fleet<'a>, &Fleet<'a>),
     records: impl Iterator<Item = &'a DeviceKey>,
+    changes: &Changes<'a>,
     stale: &Stale,
 ) -> u64 {
-    let product = &new.product.id;
-    let changed: BTreeSet<&DeviceKey> = changed_rows(old.health.seen(product), new.health.seen(product)).chain(records).collect();
+    let changes_of = |table: Option<TableId>| table.and_then(|table| changes.get(&table)).into_iter().flatten().copied();
+    let changed: BTreeSet<&DeviceKey> = changes_of(new.health.device_table(&new.product.id)).chain(records).collect();
     let mut by_cohort: BTreeMap<&CohortId, BTreeSet<&DeviceKey>> = BTreeMap::new();
-    for (key, fleet) in changed.iter().flat_map(|key| [(*key, old), (*key, new)]) {
-        if let Some(cohort) = fleet.cohort_of(&fleet.find(key)) {
+    for key in &changed {
+        for cohort in [old, new].into_iter().filter_map(|fleet| fleet.cohort_of(&fleet.find(key).known())) {
             by_cohort.entry(cohort).or_default().insert(key);
         }
     }
     let mut rows = changed.len() as u64;
     for (id, tracked) in ledgers {
-        let trials = |fleet: &Fleet<'a>| fleet.health.trials(id).map(|trials| &trials.devices);
         let mut keys = by_cohort.get(&tracked.ledger.rules().cohort).cloned().unwrap_or_default();
-        keys.extend(changed_rows(trials(old), trials(new)));
+        keys.extend(changes_of(new.health.trials(id).map(|trials| trials.table)));
         if keys.is_empty() && tracked.outsiders.is_empty() && !stale.contains(id) {
             continue;
         }
@@ -170,8 +178,8 @@ fn apply_changes<'a>(
         }
         for key in &keys {
             for (fleet, release, change) in [(old, before, Change::Remove), (new, after, Change::Add)] {
-                let known = fleet.find(key);
-                tracked.apply(fleet, release, known, fleet.cohort_of(&known), change);
+                let device = fleet.find(key);
+                tracked.apply(fleet, release, &device, fleet.cohort_of(&device.known()), change);
             }
         }
         rows += keys.len() as u64;

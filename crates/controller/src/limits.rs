@@ -4,14 +4,10 @@ use tidegate_model::Span;
 
 /// Deduplication window for event ids, in days.
 pub const EVENT_ID_DAYS: u16 = 30;
-/// Ids scanned for expiry per ingested event. More than one, so that expiry outpaces ingestion.
-pub const EVENT_IDS_SWEPT: usize = 4;
-/// Ids scanned per idle sweep.
-pub const EVENT_IDS_SWEPT_AT_ONCE: usize = 4_096;
+/// Keys of changed devices and attempts that are retained. A controller that falls further behind reads all devices again.
+pub const ROW_CHANGES_MAX: usize = 1 << 19;
 /// Seen devices over all products. At the limit, new devices are not recorded and cannot join a roster.
 pub const SIGHTINGS_MAX: usize = 4_000_000;
-/// Distinct sets of device facts that are interned.
-pub const SHARED_FACTS_MAX: usize = 10_000;
 /// Attributes, and tags, stored per sighting; the rest is ignored.
 pub const SIGHTED_FACTS_MAX: usize = 64;
 /// Stored attempts. At the limit, those of finished releases are evicted; if there are none, new attempts are not counted.

@@ -59,7 +59,7 @@ impl Health {
         if event.kind != EventKind::Failed || !is_held(catalog, &about.bundle) {
             return Some(about);
         }
-        let trial = self.trials(&about.release).and_then(|trials| trials.devices.get(&event.device));
+        let trial = self.trial(&about.release, &event.device);
         trial.is_some_and(|trial| trial.reported_at.is_some() && !trial.is_downloading).then_some(about)
     }
 }

@@ -3,11 +3,11 @@
 use proptest::prelude::*;
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{
-    Attribution, DeviceFilter, Event, EventKind, Health, ReportedRelease, Sighting, count_versions, known_devices,
+    Attribution, DeviceFilter, Event, EventKind, Finished, Health, ReportedRelease, Sighting, count_versions, known_devices,
 };
 use tidegate_model::{Gate, Outcomes, ReleaseId, Span, Spec, Timestamp};
 
-use crate::support::{Runner, WITHDRAW, after, canary, device, event, key, os, product, release_id};
+use crate::support::{Runner, Store, WITHDRAW, after, canary, device, event, key, os, product, release_id};
 
 fn rows(health: &Health) -> Vec<HealthRow> {
     health.rows().collect()
@@ -42,6 +42,35 @@ fn report(runner: &Runner, health: &mut Health, (id, device, release, kind, code
 }
 
 proptest! {
+    #[test]
+    fn evidence_does_not_depend_on_when_its_rows_are_stored(
+        steps in prop::collection::vec(((0..60_usize, 0..8_usize, 0..3_usize, 0..9_usize, 0..3_usize, any::<bool>()), 0..12_u8), 1..80),
+    ) {
+        let runner = Runner::with(canary("r1", Gate::default()));
+        let (mut plain, mut stored, mut store, mut snapshots) = (Health::new(), Health::new(), Store::default(), Vec::new());
+        for (day, (what, action)) in (0..).zip(steps) {
+            for health in [&mut plain, &mut stored] {
+                report(&runner, health, what, day * 86_400);
+                match action {
+                    0 => health.forget(&[Finished { release: release_id("r1"), is_deleted: what.5 }]),
+                    1 => health.clear(&os(), &key(&format!("d{}", what.1)), &runner.release("r1").bundle),
+                    _ => {}
+                }
+            }
+            if action % 3 == 0 {
+                store.compact(&stored);
+                store.flush(&mut stored);
+                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(_) | HealthRow::Seen(_) | HealthRow::Trial(..));
+                prop_assert_eq!((stored.unstored_bytes(), store.compact(&stored)), (0, rows(&plain).iter().filter(is_large).count()));
+            }
+            prop_assert_eq!(stored.ids_remembered(), plain.ids_remembered());
+            snapshots.push((stored.clone(), rows(&plain)));
+        }
+        for (snapshot, expected) in snapshots {
+            prop_assert_eq!(rows(&snapshot), expected);
+        }
+    }
+
     #[test]
     fn restored_evidence_behaves_like_the_original(
         reports in prop::collection::vec((0..60_usize, 0..8_usize, 0..3_usize, 0..9_usize, 0..3_usize, any::<bool>()), 1..80),

@@ -179,7 +179,7 @@ proptest! {
                     runner.at(secs);
                 }
                 Act::Forget => {
-                    runner.health = tidegate_controller::Health::new();
+                    runner.lose_evidence();
                     runner.settle();
                 }
             }

@@ -48,7 +48,7 @@ fn evidence_of_a_failed_gate_is_stored_until_resume() {
     // Later events do not change the stored evidence, and a new leader has it too.
     runner.reported(11..14, "r1", Failed);
     assert_eq!(counted(&runner), (11, 8, 3));
-    runner.health = tidegate_controller::Health::new();
+    runner.lose_evidence();
     assert_eq!(counted(&runner), (11, 8, 3));
     runner.try_act("r1", RESUME, Some("false alarm")).unwrap();
     assert_eq!(counted(&runner), (0, 0, 0));
@@ -60,7 +60,7 @@ fn evidence_of_the_last_stage_is_stored() {
     let mut runner = Runner::with(staged("r1", stages));
     runner.sees(0..4, &[]).reported(0..2, "r1", Succeeded).expect("r1", "Active all RUNNING");
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Passed);
-    runner.health = tidegate_controller::Health::new();
+    runner.lose_evidence();
     assert_eq!(counted(&runner), (2, 2, 0));
 }
 
@@ -297,7 +297,7 @@ proptest! {
             baked += run;
             runner.at(at);
             if forget {
-                runner.health = tidegate_controller::Health::new();
+                runner.lose_evidence();
             }
             if by_freeze {
                 let mut hold = crate::support::hold(&format!("f{number}"), HoldKind::Freeze, HoldScope::Cohort(crate::support::cohort_id("stable")));

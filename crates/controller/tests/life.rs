@@ -191,7 +191,7 @@ fn g_83_what_a_device_rolled_back_is_not_offered_until_an_operator_clears_it() {
     );
     // The hold survives later reports and a leader change.
     runner.at(400 * 24 * HOUR).reported(1..2, "r1", Succeeded);
-    runner.health = tidegate_controller::Health::new();
+    runner.lose_evidence();
     assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.act("r1", Verb::Clear { device: crate::support::key("d1") });
     assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");

@@ -2,7 +2,7 @@
 
 use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_controller::Failure;
-use tidegate_controller::{Health, Verdict};
+use tidegate_controller::Verdict;
 use tidegate_model::{Basis, Exposure, Gate, OnGateFail, Span, Spec, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, SUPERSEDE, after, canary, percent, stage, staged};
@@ -126,12 +126,11 @@ fn g_75_an_empty_stage_has_no_new_problem() {
 fn g_75_new_evidence_begins_with_nothing_known() {
     let mut runner = Runner::with(canary("r1", watching()));
     runner.reports(1, "r1", Failed, "modem").at(60).act_because("r1", RESUME, "known");
-    let known = runner.health.clone();
-    runner.health = Health::new();
+    let known = runner.lose_evidence();
     runner.reports(2, "r1", Failed, "modem").expect("r1", "Active canary BAKING known");
     runner.at(120);
     runner.reports(2, "r1", Failed, "audio").expect("r1", "Paused canary - NEW_PROBLEM");
     assert_eq!(runner.release("r1").rollout.paused_at, Some(after(120)));
-    runner.health = known;
+    (runner.health, runner.store) = known;
     assert!(runner.explain("r1").waits.join("").contains("reported before this node stored evidence"));
 }

@@ -1,26 +1,30 @@
 //! Event ids, retained for deduplication.
 //!
-//! An entry is a 14-byte hash of product and id, plus the day. 10^7 ids take about 250 MB, with a collision probability of
-//! 10^-19.
-
-use std::ops::Bound;
+//! An entry is a 14-byte hash of product and id, plus the day. Among 10^8 ids, the probability of a collision is 10^-18.
 
 use imbl::OrdMap;
 use tidegate_model::{Digest, ProductId, Timestamp};
 
-use crate::limits::{EVENT_ID_DAYS, EVENT_IDS_SWEPT};
+use super::layered::{Layered, TableId};
+use crate::limits::EVENT_ID_DAYS;
 
 const HASH_BYTES: usize = 14;
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 
-type Hash = [u8; HASH_BYTES];
+/// All ids are in one table.
+const TABLE: TableId = TableId(0);
+
+/// The hash of a product and an event id.
+pub type IdHash = [u8; HASH_BYTES];
 
 /// Ids with their day of ingestion. They are scoped to a product, not to a device.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenIds {
-    days: OrdMap<Hash, u16>,
-    /// Cursor of the expiry sweep.
-    swept: Hash,
+    /// It may contain expired ids.
+    pub(super) days: Layered<IdHash, u16>,
+    /// The number of ids of each day.
+    counts: OrdMap<u16, usize>,
+    today: u16,
 }
 
 /// Days since 1970, clamped.
@@ -28,48 +32,53 @@ fn day_of(at: Timestamp) -> u16 {
     u16::try_from(at.as_millis().max(0) / DAY_MS).unwrap_or(u16::MAX)
 }
 
-fn hash(product: &ProductId, event_id: &str) -> Hash {
+fn hash(product: &ProductId, event_id: &str) -> IdHash {
     let name = [product.as_str().as_bytes(), &[0], event_id.as_bytes()].concat();
     let digest = Digest::of("event id", &name);
     digest.0.first_chunk().copied().expect("a digest is longer")
 }
 
-fn is_remembered(ingested: u16, today: u16) -> bool {
-    today.saturating_sub(ingested) <= EVENT_ID_DAYS
-}
-
 impl SeenIds {
+    /// The number of ids that have not expired.
     pub(super) fn len(&self) -> usize {
-        self.days.len()
+        self.counts.range(self.first_live_day()..).map(|(_, count)| count).sum()
+    }
+
+    pub(super) fn first_live_day(&self) -> u16 {
+        self.today.saturating_sub(EVENT_ID_DAYS)
     }
 
     /// Records an id; false if it is a duplicate within the retention period.
     pub(super) fn note(&mut self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
-        let (hash, today) = (hash(product, event_id), day_of(at));
-        if self.days.get(&hash).is_some_and(|day| is_remembered(*day, today)) {
-            return false;
+        self.advance(at);
+        let hash = hash(product, event_id);
+        let is_new = self.days.get(TABLE, &hash).is_none_or(|day| day < self.first_live_day());
+        if is_new {
+            self.insert(hash, self.today);
         }
-        self.days.insert(hash, today);
-        self.sweep(at, EVENT_IDS_SWEPT);
-        true
+        is_new
     }
 
-    /// Scans the next `count` ids and removes expired ones. An expired id is ignored even before it is removed.
-    pub(super) fn sweep(&mut self, at: Timestamp, count: usize) {
-        let today = day_of(at);
-        let ahead = self.days.range((Bound::Excluded(self.swept), Bound::Unbounded));
-        let scanned: Vec<(Hash, u16)> = ahead.take(count).map(|(hash, day)| (*hash, *day)).collect();
-        self.swept = scanned.last().map_or([0; HASH_BYTES], |(hash, _)| *hash);
-        for (hash, _) in scanned.iter().filter(|(_, day)| !is_remembered(*day, today)) {
-            self.days.remove(hash);
+    /// Expires the ids that are too old at `at`.
+    pub(super) fn advance(&mut self, at: Timestamp) {
+        self.today = self.today.max(day_of(at));
+        let first = self.first_live_day();
+        if self.counts.get_min().is_some_and(|(oldest, _)| *oldest < first) {
+            self.counts = self.counts.range(first..).map(|(day, count)| (*day, *count)).collect();
+            self.days.retain(TABLE, |day| *day >= first);
         }
     }
 
-    /// All of them as 16 bytes each: hash and day.
+    fn insert(&mut self, hash: IdHash, day: u16) {
+        self.days.insert(TABLE, hash, day);
+        *self.counts.entry(day).or_default() += 1;
+    }
+
+    /// Those that have not expired, as 16 bytes each: hash and day.
     pub(super) fn rows(&self) -> impl Iterator<Item = [u8; HASH_BYTES + 2]> {
-        self.days.iter().map(|(hash, day)| {
+        self.days.range(TABLE, None).filter(|(_, day)| *day >= self.first_live_day()).map(|(hash, day)| {
             let mut row = [0; HASH_BYTES + 2];
-            row[..HASH_BYTES].copy_from_slice(hash);
+            row[..HASH_BYTES].copy_from_slice(&hash);
             row[HASH_BYTES..].copy_from_slice(&day.to_be_bytes());
             row
         })
@@ -77,8 +86,9 @@ impl SeenIds {
 
     pub(super) fn restore(&mut self, row: &[u8; HASH_BYTES + 2]) {
         let (hash, day) = row.split_first_chunk::<HASH_BYTES>().expect("a row is longer");
-        let day = day.first_chunk().copied().expect("two bytes are left");
-        self.days.insert(*hash, u16::from_be_bytes(day));
+        let day = u16::from_be_bytes(day.first_chunk().copied().expect("two bytes are left"));
+        self.today = self.today.max(day);
+        self.insert(*hash, day);
     }
 }
 
@@ -103,22 +113,14 @@ mod tests {
     }
 
     #[test]
-    fn expired_ids_are_removed_faster_than_new_ones_arrive() {
+    fn expired_ids_are_not_counted_or_listed_and_take_no_memory() {
         let os = ProductId::new("os").unwrap();
         let mut ids = SeenIds::default();
-        (0..10_000).for_each(|number| assert!(ids.note(&os, &format!("old {number}"), on_day(20_000))));
-        (0..10_000).for_each(|number| assert!(ids.note(&os, &format!("new {number}"), on_day(20_100))));
-        assert!(ids.len() <= 10_000 + EVENT_IDS_SWEPT, "{} are left", ids.len());
-    }
-
-    #[test]
-    fn expired_ids_are_removed_without_new_events() {
-        let os = ProductId::new("os").unwrap();
-        let mut ids = SeenIds::default();
-        (0..1_000).for_each(|number| assert!(ids.note(&os, &format!("old {number}"), on_day(20_000))));
-        (0..10).for_each(|_| ids.sweep(on_day(20_030), 300));
-        assert_eq!(ids.len(), 1_000, "all of them may still be repeated");
-        (0..5).for_each(|_| ids.sweep(on_day(20_031), 300));
-        assert_eq!(ids.len(), 0);
+        (0..1_000).for_each(|number| assert!(ids.note(&os, &format!("e{number}"), on_day(20_000 + number / 750))));
+        let all_bytes = ids.days.unstored_bytes();
+        for (day, left) in [(20_030, 1_000), (20_031, 250), (20_032, 0)] {
+            ids.advance(on_day(day));
+            assert_eq!((ids.len(), ids.rows().count(), ids.days.unstored_bytes()), (left, left, all_bytes * left / 1_000));
+        }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Sightings reach the evidence later than events, so a check counts only if it was made after the last outcome was ingested.
 
+use std::sync::Arc;
+
 use tidegate_model::{Catalog, ReleaseId, Span, Timestamp};
 
 use super::trial::Trial;
@@ -44,17 +46,17 @@ impl Health {
         }
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
         let message = format!("it reported success, and then checked in with {runs}");
-        Some(check.event(&release, Some(trial), ("fell-back", EventKind::RolledBackLocally), message))
+        Some(check.event(&release, Some(&trial), ("fell-back", EventKind::RolledBackLocally), message))
     }
 
     /// A release that the device has installed successfully, and that is newer than what it runs according to the check.
-    fn contradicted_success(&self, check: &Check<'_>) -> Option<(ReleaseId, &Trial, Timestamp)> {
+    fn contradicted_success(&self, check: &Check<'_>) -> Option<(ReleaseId, Arc<Trial>, Timestamp)> {
         let next = |release: &ReleaseId| check.catalog.releases().get(release)?.body.next.clone();
         // A version that was never released here is older than the release that the device was offered for it.
         let offered = || check.sighting.offered.clone().filter(|_| check.checked_at.is_some());
         let first = check.sighting.runs.as_ref().map_or_else(offered, next);
         std::iter::successors(first, next).take(STEPS_BACK_MAX).find_map(|release| {
-            let trial = self.trials.get(&release)?.devices.get(&check.sighting.device)?;
+            let trial = self.trial(&release, &check.sighting.device)?;
             let (installed_at, failed_at) = trial.lifetime()?;
             failed_at.is_none().then_some((release, trial, installed_at))
         })
@@ -64,24 +66,25 @@ impl Health {
     /// not enough: some updaters keep checking while their restart is pending.
     fn implied_fallback(&self, check: &Check<'_>) -> Option<Event> {
         let release = check.sighting.offered.as_ref().filter(|_| check.checked_at.is_some())?;
-        let trial = self.trials.get(release)?.devices.get(&check.sighting.device)?;
+        let trial = self.trial(release, &check.sighting.device)?;
         let rebooted_at = trial.rebooted_at.filter(|at| check.is_after(release, *at))?;
         let message = "it restarted into the release, but checked in with its previous version and tried again".to_owned();
         // Clearing a device's failures removes the last outcome, so only the restart tells one fallback from the next.
         let prefix = format!("fell-back-at-restart/{}", rebooted_at.as_millis());
         (trial.reported_at? >= rebooted_at.plus(check.margin(release)))
-            .then(|| check.event(release, Some(trial), (&prefix, EventKind::RolledBackLocally), message))
+            .then(|| check.event(release, Some(&trial), (&prefix, EventKind::RolledBackLocally), message))
     }
 
     /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.
     fn implied_success(&self, check: &Check<'_>) -> Option<Event> {
         let runs = check.sighting.runs.as_ref()?;
-        let trial = self.trials.get(runs).and_then(|trials| trials.devices.get(&check.sighting.device));
+        Attribution::open_stage(&check.catalog.releases().get(runs)?.body, check.at)?;
+        let trial = self.trial(runs, &check.sighting.device);
+        let trial = trial.as_deref();
         let last = trial.and_then(|trial| trial.outcomes.last());
         if trial.and_then(Trial::lifetime).is_some() || last.is_some_and(|last| !check.is_after(runs, last.ingested.at)) {
             return None;
         }
-        Attribution::open_stage(&check.catalog.releases().get(runs)?.body, check.at)?;
         let message = "it reported no success, but checked in with this release".to_owned();
         Some(check.event(runs, trial, ("arrived", EventKind::Succeeded), message))
     }

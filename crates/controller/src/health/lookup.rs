@@ -9,7 +9,7 @@ impl Health {
     /// The device's latest sighting, if any.
     #[must_use]
     pub fn last_sighting(&self, product: &ProductId, device: &DeviceKey) -> Option<Sighting> {
-        let seen = self.seen.get(product)?.get(device)?;
+        let seen = self.device(product, device)?;
         Some(Sighting {
             product: product.clone(),
             device: device.clone(),
@@ -23,9 +23,9 @@ impl Health {
     /// Whether the device's last attempt at this bundle failed and has not been cleared.
     #[must_use]
     pub fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        let own = self.trials.values().filter(|trials| trials.product == *product && trials.bundle == *bundle);
-        let mut outcomes = own.filter_map(|trials| trials.devices.get(device)?.outcomes.last());
-        outcomes.any(|outcome| outcome.ending.is_failure())
+        let own = self.trials.iter().filter(|(_, trials)| trials.product == *product && trials.bundle == *bundle);
+        let mut trials = own.filter_map(|(release, _)| self.trial(release, device));
+        trials.any(|trial| trial.outcomes.last().is_some_and(|outcome| outcome.ending.is_failure()))
     }
 }
 

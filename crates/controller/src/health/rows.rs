@@ -1,6 +1,7 @@
 //! Serializes and restores evidence as rows.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 
@@ -60,27 +61,20 @@ pub struct SeenRow {
 impl Health {
     /// All evidence, except the gate state derived from catalog changes.
     pub fn rows(&self) -> impl Iterator<Item = HealthRow> + '_ {
-        let seen = self.seen.iter().flat_map(|(product, devices)| {
-            devices.iter().map(|(device, seen)| {
-                HealthRow::Seen(SeenRow {
-                    product: product.clone(),
-                    device: device.clone(),
-                    at: seen.at,
-                    attributes: seen.facts.attributes.clone(),
-                    tags: seen.facts.tags.clone(),
-                    runs: seen.runs.clone(),
-                    offered: seen.offered.clone(),
-                    offered_at: seen.offered_at,
-                    crashed_at: seen.crashed_at,
-                })
+        let seen = self.device_tables.keys().flat_map(|product| {
+            self.devices(product, None).map(|(device, seen)| {
+                let Seen { at, facts, runs, offered, offered_at, crashed_at } = Arc::unwrap_or_clone(seen);
+                let (product, SeenFacts { attributes, tags }) = (product.clone(), Arc::unwrap_or_clone(facts));
+                HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at })
             })
         });
         let roll_backs = self.roll_backs.iter().cloned();
         let releases = self.trials.iter().flat_map(|(release, trials)| {
             let codes =
                 trials.codes.iter().map(|(code, reported)| HealthRow::Code(release.clone(), code.clone(), reported.clone()));
-            let devices = trials.devices.iter();
-            let devices = devices.map(|(device, trial)| HealthRow::Trial(release.clone(), device.clone(), trial.clone()));
+            let devices = self
+                .attempts(release)
+                .map(|(device, trial)| HealthRow::Trial(release.clone(), device, Arc::unwrap_or_clone(trial)));
             let own = HealthRow::Release(release.clone(), trials.product.clone(), trials.bundle.clone());
             let forgotten = trials.forgotten.iter();
             let forgotten = forgotten.map(|(stage, counted)| HealthRow::Forgotten(release.clone(), stage, *counted));
@@ -95,7 +89,7 @@ impl Health {
             .chain(self.crashes.stats.iter().map(|(release, stats)| HealthRow::Troubles(release.clone(), stats.clone())))
     }
 
-    /// Restores one row.
+    /// Restores one row. No device or attempt may occur twice.
     ///
     /// # Errors
     /// The row refers to a release whose own row has not been restored.
@@ -108,17 +102,17 @@ impl Health {
             HealthRow::Id(id) => self.ids.restore(&id),
             HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at }) => {
                 self.versions.restore_device(&product, runs.as_ref());
-                let facts = super::intern(&mut self.shared_facts, SeenFacts { attributes, tags });
-                let seen = Seen { at, facts, runs, offered, offered_at, crashed_at };
+                let seen = Seen { at, facts: Arc::new(SeenFacts { attributes, tags }), runs, offered, offered_at, crashed_at };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
-                let is_new = self.seen.entry(product).or_default().insert(device, seen).is_none();
-                self.seen_total += usize::from(is_new);
+                let table = self.ensure_device_table(&product);
+                self.tables.devices.insert(table, device, Arc::new(seen));
+                self.seen_total += 1;
             }
             HealthRow::RollBack(product, bundle, device) => {
                 self.roll_backs.insert((product, bundle, device));
             }
             HealthRow::Release(release, product, bundle) => {
-                self.trials.insert(release, Trials::new(product, bundle));
+                self.trials.insert(release, Trials::new(product, bundle, self.tables.create()));
             }
             HealthRow::Code(release, code, reports) => {
                 self.restored(&release)?.codes.insert(code, reports);
@@ -127,8 +121,10 @@ impl Health {
                 let last_failure = trial.last_failure();
                 let trials = self.restored(&release)?;
                 trials.totals.note(None, Counted::of(&trial));
-                let is_new = trials.devices.insert(device.clone(), trial).is_none();
-                self.trials_total += usize::from(is_new);
+                trials.devices += 1;
+                let table = trials.table;
+                self.tables.attempts.insert(table, device.clone(), Arc::new(trial));
+                self.trials_total += 1;
                 if let Some(last) = last_failure {
                     self.failed_trials.insert((release, device), last);
                 }

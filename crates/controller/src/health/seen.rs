@@ -10,17 +10,19 @@ use crate::limits;
 
 /// The latest sighting of a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
-    pub(crate) at: Timestamp,
-    pub(crate) facts: Arc<SeenFacts>,
+pub struct Seen {
+    /// When it was last seen.
+    pub at: Timestamp,
+    /// What it reported then.
+    pub facts: Arc<SeenFacts>,
     /// The installed release, if reported.
-    pub(crate) runs: Option<ReleaseId>,
+    pub runs: Option<ReleaseId>,
     /// The release that it was offered last.
-    pub(crate) offered: Option<ReleaseId>,
+    pub offered: Option<ReleaseId>,
     /// When that release was first offered; absent in older stored formats.
-    pub(crate) offered_at: Option<Timestamp>,
+    pub offered_at: Option<Timestamp>,
     /// Its last crash that counted in the comparison between releases.
-    pub(crate) crashed_at: Option<Timestamp>,
+    pub crashed_at: Option<Timestamp>,
 }
 
 impl Seen {
@@ -31,13 +33,22 @@ impl Seen {
 }
 
 /// Reported attributes and tags.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SeenFacts {
-    pub(crate) attributes: Vec<(String, String)>,
-    pub(crate) tags: BTreeSet<String>,
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SeenFacts {
+    /// Attributes, ordered by name.
+    pub attributes: Vec<(String, String)>,
+    /// Tags.
+    pub tags: BTreeSet<String>,
 }
 
 impl SeenFacts {
+    /// Whether they equal [`Self::of`] the sighting.
+    pub(super) fn are_those_of(&self, sighting: &Sighting) -> bool {
+        let attributes = self.attributes.iter().map(|(name, value)| (name, value));
+        attributes.eq(sighting.attributes.iter().take(limits::SIGHTED_FACTS_MAX))
+            && self.tags.iter().eq(sighting.tags.iter().take(limits::SIGHTED_FACTS_MAX))
+    }
+
     pub(super) fn of(sighting: &Sighting) -> Self {
         let attributes = sighting.attributes.iter().take(limits::SIGHTED_FACTS_MAX);
         Self {

@@ -1,5 +1,7 @@
 //! A state machine and its controller on a virtual clock.
 
+mod store;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_controller::{Controller, Event, EventKind, Health, IngestResult, Progress, Sighting, explain};
@@ -14,6 +16,8 @@ use tidegate_model::{
 };
 
 pub const HOUR: u64 = 3_600;
+pub use self::store::Store;
+
 pub const START: Timestamp = Timestamp::from_secs(1_767_225_600);
 
 pub fn release_id(id: &str) -> ReleaseId {
@@ -127,6 +131,8 @@ pub const ADVANCE: Verb = Verb::Advance { domain: None };
 pub struct Runner {
     pub state: State,
     pub health: Health,
+    pub store: Store,
+    passes: u64,
     pub now: Timestamp,
     pub controller: Controller,
     index: u64,
@@ -143,6 +149,8 @@ impl Runner {
         let mut runner = Self {
             state,
             health: Health::new(),
+            store: Store::default(),
+            passes: 0,
             now: START,
             controller: Controller::default(),
             index: 0,
@@ -197,6 +205,11 @@ impl Runner {
 
     /// The commands that are due. Asserts that a new controller, which reads every device, agrees with the running one.
     pub fn due(&mut self) -> Vec<Command> {
+        // Every test thus reads a mix of stored and unstored rows.
+        self.passes += 1;
+        if self.passes.is_multiple_of(3) {
+            self.store.flush(&mut self.health);
+        }
         let (state, health, now) = (&self.state, &self.health, self.now);
         let mut new = Controller::default();
         let commands = self.controller.due(state, health, now);
@@ -210,6 +223,11 @@ impl Runner {
             assert!(has_leases || running == new, "{running:?} != {new:?}");
         }
         commands
+    }
+
+    /// Starts again without evidence, and returns what there was.
+    pub fn lose_evidence(&mut self) -> (Health, Store) {
+        (std::mem::take(&mut self.health), std::mem::take(&mut self.store))
     }
 
     pub fn next_due(&mut self) -> Option<Timestamp> {

@@ -1,0 +1,105 @@
+//! Sorted tables whose recently written rows are in memory, on top of an immutable view of the others.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::sync::Arc;
+
+use imbl::OrdMap;
+
+/// Names a table on this node. A dropped table's id is not reused, so its stored rows can be deleted later.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TableId(pub u64);
+
+/// An immutable view of stored tables. A read that fails returns no rows, and clears [`Self::is_intact`].
+pub trait StoredTables<K, V>: Send + Sync {
+    /// One row.
+    fn get(&self, table: TableId, key: &K) -> Option<V>;
+
+    /// The rows from `first` on, or all of them, in key order.
+    fn range(&self, table: TableId, first: Option<&K>) -> Box<dyn Iterator<Item = (K, V)> + '_>;
+
+    /// False once a read has failed.
+    fn is_intact(&self) -> bool;
+}
+
+/// The approximate memory of a key or value, including what it owns.
+pub(super) trait Weight {
+    fn bytes(&self) -> usize;
+}
+
+/// A clone is a cheap snapshot.
+#[derive(Clone)]
+pub(super) struct Layered<K, V> {
+    unstored: OrdMap<TableId, OrdMap<K, V>>,
+    unstored_bytes: usize,
+    stored: Option<Arc<dyn StoredTables<K, V>>>,
+}
+
+impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
+    pub(super) fn get(&self, table: TableId, key: &K) -> Option<V> {
+        let unstored = self.unstored.get(&table).and_then(|rows| rows.get(key));
+        unstored.cloned().or_else(|| self.stored.as_ref()?.get(table, key))
+    }
+
+    pub(super) fn insert(&mut self, table: TableId, key: K, value: V) {
+        let key_bytes = key.bytes();
+        self.unstored_bytes += key_bytes + value.bytes();
+        let replaced = self.unstored.entry(table).or_default().insert(key, value);
+        self.unstored_bytes -= replaced.map_or(0, |value| key_bytes + value.bytes());
+    }
+
+    /// The rows from `first` on, or all of them, in key order.
+    pub(super) fn range(&self, table: TableId, first: Option<K>) -> impl Iterator<Item = (K, V)> + '_ {
+        let mut stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref())).into_iter().flatten().peekable();
+        let bounds = (first.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Included), std::ops::Bound::Unbounded);
+        let mut unstored = self.unstored.get(&table).map(|rows| rows.range(bounds)).into_iter().flatten().peekable();
+        std::iter::from_fn(move || {
+            let order = match (unstored.peek(), stored.peek()) {
+                (Some((new, _)), Some((old, _))) => (*new).cmp(old),
+                (Some(_), None) => Ordering::Less,
+                (None, _) => Ordering::Greater,
+            };
+            let old = if order.is_ge() { stored.next() } else { None };
+            if order.is_le() { unstored.next().map(|(key, value)| (key.clone(), value.clone())) } else { old }
+        })
+    }
+
+    /// Frees the memory of the rows that are not `is_live`. Readers must ignore such rows, because stored ones remain.
+    pub(super) fn retain(&mut self, table: TableId, is_live: impl Fn(&V) -> bool) {
+        for (key, value) in self.unstored.remove(&table).into_iter().flatten() {
+            self.unstored_bytes -= key.bytes() + value.bytes();
+            if is_live(&value) {
+                self.insert(table, key, value);
+            }
+        }
+    }
+
+    pub(super) fn unstored(&self) -> impl Iterator<Item = (TableId, &K, &V)> {
+        self.unstored.iter().flat_map(|(table, rows)| rows.iter().map(|(key, value)| (*table, key, value)))
+    }
+
+    pub(super) fn unstored_bytes(&self) -> usize {
+        self.unstored_bytes
+    }
+
+    pub(super) fn is_intact(&self) -> bool {
+        self.stored.as_ref().is_none_or(|stored| stored.is_intact())
+    }
+
+    /// Tables whose rows are all in `stored`.
+    pub(super) fn on(stored: Arc<dyn StoredTables<K, V>>) -> Self {
+        Self { stored: Some(stored), ..Self::default() }
+    }
+}
+
+impl<K, V> Default for Layered<K, V> {
+    fn default() -> Self {
+        Self { unstored: OrdMap::new(), unstored_bytes: 0, stored: None }
+    }
+}
+
+impl<K, V> fmt::Debug for Layered<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Layered").field("unstored_bytes", &self.unstored_bytes).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,180 @@
+//! The part of the evidence that grows with the fleet: devices, attempts and event ids.
+//!
+//! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::unstored`],
+//! [`Health::set_stored`]). No result depends on whether or when it does.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use imbl::Vector;
+use tidegate_model::DeviceKey;
+
+use super::Health;
+pub use super::ids::IdHash;
+use super::layered::{Layered, Weight};
+pub use super::layered::{StoredTables, TableId};
+pub use super::seen::{Seen, SeenFacts};
+use super::trial::Trial;
+use crate::limits::ROW_CHANGES_MAX;
+
+/// What the allocator and a half-full tree node add to a row or a string.
+const OVERHEAD_BYTES: usize = 48;
+
+/// A row that is only in memory.
+#[derive(Clone, Copy, Debug)]
+pub enum UnstoredRow<'a> {
+    /// An event id, with its day of ingestion.
+    Id(TableId, &'a IdHash, u16),
+    /// A device, in the table of its product.
+    Device(TableId, &'a DeviceKey, &'a Seen),
+    /// An attempt, in the table of its release.
+    Attempt(TableId, &'a DeviceKey, &'a Trial),
+}
+
+/// Tells which stored rows neither this version of the evidence nor a later one reads.
+#[derive(Clone, Debug, Default)]
+pub struct Garbage {
+    live: BTreeSet<TableId>,
+    /// Tables after this one did not exist yet.
+    last: TableId,
+    first_live_day: u16,
+}
+
+impl Garbage {
+    /// Whether a table of devices or attempts was dropped.
+    #[must_use]
+    pub fn has_table(&self, table: TableId) -> bool {
+        table <= self.last && !self.live.contains(&table)
+    }
+
+    /// Whether the event ids of this day have expired.
+    #[must_use]
+    pub fn has_day(&self, day: u16) -> bool {
+        day < self.first_live_day
+    }
+}
+
+/// The keys of changed rows, by table.
+pub(crate) type Changes<'a> = BTreeMap<TableId, BTreeSet<&'a DeviceKey>>;
+
+/// Devices and attempts, and a log of the keys that were written last.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tables {
+    pub(super) devices: Layered<DeviceKey, Arc<Seen>>,
+    pub(super) attempts: Layered<DeviceKey, Arc<Trial>>,
+    last: TableId,
+    changes: Vector<(TableId, DeviceKey)>,
+    /// The number of changes so far, including those that have left the log.
+    version: u64,
+    /// Shared by clones. Versions of different lineages cannot be compared.
+    lineage: Arc<()>,
+}
+
+impl Tables {
+    pub(super) fn create(&mut self) -> TableId {
+        self.last.0 += 1;
+        self.last
+    }
+
+    pub(super) fn put_device(&mut self, table: TableId, key: &DeviceKey, seen: Seen) {
+        self.devices.insert(table, key.clone(), Arc::new(seen));
+        self.log_change(table, key);
+    }
+
+    pub(super) fn put_attempt(&mut self, table: TableId, key: &DeviceKey, trial: Trial) {
+        self.attempts.insert(table, key.clone(), Arc::new(trial));
+        self.log_change(table, key);
+    }
+
+    fn log_change(&mut self, table: TableId, key: &DeviceKey) {
+        self.version += 1;
+        self.changes.push_back((table, key.clone()));
+        if self.changes.len() > ROW_CHANGES_MAX {
+            self.changes.pop_front();
+        }
+    }
+}
+
+impl Health {
+    /// The approximate memory of the rows that [`Self::unstored`] returns.
+    #[must_use]
+    pub fn unstored_bytes(&self) -> usize {
+        self.ids.days.unstored_bytes() + self.tables.devices.unstored_bytes() + self.tables.attempts.unstored_bytes()
+    }
+
+    /// The rows written since [`Self::set_stored`], ordered by variant, table and key.
+    pub fn unstored(&self) -> impl Iterator<Item = UnstoredRow<'_>> {
+        let ids = self.ids.days.unstored().map(|(table, id, day)| UnstoredRow::Id(table, id, *day));
+        let devices = self.tables.devices.unstored().map(|(table, key, seen)| UnstoredRow::Device(table, key, seen));
+        let attempts = self.tables.attempts.unstored().map(|(table, key, trial)| UnstoredRow::Attempt(table, key, trial));
+        ids.chain(devices).chain(attempts)
+    }
+
+    /// Reads all rows from `stored` from now on. It must contain the previous store's rows, updated with [`Self::unstored`].
+    pub fn set_stored<S>(&mut self, stored: Arc<S>)
+    where
+        S: StoredTables<IdHash, u16> + StoredTables<DeviceKey, Arc<Seen>> + StoredTables<DeviceKey, Arc<Trial>> + 'static,
+    {
+        self.ids.days = Layered::on(stored.clone());
+        self.tables.devices = Layered::on(stored.clone());
+        self.tables.attempts = Layered::on(stored);
+    }
+
+    /// False once a read from the store has failed. Nothing that was computed from the evidence may then be used.
+    #[must_use]
+    pub fn is_intact(&self) -> bool {
+        self.ids.days.is_intact() && self.tables.devices.is_intact() && self.tables.attempts.is_intact()
+    }
+
+    /// The stored rows that may be deleted.
+    #[must_use]
+    pub fn garbage(&self) -> Garbage {
+        let live = self.device_tables.values().copied().chain(self.trials.values().map(|trials| trials.table)).collect();
+        Garbage { live, last: self.tables.last, first_live_day: self.ids.first_live_day() }
+    }
+
+    /// The rows written since `earlier`, which is a clone that has not been changed. `None` if they are not known: it is too old, or
+    /// unrelated.
+    pub(crate) fn changes_since(&self, earlier: &Self) -> Option<Changes<'_>> {
+        let (now, then) = (&self.tables, &earlier.tables);
+        let count = now.version.checked_sub(then.version).filter(|_| Arc::ptr_eq(&now.lineage, &then.lineage))?;
+        let first = now.changes.len().checked_sub(usize::try_from(count).ok()?)?;
+        let mut changes = Changes::new();
+        for (table, key) in (first..now.changes.len()).map(|index| &now.changes[index]) {
+            changes.entry(*table).or_default().insert(key);
+        }
+        Some(changes)
+    }
+}
+
+impl Weight for DeviceKey {
+    fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + self.as_str().len()
+    }
+}
+
+impl Weight for Arc<Seen> {
+    fn bytes(&self) -> usize {
+        let attributes = self.facts.attributes.iter().flat_map(|(name, value)| [name, value]);
+        let texts = attributes.chain(&self.facts.tags).map(|text| OVERHEAD_BYTES + text.len());
+        size_of::<Seen>() + size_of::<SeenFacts>() + 3 * OVERHEAD_BYTES + texts.sum::<usize>()
+    }
+}
+
+impl Weight for Arc<Trial> {
+    fn bytes(&self) -> usize {
+        size_of::<Trial>() + 3 * OVERHEAD_BYTES + size_of_val(&self.outcomes[..]) + size_of_val(&self.failures[..])
+    }
+}
+
+impl Weight for IdHash {
+    fn bytes(&self) -> usize {
+        2 * size_of::<Self>()
+    }
+}
+
+impl Weight for u16 {
+    fn bytes(&self) -> usize {
+        2 * size_of::<Self>()
+    }
+}

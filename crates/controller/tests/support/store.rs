@@ -1,0 +1,65 @@
+//! A store for the rows of the evidence, in memory.
+
+use std::sync::Arc;
+
+use imbl::OrdMap;
+use tidegate_controller::Health;
+use tidegate_controller::health::rows::Trial;
+use tidegate_controller::health::tables::{IdHash, Seen, StoredTables, TableId, UnstoredRow};
+use tidegate_model::DeviceKey;
+
+#[derive(Clone, Default)]
+pub struct Store {
+    ids: OrdMap<(TableId, IdHash), u16>,
+    devices: OrdMap<(TableId, DeviceKey), Arc<Seen>>,
+    attempts: OrdMap<(TableId, DeviceKey), Arc<Trial>>,
+}
+
+impl Store {
+    /// Moves the rows of `health` here.
+    pub fn flush(&mut self, health: &mut Health) {
+        for row in health.unstored() {
+            match row {
+                UnstoredRow::Id(table, id, day) => drop(self.ids.insert((table, *id), day)),
+                UnstoredRow::Device(table, key, seen) => drop(self.devices.insert((table, key.clone()), Arc::new(seen.clone()))),
+                UnstoredRow::Attempt(table, key, trial) => {
+                    drop(self.attempts.insert((table, key.clone()), Arc::new(trial.clone())))
+                }
+            }
+        }
+        health.set_stored(Arc::new(self.clone()));
+    }
+
+    /// Deletes what `health` calls garbage, and returns the number of rows left. The next flush makes it visible.
+    pub fn compact(&mut self, health: &Health) -> usize {
+        let garbage = health.garbage();
+        self.ids = self.ids.clone().into_iter().filter(|(_, day)| !garbage.has_day(*day)).collect();
+        self.devices = self.devices.clone().into_iter().filter(|((table, _), _)| !garbage.has_table(*table)).collect();
+        self.attempts = self.attempts.clone().into_iter().filter(|((table, _), _)| !garbage.has_table(*table)).collect();
+        self.ids.len() + self.devices.len() + self.attempts.len()
+    }
+}
+
+macro_rules! stored_tables {
+    ($field:ident, $key:ty, $value:ty) => {
+        impl StoredTables<$key, $value> for Store {
+            fn get(&self, table: TableId, key: &$key) -> Option<$value> {
+                self.$field.get(&(table, key.to_owned())).cloned()
+            }
+
+            fn range(&self, table: TableId, first: Option<&$key>) -> Box<dyn Iterator<Item = ($key, $value)> + '_> {
+                let first = first.cloned();
+                let rows = self.$field.iter().filter(move |((of, key), _)| *of == table && Some(key) >= first.as_ref());
+                Box::new(rows.map(|((_, key), value)| (key.to_owned(), value.to_owned())))
+            }
+
+            fn is_intact(&self) -> bool {
+                true
+            }
+        }
+    };
+}
+
+stored_tables!(ids, IdHash, u16);
+stored_tables!(devices, DeviceKey, Arc<Seen>);
+stored_tables!(attempts, DeviceKey, Arc<Trial>);

@@ -160,3 +160,10 @@ pub const ARCHIVE_CURSORS_MAX: usize = 256;
 
 /// Size of a file's piece list, which must fit in one peer message. A larger one is rejected.
 pub const PIECE_LIST_BYTES_MAX: u64 = 1536 * 1024;
+
+/// Target size of a file of the scratch store. A compaction rewrites a few of them.
+pub const SCRATCH_TABLE_BYTES: u64 = 8 * 1024 * 1024;
+/// Writes to the scratch store that are not compacted yet. Every read may consult each of them, so the writer then waits.
+pub const SCRATCH_RUNS_MAX: usize = 16;
+/// Files that the scratch store keeps open. It reopens others as needed.
+pub const SCRATCH_OPEN_FILES_MAX: usize = 256;

@@ -7,3 +7,4 @@ mod disk_full;
 mod driver;
 mod log_conformance;
 mod power_loss;
+mod scratch;

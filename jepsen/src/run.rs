@@ -127,7 +127,9 @@ async fn detect_stalls(world: Arc<World>) {
 /// Node settings, varied by seed. The guarantees must hold for all of them.
 fn configuration(seed: u64) -> String {
     let snapshots = [300, 2_000, 20_000][usize::try_from(seed % 3).expect("small")];
-    format!("insecure = true\nstorage.segment_bytes = 1048576\nstorage.snapshot_entries = {snapshots}\n")
+    format!(
+        "insecure = true\nstorage.segment_bytes = 1048576\nstorage.fleet_cache_bytes = 65536\nstorage.snapshot_entries = {snapshots}\n"
+    )
 }
 
 /// Panics in the logs of all processes. Ignores sled, which panics on disk errors; the node catches those.

@@ -149,6 +149,9 @@ impl Frozen for FrozenEvents {
             }
             write(self.row_out(row))?;
         }
+        if !self.health.is_intact() {
+            return Err(io::Error::other("cannot read the fleet store"));
+        }
         self.webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone())))?;
         self.registers.rows().try_for_each(|register| write(Kind::Register(register)))?;
         if ids.is_empty() { Ok(()) } else { write(Kind::Ids(storage::EventIds { ids: ids.into() })) }
@@ -208,10 +211,12 @@ impl FrozenEvents {
     }
 }
 
-/// Decodes what [`FrozenEvents`] wrote. Rejects snapshots of other clusters.
+/// Decodes what [`FrozenEvents`] wrote. Rejects snapshots of other clusters. `flush` is called after each record, and may move the
+/// rows to disk.
 pub(crate) fn decode_snapshot(
     records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
     cluster_id: u128,
+    flush: &mut dyn FnMut(&mut Health),
 ) -> Result<FrozenEvents, InstallError> {
     let (mut health, mut webhooks, mut header) = (Health::new(), WebhookStates::new(), None);
     let mut registers = Registers::default();
@@ -232,6 +237,7 @@ pub(crate) fn decode_snapshot(
                 rows_in(evidence).and_then(|rows| rows.into_iter().try_for_each(|row| health.restore(row))).map_err(invalid)?
             }
         }
+        flush(&mut health);
     }
     let (log_time, epoch) = header.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
     Ok(FrozenEvents { health, webhooks, registers, log_time, cluster_id, epoch })
@@ -321,11 +327,11 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
 }
 
 /// An absent release is stored as the empty string.
-fn release_out(release: Option<&ReleaseId>) -> String {
+pub(crate) fn release_out(release: Option<&ReleaseId>) -> String {
     release.map(ReleaseId::to_string).unwrap_or_default()
 }
 
-fn release_in(release: &str) -> Result<Option<ReleaseId>, String> {
+pub(crate) fn release_in(release: &str) -> Result<Option<ReleaseId>, String> {
     Some(release).filter(|release| !release.is_empty()).map(ReleaseId::new).transpose().map_err(describe)
 }
 
@@ -396,6 +402,11 @@ fn code_in(code: storage::FailureCode) -> Result<HealthRow, String> {
 }
 
 fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage::Attempt {
+    storage::Attempt { release: release.to_string(), device: device.to_string(), ..trial_out(trial) }
+}
+
+/// An attempt without its release and device.
+pub(crate) fn trial_out(trial: Trial) -> storage::Attempt {
     let outcome = |outcome: Outcome| storage::AttemptOutcome {
         ending: match outcome.ending {
             Ending::Succeeded => InstallEventKind::Succeeded,
@@ -409,8 +420,8 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         is_download_error: outcome.is_download_error,
     };
     storage::Attempt {
-        release: release.to_string(),
-        device: device.to_string(),
+        release: String::new(),
+        device: String::new(),
         first_in: trial.first_in,
         attempted_in: trial.attempted_in,
         outcomes: trial.outcomes.into_iter().map(outcome).collect(),
@@ -425,7 +436,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
     }
 }
 
-fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
+pub(crate) fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
     let outcome = |outcome: storage::AttemptOutcome| {
         let ending = match InstallEventKind::try_from(outcome.ending) {
             Ok(InstallEventKind::Succeeded) => Ending::Succeeded,

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::archive::EventArchive;
 use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
+use crate::fleet_store::DiskUsage;
 use crate::limits::REGISTER_STALENESS_MAX;
 use crate::records::Records;
 use crate::registers;
@@ -34,6 +35,7 @@ pub struct Events {
     pub archive: Arc<EventArchive>,
     /// Devices that checked on this node and are not replicated yet.
     pub sightings: Sightings,
+    pub(crate) fleet_usage: DiskUsage,
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
     pub(crate) controller: SharedController,
@@ -56,6 +58,12 @@ impl Events {
         if self.uses_log() { self.records.replicated() } else { self.records.in_memory() }
     }
 
+    /// The size of the files that hold this node's devices, attempts and event ids.
+    #[must_use]
+    pub fn fleet_store_bytes(&self) -> u64 {
+        self.fleet_usage.bytes()
+    }
+
     /// Runs `work` on the blocking pool. Its inputs are read under the lock, so the controller never gets older ones than before.
     pub(crate) async fn with_controller<T: Send + 'static>(
         self: &Arc<Self>,
@@ -68,6 +76,8 @@ impl Events {
             // Taken out, so that a panic leaves a new controller and not a half-updated one.
             let mut controller = std::mem::take(&mut *shared);
             let result = work(&mut controller, &published.state, &service.evidence(), service.replica.now());
+            // Fails if a read of the fleet store has failed meanwhile.
+            service.replica.published()?;
             if service.replica.is_leader() {
                 *shared = controller;
             }

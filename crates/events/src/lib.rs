@@ -4,7 +4,7 @@
 //! configuration writes wait for them. An event is acknowledged once a majority has it on disk, and counts once.
 //!
 //! Any node admits an event (`admission`) and forwards it in a batch (`forward`). The leader attributes it to a rollout and proposes it
-//! (`propose`). Every node applies it to its evidence (`state`) and appends it to its `archive`. On the leader of the configuration,
+//! (`propose`). Every node applies it to its evidence (`state`), most of which is on disk (`fleet_store`), and appends it to its `archive`. On the leader of the configuration,
 //! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
 //! keep evidence in memory only (`replicate`). Start with [`Events`].
 
@@ -21,6 +21,7 @@ mod convert;
 mod discard_counter;
 mod discards;
 mod events;
+mod fleet_store;
 mod forward;
 mod json;
 pub mod limits;
@@ -38,6 +39,7 @@ mod retention;
 mod service;
 mod shared_controller;
 mod state;
+mod stored_rows;
 #[cfg(test)]
 mod tests;
 

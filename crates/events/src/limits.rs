@@ -102,3 +102,7 @@ pub const STEP_BACKOFF_MIN: Duration = Duration::from_millis(250);
 pub const STEP_BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// The controller runs at least this often, because the wall clock may jump.
 pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
+/// One in this many bytes of the fleet cache holds changed rows. When they exceed that, applying waits until they are written.
+pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
+/// One in this many bytes of the fleet cache holds blocks of files. The rest is left for older versions that readers still use.
+pub const FLEET_BLOCK_CACHE_PART: u64 = 2;

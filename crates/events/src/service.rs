@@ -13,6 +13,7 @@ use tracing::{Instrument as _, Span};
 
 use crate::archive::EventArchive;
 use crate::events::Events;
+use crate::fleet_store::{DiskUsage, FleetStore};
 use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES};
 use crate::records::Records;
 use crate::state::{EventState, Growth};
@@ -26,6 +27,8 @@ pub const DATA_DIR: &str = "events";
 pub struct EventsConfig {
     /// How many past events each node retains.
     pub archive: ArchiveBounds,
+    /// Approximate memory for devices, attempts and event ids. The rest is on disk.
+    pub fleet_cache_bytes: u64,
     /// Writes the archive while applying, instead of on a thread. The simulation has no threads.
     pub is_archive_inline: bool,
 }
@@ -40,6 +43,7 @@ pub struct EventsBuilder {
     records: Arc<Records>,
     archive: Arc<EventArchive>,
     growth: Arc<Growth>,
+    fleet_usage: DiskUsage,
 }
 
 impl EventsBuilder {
@@ -55,19 +59,24 @@ impl EventsBuilder {
     ) -> (Self, EventState) {
         let (settings, growth) = (settings(base), Arc::new(Growth::default()));
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
-        let state = EventState::new(&settings, Arc::clone(&records), Arc::clone(&replica.snapshots), Arc::clone(&growth), writer);
+        let snapshots = Arc::clone(&replica.snapshots);
+        let fleet =
+            FleetStore::new(settings.data_dir.join("fleet"), config.fleet_cache_bytes, platform.clone(), Arc::clone(&snapshots));
+        let fleet_usage = fleet.usage();
+        let state = EventState::new(&settings, Arc::clone(&records), snapshots, Arc::clone(&growth), writer, fleet);
         let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
-        (Self { settings, platform: Platform { spawner, ..platform }, replica, records, archive, growth }, state)
+        (Self { settings, platform: Platform { spawner, ..platform }, replica, records, archive, growth, fleet_usage }, state)
     }
 
     /// Starts the service on its running group. `config_peers` and `log_peers` route the requests of the two groups.
     #[must_use]
     pub fn start(self, log: Handle, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { replica, records, archive, growth, .. } = self;
+        let Self { replica, records, archive, growth, fleet_usage, .. } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
-        let events = Arc::new(Events { log, records, archive, sightings, replica, discards, controller, outgoing, incoming });
+        let events =
+            Arc::new(Events { log, records, archive, fleet_usage, sightings, replica, discards, controller, outgoing, incoming });
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
         let handle = || Arc::clone(&events);

@@ -13,6 +13,7 @@ use tidegate_replica::{Result, SnapshotStore};
 use crate::archive::ArchiveWriter;
 use crate::batch::status;
 use crate::codec::{self, Entry, FrozenEvents};
+use crate::fleet_store::FleetStore;
 use crate::limits::WEBHOOK_STATES_MAX;
 use crate::records::Records;
 
@@ -35,6 +36,7 @@ pub struct EventState {
     snapshots: Arc<SnapshotStore>,
     growth: Arc<Growth>,
     archive: ArchiveWriter,
+    fleet: FleetStore,
     /// Breaks deduplication, for tests that prove they would notice.
     #[cfg(feature = "testing")]
     pub counts_duplicates: bool,
@@ -47,6 +49,7 @@ impl EventState {
         snapshots: Arc<SnapshotStore>,
         growth: Arc<Growth>,
         archive: ArchiveWriter,
+        fleet: FleetStore,
     ) -> Self {
         Self {
             cluster_id: settings.cluster_id,
@@ -55,6 +58,7 @@ impl EventState {
             snapshots,
             growth,
             archive,
+            fleet,
             #[cfg(feature = "testing")]
             counts_duplicates: false,
         }
@@ -76,6 +80,10 @@ impl Application for EventState {
                 #[cfg(feature = "testing")]
                 let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
                 let Executed { statuses, at, before, after } = self.records.execute(index, entry);
+                // A failed read of the fleet store makes the result meaningless.
+                if self.snapshots.poison_reason().is_some() {
+                    return Bytes::new();
+                }
                 if after > before {
                     self.archive.write(before, at, payload, &statuses);
                 }
@@ -91,6 +99,16 @@ impl Application for EventState {
 
     fn publish(&mut self, _applied_index: u64) {
         self.records.notify_changed();
+        if self.is_publish_slow() {
+            // Readers keep their access meanwhile. Only this task changes the evidence.
+            let mut health = self.records.replicated();
+            self.fleet.flush(&mut health);
+            drop(self.records.change_replicated(|replicated| std::mem::replace(replicated, health)));
+        }
+    }
+
+    fn is_publish_slow(&self) -> bool {
+        self.records.with_replicated(|health| self.fleet.is_flush_due(health))
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
@@ -101,7 +119,9 @@ impl Application for EventState {
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        let frozen = codec::decode_snapshot(records, self.cluster_id)?;
+        let mut fleet = self.fleet.successor();
+        let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
+        self.fleet = fleet;
         self.archive.reached(frozen.health.arrivals());
         self.records.install(frozen);
         Ok(())

@@ -84,7 +84,7 @@ fn records_with(health: &Health, registers: Registers) -> Vec<Vec<u8>> {
 
 fn read(records: Vec<Vec<u8>>, cluster: u128) -> Result<(Health, Timestamp), String> {
     let mut records = records.into_iter().map(Ok::<_, io::Error>);
-    let read = codec::decode_snapshot(&mut records, cluster).map_err(|error| error.to_string())?;
+    let read = codec::decode_snapshot(&mut records, cluster, &mut |_| {}).map_err(|error| error.to_string())?;
     let stored: Vec<u64> = read.webhooks.values().map(|state| state.config_version).collect();
     assert!(stored.is_empty() || stored == [7], "{stored:?}");
     Ok((read.health, read.log_time))
@@ -244,7 +244,8 @@ fn snapshots_of_the_first_format_are_read() {
 #[test]
 fn snapshots_with_running_releases_are_read() {
     let records = frozen("event-state-v1-running.bin", || records(&evidence(90)));
-    let decoded = codec::decode_snapshot(&mut records.clone().into_iter().map(Ok), CLUSTER).map_err(|error| error.to_string());
+    let decoded =
+        codec::decode_snapshot(&mut records.clone().into_iter().map(Ok), CLUSTER, &mut |_| {}).map_err(|error| error.to_string());
     assert_eq!(decoded.unwrap().webhooks["ops"].config_version, 7);
     let (health, _) = read(records, CLUSTER).unwrap();
     assert_eq!(health.rows().collect::<Vec<_>>(), evidence(90).rows().map(without_offers).collect::<Vec<_>>());
@@ -354,7 +355,7 @@ fn snapshots_with_registers_are_read() {
         registers.write(index, storage::RegisterWrite { key: key.to_owned(), expected_revision: 0, value: value.into() });
     }
     let mut frozen = frozen("event-state-v1-registers.bin", || records_with(&evidence(9), registers.clone())).into_iter().map(Ok);
-    let read = codec::decode_snapshot(&mut frozen, CLUSTER).map_err(|error| error.to_string()).unwrap();
+    let read = codec::decode_snapshot(&mut frozen, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap();
     assert_eq!(read.registers, registers);
     assert_eq!(storage::DdiDevice::decode(read.registers.get("ddi/os/d1").1), Ok(device), "every field is still there");
     assert_eq!(storage::RebootGroup::decode(read.registers.get("reboot/default").1), Ok(group));

@@ -202,7 +202,7 @@ impl SnapshotStore {
         self.version.subscribe()
     }
 
-    /// Stops all serving because the log contains an entry that this build cannot apply.
+    /// Stops all serving because this node cannot apply its log: an entry is unsupported, or the state is unreadable.
     pub fn poison(&self, reason: String) {
         if self.poison.set(reason).is_ok() {
             self.poisoned.notify_waiters();

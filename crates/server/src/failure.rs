@@ -43,10 +43,10 @@ pub enum Failure {
     /// The event log failed.
     #[error("event log: {0}")]
     EventLog(#[source] Fault),
-    /// The log contains an entry that this build cannot apply.
+    /// The log contains an entry that this build cannot apply, or the fleet store is unreadable.
     #[error("{reason}")]
-    UnsupportedEntry {
-        /// Which entry, and why.
+    Poisoned {
+        /// The cause.
         reason: String,
     },
     /// A listener failed permanently.

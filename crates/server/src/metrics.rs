@@ -49,6 +49,9 @@ const GAUGES: &[Definition] = &[
     ("tidegate_event_log_applied_index", "Last applied index of the event log", |s| s.event_raft.applied_index),
     ("tidegate_event_log_is_leader", "1 on the leader of the event log", |s| (s.event_raft.role == Role::Leader).into()),
     ("tidegate_event_archive_bytes", "Size of the install event archive", |s| s.events.archive.bytes()),
+    ("tidegate_fleet_store_bytes", "Size of the files that hold devices, attempts and event ids", |s| {
+        s.events.fleet_store_bytes()
+    }),
 ];
 
 /// Each is exported with and without the suffix `_total`.

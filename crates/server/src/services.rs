@@ -101,7 +101,11 @@ impl Services {
         // Recovering the event log can take long. If this node is elected meanwhile, it must execute a forwarded pause.
         replica.start(payloads.clone(), &config_peers, &tasks);
 
-        let events_config = EventsConfig { archive: config.event_archive, is_archive_inline: !L::HAS_THREADS };
+        let events_config = EventsConfig {
+            archive: config.event_archive,
+            fleet_cache_bytes: config.fleet_cache_bytes,
+            is_archive_inline: !L::HAS_THREADS,
+        };
         let (events, application) =
             EventsBuilder::open(events_config, Arc::clone(&replica), records, &settings, with_network(log_network));
         let (settings, platform, peers) = (events.settings.clone(), events.platform.clone(), Arc::clone(&log_peers));
@@ -142,7 +146,7 @@ impl Services {
         tokio::select! {
             fault = self.config_group.failed() => Failure::Consensus(fault),
             fault = self.event_group.failed() => Failure::EventLog(fault),
-            reason = self.replica.snapshots.when_poisoned() => Failure::UnsupportedEntry { reason },
+            reason = self.replica.snapshots.when_poisoned() => Failure::Poisoned { reason },
         }
     }
 

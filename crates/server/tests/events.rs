@@ -27,7 +27,8 @@ impl Cluster {
 
     pub async fn start_all(&mut self) {
         let peers: Vec<String> = self.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
-        let more = [("cluster.bootstrap", peers.join(","))];
+        // With the smallest cache, a few dozen devices are enough to use the fleet store.
+        let more = [("cluster.bootstrap", peers.join(",")), ("storage.fleet_cache_bytes", "65536".to_owned())];
         let more = more.each_ref().map(|(key, value)| (*key, value.as_str()));
         for number in 0..3 {
             if self.nodes[number].is_none() {
@@ -77,6 +78,34 @@ fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
     numbers
         .map(|number| event(number, if number % 3 == 0 { InstallEventKind::Failed } else { InstallEventKind::Succeeded }))
         .collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
+    let mut cluster = Cluster::start().await;
+    let clients = cluster.clients(0).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    for first in (0..1_000).step_by(100) {
+        clients.record(events(first..first + 100)).await.unwrap();
+    }
+    let before = cluster.evidence(1_000).await;
+    let node = cluster.nodes[2].as_mut().unwrap();
+    let service = std::sync::Arc::clone(&node.services().events);
+    until("the rows are on disk", || service.evidence().unstored_bytes() < 16 << 10 && service.fleet_store_bytes() > 0).await;
+
+    for generation in std::fs::read_dir(cluster.dirs[2].path().join("events/fleet")).unwrap() {
+        for table in std::fs::read_dir(generation.unwrap().path().join("tables")).unwrap() {
+            // A compaction may delete the file meanwhile.
+            drop(std::fs::File::options().write(true).truncate(true).open(table.unwrap().path()));
+        }
+    }
+    assert!(service.evidence().rows().count() < before.len() && !service.evidence().is_intact());
+    assert!(node.failed().await.to_string().starts_with("cannot read the fleet store"));
+    drop(service);
+    cluster.stop(2).await;
+    cluster.start_all().await;
+    assert_eq!(cluster.evidence(1_000).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -118,6 +118,12 @@ pub const SETTINGS: &[Setting] = &[
     ),
     setting("storage.event_archive_age", Kind::Duration, Some("30d"), "retention period of the install event archive"),
     setting(
+        "storage.fleet_cache_bytes",
+        Kind::Number,
+        Some("134217728"),
+        "approximate memory for devices, attempts and event ids; the rest is read from disk",
+    ),
+    setting(
         "payloads.bucket",
         Kind::Text,
         None,

@@ -92,6 +92,7 @@ impl Validator<'_> {
         let timing = self.timing();
         let retention = self.retention();
         let event_archive = self.event_archive();
+        let fleet_cache_bytes = self.require("storage.fleet_cache_bytes", |raw| value::number(raw, 64 << 10, 1 << 40));
         let payload_cache_bytes = self.require("payloads.cache_bytes", |raw| value::number(raw, 64 << 20, 1 << 50));
         let payload_gc_grace = self.payload_gc_grace();
         let max_staleness = self.require("freshness.max_staleness", value::duration);
@@ -115,6 +116,7 @@ impl Validator<'_> {
             timing: timing?,
             retention: retention?,
             event_archive: event_archive?,
+            fleet_cache_bytes: fleet_cache_bytes?,
             payload_bucket: self.get("payloads.bucket", value::bucket),
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,

@@ -24,8 +24,6 @@ use crate::table;
 const SITES_PER_WRITE: usize = 200;
 /// Sightings per report: about 100 KiB.
 const SIGHTINGS_PER_REPORT: usize = 500;
-/// Sightings are best effort, so they are sent again while devices are missing, up to this many times.
-const SIGHTING_ROUNDS_MAX: usize = 5;
 /// How long the controller may take to fill all rosters.
 const ROSTERS_TIMEOUT: Duration = Duration::from_secs(600);
 /// The interval between reads of the whole fleet or catalog.
@@ -89,32 +87,28 @@ fn publish(site: usize) -> anyhow::Result<Command> {
     Ok(Command::Transition(Transition::new(ReleaseId::new(&sites::new_release(site))?, verb)))
 }
 
-/// Reports all devices as an edge does, which is faster than a check from each, until the leader knows them.
+/// Reports all devices as an edge does, which is faster than a check from each, and waits until the leader knows them.
 async fn report_devices(cluster: &Cluster, sites: Sites) -> anyhow::Result<()> {
     let leader = cluster.leader().await;
     let endpoint = Channel::from_shared(format!("http://{}", cluster.nodes[leader].addresses.admin))?.timeout(TIMEOUT);
     let mut edge = SnapshotServiceClient::new(endpoint.connect().await?);
     let (admin, product) = (fleet::client(cluster, &[leader], TIMEOUT), ProductId::new(PRODUCT)?);
-    let mut known = 0;
-    for _ in 0..SIGHTING_ROUNDS_MAX {
-        for first in (0..sites.devices).step_by(SIGHTINGS_PER_REPORT) {
-            let sightings = (first..sites.devices).take(SIGHTINGS_PER_REPORT).map(|device| sites.sighting(device)).collect();
-            edge.report(ReportRequest { sightings, ..ReportRequest::default() }).await.context("cannot report devices")?;
-        }
-        // The leader may still be applying them, so poll until the count stops growing.
-        loop {
-            tokio::time::sleep(READ_INTERVAL).await;
-            let versions = admin.versions(&product, None, None, Consistency::Linearizable).await?;
-            let before = std::mem::replace(&mut known, versions.now.iter().map(|count| count.devices).sum::<u64>());
-            if known >= sites.devices as u64 {
-                return Ok(());
-            }
-            if known <= before {
-                break;
-            }
-        }
+    for first in (0..sites.devices).step_by(SIGHTINGS_PER_REPORT) {
+        let sightings = (first..sites.devices).take(SIGHTINGS_PER_REPORT).map(|device| sites.sighting(device)).collect();
+        let request = ReportRequest { sightings, ..ReportRequest::default() };
+        // A busy node refuses the report and expects the edge to send it again.
+        retry(async || Ok(edge.report(request.clone()).await.map(drop)?)).await.context("cannot report devices")?;
     }
-    anyhow::bail!("only {known} of {} devices are known", sites.devices)
+    let began = Instant::now();
+    loop {
+        let versions = admin.versions(&product, None, None, Consistency::Linearizable).await?;
+        let known: u64 = versions.now.iter().map(|count| count.devices).sum();
+        if known >= sites.devices as u64 {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < TIMEOUT, "only {known} of {} devices are known after {TIMEOUT:?}", sites.devices);
+        tokio::time::sleep(READ_INTERVAL).await;
+    }
 }
 
 async fn wait_for_rosters(admin: &Client, sites: Sites) -> anyhow::Result<Vec<Roster>> {

@@ -42,6 +42,11 @@ impl Baseline {
         Clusters { ours, baseline }
     }
 
+    /// The canonical path.
+    pub fn path(&self) -> &'static Path {
+        self.path
+    }
+
     /// Its path and version.
     pub fn json(&self) -> Value {
         json!({"path": self.path.display().to_string(), "version": self.version})

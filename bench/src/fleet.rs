@@ -1,10 +1,12 @@
 //! `fleet`: measures the built-in policy against its safety targets. `tidegate-simulator` runs each rollout with the production
-//! evidence store, controller and state machine.
+//! evidence store, controller and state machine. With `--live`, [`live`] measures a real cluster instead.
+
+mod live;
 
 use std::path::PathBuf;
 use std::time::Instant;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, bail};
 use serde_json::{Map, Value, json};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::fleet;
@@ -14,27 +16,29 @@ use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
 use tidegate_simulator::targets::{Measurement, SIZES, Scenario};
 use tidegate_simulator::{Ending, Report, Symptom};
 
-use crate::{evidence, machine, table};
+use crate::{machine, table};
 
 /// Failure rates of the charted releases, in percent.
 const FAILURE_PERCENTS: [u32; 5] = [100, 50, 30, 20, 10];
 /// Fleets above this size get `--large-runs`.
 const SMALL_FLEET_MAX: u64 = 3_000;
+/// The default of `--devices` for the chart.
+const CHART_DEVICES: u64 = 3_000_000;
 
 /// Options of `fleet`.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Number of devices for the chart and for --memory.
-    #[arg(long, default_value_t = 3_000_000, value_parser = clap::value_parser!(u64).range(1..))]
-    devices: u64,
+    /// Number of devices for the chart [default: 3000000]. With --live, one or more fleet sizes [default: 30000,300000].
+    #[arg(long, value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    devices: Vec<u64>,
     /// Numbers of active devices in the table.
     #[arg(long, value_delimiter = ',', default_values_t = SIZES, value_parser = clap::value_parser!(u64).range(1..))]
     sizes: Vec<u64>,
-    /// Percentage of devices on which the release fails with --live.
+    /// Percentage of devices on which the release fails with --live-rollout.
     #[arg(long, default_value = "20%")]
     failing: String,
     /// Manifest with a policy to simulate instead of the built-in one.
-    #[arg(long, value_name = "FILE", conflicts_with = "live")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["live", "live_rollout"])]
     policy: Option<PathBuf>,
     /// Seeds for each cell of up to 3,000 devices.
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
@@ -50,17 +54,19 @@ pub struct Arguments {
     seed: u64,
     /// Only run one rollout on a real three-node cluster, with this many simulated devices.
     #[arg(long, value_name = "DEVICES", value_parser = clap::value_parser!(u64).range(1..=100_000))]
-    live: Option<u64>,
-    /// Only measure a node's memory usage for this many devices.
-    #[arg(long)]
-    memory: bool,
+    live_rollout: Option<u64>,
+    /// Only measure the memory, queries, pause and restart of a real three-node cluster that knows --devices devices.
+    #[arg(long, conflicts_with = "live_rollout")]
+    live: bool,
+    #[command(flatten)]
+    live_options: live::Options,
     /// Also write the results to this file.
     #[arg(long)]
     json: Option<PathBuf>,
 }
 
 /// Runs the rollout on a new cluster and prints its status.
-async fn run_live(arguments: &Arguments, devices: u64) -> anyhow::Result<()> {
+async fn run_live_rollout(arguments: &Arguments, devices: u64) -> anyhow::Result<()> {
     tidegate_harness::binary::build(false)?;
     let cluster = Cluster::start_direct(3, "").await;
     let policy = Spec::Policy(built_in(Span::from_secs(30)).of(ReleaseId::new(fleet::NEW)?));
@@ -77,27 +83,26 @@ async fn run_live(arguments: &Arguments, devices: u64) -> anyhow::Result<()> {
 
 /// Runs the simulation and prints the results.
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    match arguments.live {
-        Some(devices) => run_live(arguments, devices).await,
+    if arguments.live {
+        return live::run(&arguments.devices, &arguments.live_options, arguments.json.as_deref()).await;
+    }
+    match arguments.live_rollout {
+        Some(devices) => run_live_rollout(arguments, devices).await,
         None => tokio::task::block_in_place(|| simulate(arguments)),
     }
 }
 
 fn simulate(arguments: &Arguments) -> anyhow::Result<()> {
-    if arguments.memory {
-        let (seen, reported, took) = evidence::measure(arguments.devices)?;
-        let rate = 2.0 * arguments.devices as f64 / took;
-        table::print_line(format!(
-            "{} devices: {seen} bytes for each that was seen, {reported} more for each that reported an update; {rate:.0} reports a second",
-            arguments.devices
-        ));
-        return Ok(());
-    }
+    let devices = match arguments.devices[..] {
+        [] => CHART_DEVICES,
+        [devices] => devices,
+        _ => bail!("--devices takes several sizes only with --live"),
+    };
     let (machine, policy) = (machine::describe(), policy(arguments)?);
     let targets = measure_targets(&policy, arguments)?;
     let mut harm = Vec::new();
     for broken in FAILURE_PERCENTS {
-        harm.push(summarize(broken, &measure(Scenario::Share(broken, Symptom::Failure), &policy, arguments.devices, arguments)?));
+        harm.push(summarize(broken, &measure(Scenario::Share(broken, Symptom::Failure), &policy, devices, arguments)?));
     }
     let header = ["failure rate", "stopped", "reached, mean", "p99", "max", "harmed, mean", "p99", "max"];
     let cell = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -107,7 +112,8 @@ fn simulate(arguments: &Arguments) -> anyhow::Result<()> {
     };
     table::print("Devices that a bad release reaches and harms", &header, &harm.iter().map(row).collect::<Vec<_>>());
     if let Some(file) = &arguments.json {
-        let results = json!({ "machine": machine, "first_seed": arguments.seed, "targets": targets, "devices": arguments.devices, "harm": harm });
+        let results =
+            json!({ "machine": machine, "first_seed": arguments.seed, "targets": targets, "devices": devices, "harm": harm });
         let text = serde_json::to_string_pretty(&results)? + "\n";
         std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
     }

@@ -14,7 +14,6 @@ mod counting_proxy;
 mod cpu_state;
 mod dialects;
 mod events;
-mod evidence;
 mod fleet;
 mod freshness;
 mod http1;
@@ -42,7 +41,7 @@ enum Bench {
     Compare(compare::Arguments),
     /// Measure CPU, memory, disk and network usage by catalog size.
     Cost(cost::Arguments),
-    /// Simulate how many devices a bad release harms.
+    /// Simulate how many devices a bad release harms, or with --live measure a real cluster that knows a large fleet.
     Fleet(fleet::Arguments),
     /// Measure how fast a failing rollout is paused while thousands of others are active.
     Verdict(verdict::Arguments),

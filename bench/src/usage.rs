@@ -14,6 +14,8 @@ pub struct Usage {
     pub cpu: Duration,
     /// Resident set size in bytes.
     pub resident_bytes: u64,
+    /// The largest resident set size since the process started.
+    pub resident_bytes_peak: u64,
 }
 
 impl Usage {
@@ -22,9 +24,11 @@ impl Usage {
         let read =
             |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).with_context(|| format!("process {pid} is gone"));
         let ticks = ticks(&read("stat")?).context("cannot parse the CPU times")?;
-        let resident = resident_kib(&read("status")?).context("VmRSS is missing")?;
+        let status = read("status")?;
+        let resident = kib(&status, "VmRSS:").context("VmRSS is missing")?;
+        let peak = kib(&status, "VmHWM:").context("VmHWM is missing")?;
         let cpu = Duration::from_millis(ticks * 1_000 / TICKS_PER_SECOND);
-        Ok(Self { cpu, resident_bytes: resident * 1_024 })
+        Ok(Self { cpu, resident_bytes: resident * 1_024, resident_bytes_peak: peak * 1_024 })
     }
 }
 
@@ -39,8 +43,8 @@ fn ticks(stat: &str) -> Option<u64> {
     Some(fields.get(11)?.parse::<u64>().ok()? + fields.get(12)?.parse::<u64>().ok()?)
 }
 
-pub fn resident_kib(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+fn kib(status: &str, field: &str) -> Option<u64> {
+    let line = status.lines().find_map(|line| line.strip_prefix(field))?;
     line.split_whitespace().next()?.parse().ok()
 }
 
@@ -54,7 +58,7 @@ mod tests {
         let stat = "7 (a b) c) S 1 7 7 0 -1 4194304 100 0 0 0 123 45 0 0 20 0 4 0 9 1 2 3";
         assert_eq!(ticks(stat), Some(168));
         assert_eq!(ticks("7 (a) S 1 2"), None);
-        assert_eq!(resident_kib("VmPeak:\t 9 kB\nVmRSS:\t    2048 kB\n"), Some(2_048));
+        assert_eq!(kib("VmPeak:\t 9 kB\nVmRSS:\t    2048 kB\n", "VmRSS:"), Some(2_048));
         assert!(Usage::of(std::process::id()).unwrap().resident_bytes > 0);
     }
 }

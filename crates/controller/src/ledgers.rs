@@ -155,34 +155,42 @@ fn apply_changes<'a>(
 ) -> u64 {
     let changes_of = |table: Option<TableId>| table.and_then(|table| changes.get(&table)).into_iter().flatten().copied();
     let changed: BTreeSet<&DeviceKey> = changes_of(new.health.device_table(&new.product.id)).chain(records).collect();
-    let mut by_cohort: BTreeMap<&CohortId, BTreeSet<&DeviceKey>> = BTreeMap::new();
-    for key in &changed {
-        for cohort in [old, new].into_iter().filter_map(|fleet| fleet.cohort_of(&fleet.find(key).known())) {
-            by_cohort.entry(cohort).or_default().insert(key);
+    let mut affected: BTreeMap<&DeviceKey, Vec<usize>> = changed.iter().map(|key| (*key, Vec::new())).collect();
+    let mut by_cohort: BTreeMap<CohortId, Vec<usize>> = BTreeMap::new();
+    for (index, (id, tracked)) in ledgers.iter().enumerate() {
+        by_cohort.entry(tracked.ledger.rules().cohort.clone()).or_default().push(index);
+        let mut keys: Vec<&DeviceKey> = changes_of(new.health.trials(id).map(|trials| trials.table)).collect();
+        if stale.contains(id) {
+            let (before, after) = (&old.release(id).rollout, &new.release(id).rollout);
+            keys.extend(changed_members(&before.admitted, &after.admitted));
+            keys.extend(changed_members(&before.dismissed, &after.dismissed));
         }
-    }
-    let mut rows = changed.len() as u64;
-    for (id, tracked) in ledgers {
-        let mut keys = by_cohort.get(&tracked.ledger.rules().cohort).cloned().unwrap_or_default();
-        keys.extend(changes_of(new.health.trials(id).map(|trials| trials.table)));
-        if keys.is_empty() && tracked.outsiders.is_empty() && !stale.contains(id) {
-            continue;
-        }
-        let (before, after) = (old.release(id), new.release(id));
-        keys.extend(changed_members(&before.rollout.admitted, &after.rollout.admitted));
-        keys.extend(changed_members(&before.rollout.dismissed, &after.rollout.dismissed));
         if tracked.outsiders.len() < changed.len() {
             keys.extend(tracked.outsiders.iter().filter_map(|key| changed.get(key)));
         } else {
             keys.extend(changed.iter().filter(|key| tracked.outsiders.contains(**key)));
         }
-        for key in &keys {
-            for (fleet, release, change) in [(old, before, Change::Remove), (new, after, Change::Add)] {
-                let device = fleet.find(key);
-                tracked.apply(fleet, release, &device, fleet.cohort_of(&device.known()), change);
+        keys.into_iter().for_each(|key| affected.entry(key).or_default().push(index));
+    }
+    let (mut ledgers, mut rows) = (Vec::from_iter(ledgers), changed.len() as u64);
+    // Each version of a device is loaded once, because it may come from disk.
+    for (key, mut indexes) in affected {
+        let versions = [(old, Change::Remove), (new, Change::Add)].map(|(fleet, change)| {
+            let device = fleet.find(key);
+            (fleet, fleet.cohort_of(&device.known()), device, change)
+        });
+        if changed.contains(key) {
+            indexes.extend(versions.iter().filter_map(|(_, cohort, ..)| by_cohort.get((*cohort)?)).flatten());
+        }
+        indexes.sort_unstable();
+        indexes.dedup();
+        rows += indexes.len() as u64;
+        for index in indexes {
+            let (id, tracked) = &mut ledgers[index];
+            for (fleet, cohort, device, change) in &versions {
+                tracked.apply(fleet, fleet.release(id), device, *cohort, *change);
             }
         }
-        rows += keys.len() as u64;
     }
     rows
 }

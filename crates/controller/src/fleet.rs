@@ -61,8 +61,7 @@ pub(crate) struct Known<'a> {
 
 impl<'a> Known<'a> {
     fn reported(&self, name: &str) -> Option<&'a str> {
-        let attributes = &self.seen?.facts.attributes;
-        attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.seen?.facts.attribute(name)
     }
 
     /// An attribute as decisions see it: authoritative attributes of a registered device come only from its record.
@@ -88,7 +87,7 @@ impl DeviceFacts for Known<'_> {
     fn has_tag(&self, tag: &str) -> bool {
         match self.record {
             Some(record) => record.tags.contains(tag),
-            None => self.seen.is_some_and(|seen| seen.facts.tags.contains(tag)),
+            None => self.seen.is_some_and(|seen| seen.facts.tags().any(|own| own == tag)),
         }
     }
 }

@@ -6,6 +6,7 @@
 mod attribution;
 pub(crate) mod codes;
 mod crashes;
+mod facts;
 mod ids;
 mod inference;
 mod layered;
@@ -30,12 +31,13 @@ use tidegate_model::{
 pub use self::attribution::Attribution;
 pub use self::crashes::CrashStats;
 pub use self::running::ReportedRelease;
-pub(crate) use self::seen::{Seen, SeenFacts};
+pub(crate) use self::seen::Seen;
 pub use self::version_counts::VersionChange;
 
 use crate::event::{Event, EventKind, IngestResult, Sighting};
 use crate::health::codes::Reports;
 use crate::health::crashes::CrashComparison;
+use crate::health::facts::SeenFacts;
 use crate::health::ids::SeenIds;
 use crate::health::tables::{TableId, Tables};
 use crate::health::totals::{Counted, Totals};
@@ -109,11 +111,12 @@ impl Health {
     /// Records a sighting.
     pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
         let Sighting { product, device, runs, offered, .. } = sighting;
-        let Some(mut seen) = self.touch(product, device, at, || SeenFacts::of(sighting)) else { return };
-        if !seen.facts.are_those_of(sighting) {
+        let facts = SeenFacts::of(sighting);
+        let Some(mut seen) = self.touch(product, device, at, || facts.clone()) else { return };
+        if seen.facts != facts {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
-            seen.facts = Arc::new(SeenFacts::of(sighting));
-            self.crashes.count(product, &seen.facts, seen.runs.as_ref(), true);
+            self.crashes.count(product, &facts, seen.runs.as_ref(), true);
+            seen.facts = facts;
         }
         self.record_running(product, &mut seen, runs.as_ref(), at);
         if offered.is_some() && *offered != seen.offered {
@@ -131,7 +134,7 @@ impl Health {
             runs_another
                 || is_offered_another
                 || at.since(seen.at).as_millis() >= interval_ms
-                || !seen.facts.are_those_of(sighting)
+                || seen.facts != SeenFacts::of(sighting)
         })
     }
 
@@ -192,10 +195,7 @@ impl Health {
         }
         self.arrivals += 1;
         // A device without a sighting is assumed to be in its release's cohort.
-        let presumed = || SeenFacts {
-            attributes: about.iter().map(|about| ("cohort".to_owned(), about.cohort.to_string())).collect(),
-            tags: BTreeSet::new(),
-        };
+        let presumed = || SeenFacts::new(about.map(|about| ("cohort", about.cohort.as_str())).into_iter(), []);
         let mut seen = self.touch(&event.product, &event.device, at, presumed);
         let is_counted = self.record_attempt(event, about, seen.as_ref().and_then(|seen| seen.runs.as_ref()), at);
         if let Some(seen) = &mut seen {
@@ -307,7 +307,7 @@ impl Health {
         (self.seen_total < limits::SIGHTINGS_MAX).then(|| {
             self.seen_total += 1;
             self.versions.note(product, None, None, at);
-            Seen { at, facts: Arc::new(presumed()), runs: None, offered: None, offered_at: None, crashed_at: None }
+            Seen { at, facts: presumed(), runs: None, offered: None, offered_at: None, crashed_at: None }
         })
     }
 

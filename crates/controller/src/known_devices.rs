@@ -117,7 +117,7 @@ pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attri
 
 fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
     let recorded = known.record.iter().flat_map(|record| record.attributes.iter().map(|(name, _)| name));
-    let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes.iter().map(|(name, _)| name.as_str()));
+    let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes().map(|(name, _)| name));
     let names: BTreeSet<&str> = recorded.chain(reported).collect();
     let attribute = |name: &str| Some((name.to_owned(), known.attribute(name)?.to_owned()));
     KnownDevice {
@@ -129,7 +129,7 @@ fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice 
         attributes: names.into_iter().filter(|name| *name != "cohort").filter_map(attribute).collect(),
         tags: match known.record {
             Some(record) => record.tags.iter().cloned().collect(),
-            None => known.seen.map(|seen| seen.facts.tags.clone()).unwrap_or_default(),
+            None => known.seen.map(|seen| seen.facts.tags().map(str::to_owned).collect()).unwrap_or_default(),
         },
     }
 }

@@ -41,7 +41,7 @@ trait Row: Sized {
 pub(crate) fn encode(row: UnstoredRow<'_>) -> (Vec<u8>, Vec<u8>) {
     match row {
         UnstoredRow::Id(table, id, day) => (key_of::<u16>(table, Some(id)), day.to_be_bytes().to_vec()),
-        UnstoredRow::Device(table, key, seen) => (key_of::<Arc<Seen>>(table, Some(key)), device_out(seen).encode_to_vec()),
+        UnstoredRow::Device(table, key, seen) => (key_of::<Arc<Seen>>(table, Some(key)), encode_device(seen)),
         UnstoredRow::Attempt(table, key, trial) => {
             (key_of::<Arc<Trial>>(table, Some(key)), trial_out(trial.clone()).encode_to_vec())
         }
@@ -124,12 +124,11 @@ impl Row for Arc<Seen> {
         DeviceKey::new(str::from_utf8(bytes).ok()?).ok()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let device = storage::SeenDevice::decode(bytes).ok()?;
-        let attributes = device.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect();
+    fn decode(mut bytes: &[u8]) -> Option<Self> {
+        let device = storage::SeenDevice::decode_length_delimited(&mut bytes).ok()?;
         Some(Self::new(Seen {
             at: Timestamp::from_millis(device.at_ms),
-            facts: Arc::new(SeenFacts { attributes, tags: device.tags.into_iter().collect() }),
+            facts: SeenFacts::from_bytes(bytes),
             runs: release_in(&device.runs).ok()?,
             offered: release_in(&device.offered).ok()?,
             offered_at: device.offered_at_ms.map(Timestamp::from_millis),
@@ -155,16 +154,16 @@ impl Row for Arc<Trial> {
     }
 }
 
-fn device_out(seen: &Seen) -> storage::SeenDevice {
+/// The packed facts follow the message.
+fn encode_device(seen: &Seen) -> Vec<u8> {
     let Seen { at, facts, runs, offered, offered_at, crashed_at } = seen;
-    storage::SeenDevice {
+    let device = storage::SeenDevice {
         at_ms: at.as_millis(),
-        attributes: facts.attributes.iter().cloned().map(|(name, value)| storage::Fact { name, value }).collect(),
-        tags: facts.tags.iter().cloned().collect(),
         runs: release_out(runs.as_ref()),
         offered: release_out(offered.as_ref()),
         offered_at_ms: offered_at.map(Timestamp::as_millis),
         crashed_at_ms: crashed_at.map(Timestamp::as_millis),
         ..storage::SeenDevice::default()
-    }
+    };
+    [&device.encode_length_delimited_to_vec()[..], facts.as_bytes()].concat()
 }

@@ -15,7 +15,7 @@
 use imbl::OrdMap;
 use tidegate_model::{ProductId, ReleaseId, Timestamp};
 
-use super::seen::SeenFacts;
+use super::facts::SeenFacts;
 use super::version_counts::hour;
 use crate::event::EventKind;
 use crate::limits::{COMPARISON_ATTRIBUTES, COMPARISON_FALSE_ALARMS, CRASH_HOURS_MAX};
@@ -47,8 +47,7 @@ pub(super) struct CrashComparison {
 }
 
 fn group_of(product: &ProductId, facts: &SeenFacts) -> Group {
-    let value = |name: &str| facts.attributes.iter().find(|(of, _)| of == name).map(|(_, value)| value.clone());
-    (product.clone(), COMPARISON_ATTRIBUTES.map(|name| value(name).unwrap_or_default()))
+    (product.clone(), COMPARISON_ATTRIBUTES.map(|name| facts.attribute(name).unwrap_or_default().to_owned()))
 }
 
 impl CrashComparison {

@@ -13,8 +13,8 @@ impl Health {
         Some(Sighting {
             product: product.clone(),
             device: device.clone(),
-            attributes: seen.facts.attributes.iter().cloned().collect(),
-            tags: seen.facts.tags.clone(),
+            attributes: seen.facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            tags: seen.facts.tags().map(str::to_owned).collect(),
             runs: seen.runs.clone(),
             offered: seen.offered.clone(),
         })

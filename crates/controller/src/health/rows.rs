@@ -64,7 +64,8 @@ impl Health {
         let seen = self.device_tables.keys().flat_map(|product| {
             self.devices(product, None).map(|(device, seen)| {
                 let Seen { at, facts, runs, offered, offered_at, crashed_at } = Arc::unwrap_or_clone(seen);
-                let (product, SeenFacts { attributes, tags }) = (product.clone(), Arc::unwrap_or_clone(facts));
+                let attributes = facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+                let (product, tags) = (product.clone(), facts.tags().map(str::to_owned).collect());
                 HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at })
             })
         });
@@ -102,7 +103,15 @@ impl Health {
             HealthRow::Id(id) => self.ids.restore(&id),
             HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at }) => {
                 self.versions.restore_device(&product, runs.as_ref());
-                let seen = Seen { at, facts: Arc::new(SeenFacts { attributes, tags }), runs, offered, offered_at, crashed_at };
+                let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+                let seen = Seen {
+                    at,
+                    facts: SeenFacts::new(attributes, tags.iter().map(String::as_str)),
+                    runs,
+                    offered,
+                    offered_at,
+                    crashed_at,
+                };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 let table = self.ensure_device_table(&product);
                 self.tables.devices.insert(table, device, Arc::new(seen));

@@ -10,10 +10,11 @@ use imbl::Vector;
 use tidegate_model::DeviceKey;
 
 use super::Health;
+pub use super::facts::SeenFacts;
 pub use super::ids::IdHash;
 use super::layered::{Layered, Weight};
 pub use super::layered::{StoredTables, TableId};
-pub use super::seen::{Seen, SeenFacts};
+pub use super::seen::Seen;
 use super::trial::Trial;
 use crate::limits::ROW_CHANGES_MAX;
 
@@ -155,9 +156,7 @@ impl Weight for DeviceKey {
 
 impl Weight for Arc<Seen> {
     fn bytes(&self) -> usize {
-        let attributes = self.facts.attributes.iter().flat_map(|(name, value)| [name, value]);
-        let texts = attributes.chain(&self.facts.tags).map(|text| OVERHEAD_BYTES + text.len());
-        size_of::<Seen>() + size_of::<SeenFacts>() + 3 * OVERHEAD_BYTES + texts.sum::<usize>()
+        size_of::<Seen>() + 3 * OVERHEAD_BYTES + self.facts.as_bytes().len()
     }
 }
 

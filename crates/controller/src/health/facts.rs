@@ -1,0 +1,101 @@
+//! The attributes and tags that a device reported, packed into one allocation.
+//!
+//! Every event of a device reads and writes its row. With a string for each name and value, copying them would dominate that.
+
+use std::sync::Arc;
+
+use crate::event::Sighting;
+use crate::limits::SIGHTED_FACTS_MAX;
+
+/// The number of attributes, then each name and value, then each tag. Numbers are 32 bits, and each text follows its length.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SeenFacts(Arc<[u8]>);
+
+impl SeenFacts {
+    pub(super) fn new<'a>(
+        attributes: impl ExactSizeIterator<Item = (&'a str, &'a str)>,
+        tags: impl IntoIterator<Item = &'a str>,
+    ) -> Self {
+        let number = |value: usize| u32::try_from(value).expect("requests are bounded").to_le_bytes();
+        let mut bytes = number(attributes.len()).to_vec();
+        for text in attributes.flat_map(<[&str; 2]>::from).chain(tags) {
+            bytes.extend(number(text.len()));
+            bytes.extend(text.as_bytes());
+        }
+        Self(bytes.into())
+    }
+
+    pub(super) fn of(sighting: &Sighting) -> Self {
+        let attributes = sighting.attributes.iter().take(SIGHTED_FACTS_MAX).map(|(name, value)| (name.as_str(), value.as_str()));
+        Self::new(attributes, sighting.tags.iter().take(SIGHTED_FACTS_MAX).map(String::as_str))
+    }
+
+    /// The inverse of [`Self::as_bytes`]. Other bytes yield arbitrary facts.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Self {
+        Self(bytes.into())
+    }
+
+    /// The packed form, which may differ between builds.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    pub(crate) fn attribute(&self, name: &str) -> Option<&str> {
+        self.pairs().find(|(of, _)| *of == name.as_bytes()).map(|(_, value)| text(value))
+    }
+
+    pub(crate) fn attributes(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.pairs().map(|(name, value)| (text(name), text(value)))
+    }
+
+    pub(crate) fn tags(&self) -> impl Iterator<Item = &str> {
+        let (attributes, texts) = self.split();
+        texts.skip(2 * attributes).map(text)
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let (attributes, mut texts) = self.split();
+        std::iter::from_fn(move || texts.next().zip(texts.next())).take(attributes)
+    }
+
+    /// The number of attributes, and all texts.
+    fn split(&self) -> (usize, impl Iterator<Item = &[u8]>) {
+        let (attributes, mut rest) = split_number(&self.0).unwrap_or_default();
+        let texts = std::iter::from_fn(move || {
+            let (text, after) = split_number(rest).and_then(|(length, after)| after.split_at_checked(length))?;
+            rest = after;
+            Some(text)
+        });
+        (attributes, texts)
+    }
+}
+
+impl Default for SeenFacts {
+    fn default() -> Self {
+        Self::new(std::iter::empty(), [])
+    }
+}
+
+fn split_number(bytes: &[u8]) -> Option<(usize, &[u8])> {
+    bytes.split_first_chunk().map(|(number, rest)| (u32::from_le_bytes(*number) as usize, rest))
+}
+
+fn text(bytes: &[u8]) -> &str {
+    str::from_utf8(bytes).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_text_is_kept_and_tags_are_not_attributes() {
+        let long = "ü".repeat(40_000);
+        let (attributes, tags) = ([("", "\0"), ("model", ""), ("note", &long)], ["site", "eu", ""]);
+        let facts = SeenFacts::from_bytes(SeenFacts::new(attributes.into_iter(), tags).as_bytes());
+        assert_eq!((Vec::from_iter(facts.attributes()), Vec::from_iter(facts.tags())), (attributes.to_vec(), tags.to_vec()));
+        assert_eq!(["model", "site"].map(|name| facts.attribute(name)), [Some(""), None]);
+    }
+}

@@ -53,7 +53,8 @@ pub fn manifests(root: &Path) -> Result<Vec<(PathBuf, Table)>> {
     for folder in ["crates", "tests", "jepsen", "bench"] {
         for path in walk(&root.join(folder), |path| path.ends_with("Cargo.toml"))? {
             let dir = path.parent().expect("a file has a directory");
-            found.push((dir.to_owned(), manifest(dir)?));
+            // A package with its own workspace is not a member.
+            found.extend(Some((dir.to_owned(), manifest(dir)?)).filter(|(_, manifest)| !manifest.contains_key("workspace")));
         }
     }
     Ok(found)

@@ -21,6 +21,7 @@ use crate::usage::Usage;
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// A count that has not grown for this long is final. Nodes refresh their metrics once a second.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The deadline of one attempt to read from a node that is catching up. It limits the client's backoff.
 const CATCH_UP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -213,12 +214,13 @@ pub async fn poll<T>(
 
 /// Repeats a count until it reaches `expected` or stops growing.
 async fn settle(expected: u64, mut count: impl AsyncFnMut() -> anyhow::Result<u64>) -> anyhow::Result<u64> {
-    let mut before = None;
+    let (mut before, deadline) = (None, Instant::now() + SETTLE_TIMEOUT);
     loop {
         let now = count().await?;
         if now >= expected || before >= Some(now) {
             return Ok(now);
         }
+        ensure!(Instant::now() < deadline, "the count is {now} of {expected}, and still grows after {SETTLE_TIMEOUT:?}");
         before = Some(now);
         tokio::time::sleep(SETTLE_TIME).await;
     }

@@ -24,6 +24,8 @@ pub const EVENT_LOG: u32 = 3;
 pub const DETAILED_AUDIT: u32 = 6;
 /// The cluster version from which gates may be adaptive or manual, and rollouts record that they are held.
 pub const ADAPTIVE_GATES: u32 = 6;
+/// The cluster version from which fleet state has quotas and retention, and devices can be forgotten.
+pub const FLEET_LIMITS: u32 = 6;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The replicated state.
 
 use imbl::OrdMap;
-use tidegate_model::{Catalog, Digest, Principal, Role, Timestamp};
+use tidegate_model::{Catalog, Digest, FleetLimits, Principal, ProductId, Role, Timestamp};
 
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
@@ -104,6 +104,12 @@ impl State {
     #[must_use]
     pub fn settings(&self) -> &Settings {
         &self.settings
+    }
+
+    /// The limits in force for a product's fleet state.
+    #[must_use]
+    pub fn fleet_limits(&self, _product: &ProductId) -> FleetLimits {
+        FleetLimits::default()
     }
 
     /// API tokens by name.

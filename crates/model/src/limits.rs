@@ -54,3 +54,5 @@ pub const SPAN_MS_MAX: u64 = 100 * 366 * 24 * 3_600 * 1_000;
 pub const INSTANT_MS_MIN: i64 = -62_135_596_800_000;
 /// Latest timestamp in a spec (9999-12-31T23:59:59.999Z), in milliseconds since the Unix epoch.
 pub const INSTANT_MS_MAX: i64 = 253_402_300_799_999;
+/// A product's quota of fleet state where no setting gives one.
+pub const FLEET_QUOTA_BYTES_DEFAULT: u64 = 8 << 30;

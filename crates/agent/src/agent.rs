@@ -459,7 +459,7 @@ impl Agent {
             Exchange::Report(batch, Err(error)) if error.is_rejection => {
                 self.machine.report_rejected(&batch, &error.message, now)
             }
-            Exchange::Report(_, Err(error)) => self.machine.report_failed(error.retry_after_ms, now, random),
+            Exchange::Report(batch, Err(error)) => self.machine.report_failed(&batch, error.retry_after_ms, now, random),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Install events queued on disk. Beyond it the oldest `running` event is dropped, or else the oldest event.
+/// Install events queued on disk. Beyond it the oldest event of the least important kind is dropped; failure reports go last.
 pub const EVENTS_WAITING_MAX: usize = 500;
 
 /// Events per request; the cluster accepts no more.
@@ -25,6 +25,10 @@ pub const UNOFFERED_RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 
 /// How long an approval is valid.
 pub const APPROVAL_MS: i64 = 24 * 3_600_000;
+
+/// Longest time between two successful checks, whatever the upstream asks for. The check is the device's heartbeat, and the cluster
+/// counts a device as silent after a day.
+pub const CHECK_INTERVAL_MS_MAX: i64 = 6 * 3_600_000;
 
 /// Longest sleep of the event loop, which bounds the delay after a suspend.
 pub const SLEEP_MAX: Duration = Duration::from_secs(3_600);

@@ -63,8 +63,6 @@ pub struct Rules {
     pub retry_ms: i64,
     /// Maximum request backoff.
     pub retry_ms_max: i64,
-    /// Interval of `running` events.
-    pub report_every_ms: i64,
     /// Delay of the check that follows an installation.
     pub settle_ms: i64,
 }
@@ -84,7 +82,6 @@ impl Rules {
             restart_ms_max: 300_000,
             retry_ms: 30_000,
             retry_ms_max: 3_600_000,
-            report_every_ms: 3_600_000,
             settle_ms: 60_000,
         }
     }
@@ -102,8 +99,6 @@ pub fn backoff_ms(first_ms: i64, max_ms: i64, failures: u32, random: u64) -> i64
 pub struct Machine {
     rules: Rules,
     state: State,
-    /// Start of the period that the next `running` event covers.
-    running_since_ms: i64,
     /// Batch size; reduced after a rejected batch.
     batch_max: usize,
     /// Latest output of the payload on trial.
@@ -114,13 +109,11 @@ impl Machine {
     /// Resumes from a stored state. `boot` is the boot id, if known.
     #[must_use]
     pub fn restore(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
-        let mut machine =
-            Self { rules, state, running_since_ms: now, batch_max: crate::limits::EVENTS_BATCH_MAX, trial_output: String::new() };
+        let mut machine = Self { rules, state, batch_max: crate::limits::EVENTS_BATCH_MAX, trial_output: String::new() };
         let saved = machine.state.saved_at_ms;
         // A device without a real-time clock boots in 1970. Assume that no time has passed.
         if now < saved {
             machine.clock_stepped(now - saved);
-            machine.running_since_ms = now;
         }
         machine.resume(boot, now);
         machine
@@ -140,8 +133,7 @@ impl Machine {
     /// Shifts all timestamps by a step of the wall clock, so that remaining delays are preserved.
     pub fn clock_stepped(&mut self, by_ms: i64) {
         let state = &mut self.state;
-        let mut moved =
-            vec![&mut state.checks.due_ms, &mut state.report_due_ms, &mut state.saved_at_ms, &mut self.running_since_ms];
+        let mut moved = vec![&mut state.checks.due_ms, &mut state.report_due_ms, &mut state.saved_at_ms];
         moved.extend(state.user.approved_until_ms.as_mut());
         moved.extend(state.user.deferred_until_ms.as_mut());
         if let Some(installed) = &mut state.installed {
@@ -184,7 +176,6 @@ impl Machine {
             self.state.update = None;
         }
         self.expire_installation(now);
-        self.report_running(now);
     }
 
     /// The next deadline after `now`. Work that was due earlier has started, or waits for work that has.
@@ -193,13 +184,11 @@ impl Machine {
         let state = &self.state;
         let user = [state.user.approved_until_ms, state.user.deferred_until_ms];
         let waiting = (!state.events.is_empty()).then_some(state.report_due_ms);
-        let running = self.reports_running().then(|| self.running_since_ms + self.rules.report_every_ms);
         let fetch = state.update.as_ref().filter(|update| update.phase == Phase::Fetching && update.is_offered);
         let due = user
             .into_iter()
             .flatten()
             .chain(waiting)
-            .chain(running)
             .chain(fetch.map(|update| update.fetch_due_ms))
             .chain(state.fallback.as_ref().map(|fallback| fallback.until_ms))
             .chain(self.installing_due_ms())

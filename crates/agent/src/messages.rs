@@ -129,7 +129,7 @@ pub enum Kind {
     RolledBackLocally,
     /// The user or the installer postponed the update.
     Deferred,
-    /// Periodic heartbeat of the installed version.
+    /// The heartbeat of older agents, which may still be queued in their state file.
     Running,
     /// The installed version crashed.
     Crashed,
@@ -153,7 +153,7 @@ pub struct Event {
     /// Human-readable detail.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// Minutes that it has run since the last such event.
+    /// Uptime since the previous [`Kind::Running`] event.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub run_minutes: u32,
 }

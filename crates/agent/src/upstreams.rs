@@ -72,6 +72,11 @@ impl UpstreamError {
     fn new(message: impl ToString) -> Self {
         Self { message: message.to_string(), is_rejection: false, retry_after_ms: None }
     }
+
+    /// This error, with the longest delay that it or an earlier one requested.
+    fn after(self, earlier: &Self) -> Self {
+        Self { retry_after_ms: self.retry_after_ms.max(earlier.retry_after_ms), ..self }
+    }
 }
 
 /// A response, and the index of the upstream that sent it.
@@ -93,7 +98,7 @@ impl Upstreams {
                 Ok(response) if response.reason != STALE => return Ok((response, index)),
                 Ok(stale) => last = Ok((stale, index)),
                 // A stale response is better than none.
-                Err(error) => last = last.or(Err(error)),
+                Err(error) => last = last.map_err(|earlier| error.after(&earlier)),
             }
         }
         last
@@ -111,7 +116,7 @@ impl Upstreams {
             match self.post(url.append("/v1/events"), &report).await {
                 Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), index)),
                 Err(error) if error.is_rejection => return Err(error),
-                Err(error) => last = error,
+                Err(error) => last = error.after(&last),
             }
         }
         Err(last)

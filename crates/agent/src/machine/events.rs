@@ -1,4 +1,6 @@
 //! The queue of install events.
+//!
+//! Near its quota, a cluster refuses requests that contain no failure report. So while one is queued, every batch contains one.
 
 use super::{Machine, backoff_ms};
 use crate::limits::{EVENTS_BATCH_MAX, EVENTS_WAITING_MAX};
@@ -9,13 +11,30 @@ use crate::text::for_event;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Batch(pub Vec<Event>);
 
+/// The order in which a full queue drops events, first to last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Importance {
+    Heartbeat,
+    Progress,
+    Success,
+    Crash,
+    FailedUpdate,
+}
+
 impl Machine {
     /// The events that are due, if there are any.
     #[must_use]
     pub fn batch(&self, now: i64) -> Option<Batch> {
         let events = &self.state.events;
-        let is_due = !events.is_empty() && self.state.report_due_ms <= now;
-        is_due.then(|| Batch(events.iter().take(self.batch_max).cloned().collect()))
+        if events.is_empty() || now < self.state.report_due_ms {
+            return None;
+        }
+        let mut batch: Vec<Event> = events.iter().take(self.batch_max).cloned().collect();
+        if let Some(failure) = events.iter().position(is_failure).filter(|first| *first >= batch.len()) {
+            batch.pop();
+            batch.push(events[failure].clone());
+        }
+        Some(Batch(batch))
     }
 
     /// An upstream acknowledged the batch.
@@ -25,9 +44,12 @@ impl Machine {
         self.state.report_due_ms = 0;
     }
 
-    /// No upstream acknowledged the batch: backs off.
-    pub fn report_failed(&mut self, retry_after_ms: Option<i64>, now: i64, random: u64) {
-        // Reports and checks fail together, so they share a failure count.
+    /// No upstream acknowledged the batch: backs off, unless the first failure report was queued meanwhile.
+    pub fn report_failed(&mut self, batch: &Batch, retry_after_ms: Option<i64>, now: i64, random: u64) {
+        if self.has_queued_failure() && !batch.0.iter().any(is_failure) {
+            return;
+        }
+        // The delay grows only while checks fail too: a rollout may be waiting for these events.
         let failures = self.state.checks.failures.max(1);
         let delay = backoff_ms(self.rules.retry_ms, self.rules.retry_ms_max, failures, random);
         self.state.report_due_ms = now + delay.max(retry_after_ms.unwrap_or(0));
@@ -44,6 +66,10 @@ impl Machine {
         }
     }
 
+    fn has_queued_failure(&self) -> bool {
+        self.state.events.iter().any(is_failure)
+    }
+
     fn forget(&mut self, batch: &Batch) {
         self.state.events.retain(|event| !batch.0.iter().any(|sent| sent.event_id == event.event_id));
     }
@@ -53,7 +79,10 @@ impl Machine {
         if target.key().is_none() {
             return;
         }
-        let run_minutes = if kind == Kind::Running { self.minutes_run(now) } else { 0 };
+        // The current delay was imposed on lesser events.
+        if Importance::of(kind).is_failure() && !self.has_queued_failure() {
+            self.state.report_due_ms = 0;
+        }
         let state = &mut self.state;
         state.events_made += 1;
         state.events.push_back(Event {
@@ -63,11 +92,11 @@ impl Machine {
             at_ms: now,
             code: for_event(code),
             message: for_event(message),
-            run_minutes,
+            run_minutes: 0,
         });
         if state.events.len() > EVENTS_WAITING_MAX {
-            let least = state.events.iter().position(|event| event.kind == Kind::Running).unwrap_or(0);
-            state.events.remove(least);
+            let least = (0..state.events.len()).min_by_key(|index| Importance::of(state.events[*index].kind));
+            state.events.remove(least.unwrap_or(0));
         }
     }
 
@@ -79,26 +108,24 @@ impl Machine {
         let target = update.target.clone();
         self.report(kind, &target, code, message, now);
     }
+}
 
-    fn minutes_run(&self, now: i64) -> u32 {
-        u32::try_from((now - self.running_since_ms).max(0) / 60_000).unwrap_or(u32::MAX)
-    }
-
-    /// Whether the cluster knows the installed software.
-    pub(super) fn reports_running(&self) -> bool {
-        self.state.installed.as_ref().is_some_and(|installed| installed.target.key().is_some())
-    }
-
-    pub(super) fn report_running(&mut self, now: i64) {
-        if now - self.running_since_ms < self.rules.report_every_ms {
-            return;
+impl Importance {
+    fn of(kind: Kind) -> Self {
+        match kind {
+            Kind::Running => Self::Heartbeat,
+            Kind::Downloading | Kind::Installing | Kind::Rebooting | Kind::Deferred => Self::Progress,
+            Kind::Succeeded => Self::Success,
+            Kind::Crashed => Self::Crash,
+            Kind::Failed | Kind::RolledBackLocally => Self::FailedUpdate,
         }
-        if let Some(installed) = &self.state.installed {
-            let target = installed.target.clone();
-            if !self.is_service() || installed.run.is_up {
-                self.report(Kind::Running, &target, "", "", now);
-            }
-        }
-        self.running_since_ms = now;
     }
+
+    fn is_failure(self) -> bool {
+        self >= Self::Crash
+    }
+}
+
+fn is_failure(event: &Event) -> bool {
+    Importance::of(event.kind).is_failure()
 }

@@ -244,7 +244,6 @@ impl Machine {
         self.state.user.approved_until_ms = None;
         self.state.last_error = None;
         self.state.checks.due_ms = self.state.checks.due_ms.min(now + self.rules.settle_ms);
-        self.running_since_ms = now;
     }
 
     /// Aborts the installation. The previous version restarts if it was stopped.
@@ -275,7 +274,6 @@ impl Machine {
         self.record_error(code, &format!("{}: {message}", target.name()), now);
         self.block(target, code, message, now);
         self.state.user.approved_until_ms = None;
-        self.running_since_ms = now;
     }
 
     /// The install command is about to be run.

@@ -1,7 +1,7 @@
 //! Checks, offers and downloads.
 
 use super::{Machine, backoff_ms};
-use crate::limits::FETCH_FAILURES_QUIET_MAX;
+use crate::limits::{CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
 use crate::state::{CheckSchedule, Phase, Update};
 
@@ -225,7 +225,9 @@ impl Machine {
 /// Delay until the next check: `retry_after_s`, or until the device may become eligible if that is sooner. At least a second.
 fn next_check_ms(response: &CheckResponse, now: i64) -> i64 {
     let after = i64::try_from(response.retry_after_s).unwrap_or(i64::MAX).clamp(1, 30 * 24 * 3_600);
-    let after_ms = after * 1_000;
+    let (after_ms, half_max) = (after * 1_000, CHECK_INTERVAL_MS_MAX / 2);
+    // A plain cap would remove the upstream's jitter.
+    let after_ms = if after_ms > CHECK_INTERVAL_MS_MAX { half_max + after_ms % half_max } else { after_ms };
     // Reuse the upstream's jitter to spread the devices after that time.
     let spread = after_ms % 60_000;
     let opens = response.next_eligible_ms().map(|at| at.saturating_sub(now)).filter(|until| *until > 0);

@@ -121,6 +121,17 @@ impl Device {
         self.machine.state.installed.as_ref().map_or("nothing", |installed| installed.target.name())
     }
 
+    fn queues(&mut self, kinds: &[Kind]) -> &mut Self {
+        let target = Target { release: Some("r1".to_owned()), ..Target::default() };
+        kinds.iter().for_each(|kind| self.machine.report(*kind, &target, "", "", self.now));
+        self
+    }
+
+    /// The kinds in the batch that is due.
+    fn due_kinds(&self) -> Vec<Kind> {
+        self.machine.batch(self.now).into_iter().flat_map(|batch| batch.0).map(|event| event.kind).collect()
+    }
+
     /// Drains the event queue, as `kind release code`.
     fn events(&mut self) -> Vec<String> {
         let batch = Batch(self.machine.state.events.iter().cloned().collect());
@@ -471,33 +482,82 @@ fn the_agent_survives_weeks_offline() {
             device.machine.check_failed("no route", None, device.now, round << 54);
             delays.push(device.machine.state.checks.due_ms - device.now);
         }
-        if device.machine.batch(device.now).is_some() {
-            device.machine.report_failed(None, device.now, 0);
-        }
     }
     assert!(delays.iter().all(|delay| (15_000..=3_600_000).contains(delay)), "{delays:?}");
     assert!(delays[9..].iter().all(|delay| *delay >= 1_800_000));
-    let events = &device.machine.state.events;
-    assert!(events.len() <= crate::limits::EVENTS_WAITING_MAX && events.iter().all(|event| event.run_minutes >= 59));
+    assert!(device.events().is_empty());
     let context = device.machine.due_check(i64::MAX).unwrap();
     device.machine.check_succeeded(&context, &nothing("UP_TO_DATE"), device.now);
     assert_eq!(device.machine.state.last_error, None, "what was only the network is forgotten");
 }
 
 #[test]
-fn the_least_important_events_go_first() {
-    let mut device = Device::new(SERVICE);
-    device.installs("r1");
-    let target = device.machine.state.installed.as_ref().unwrap().target.clone();
-    device.machine.report(Kind::Failed, &target, "X", "", 0);
-    for _ in 0..600 {
-        device.machine.report(Kind::Running, &target, "", "", 0);
+fn an_idle_agent_sends_only_checks_and_each_names_its_release() {
+    for (reason, is_opted_out) in [("UP_TO_DATE", false), ("PINNED", false), ("UP_TO_DATE", true)] {
+        let mut device = Device::new(SERVICE);
+        device.installs("r1").installs("r2").choices(|choices| choices.is_opted_out = is_opted_out);
+        // A day, starting in probation.
+        for _ in 0..288 {
+            let runs = device.machine.due_check(device.now + 300_000).unwrap().runs.unwrap();
+            assert_eq!(runs.name(), "r2");
+            device.receives(&nothing(reason));
+        }
+        assert!(device.events().is_empty());
     }
-    let events = &device.machine.state.events;
-    assert_eq!((events.len(), events[0].kind), (500, Kind::Failed));
-    let mut ids: Vec<&str> = events.iter().map(|event| event.event_id.as_str()).collect();
-    ids.dedup();
-    assert_eq!(ids.len(), 500);
+}
+
+#[test]
+fn a_full_queue_drops_failure_reports_last() {
+    let mut device = Device::new(SERVICE);
+    let mut kinds = vec![Kind::RolledBackLocally, Kind::Crashed, Kind::Succeeded, Kind::Installing, Kind::Running];
+    device.queues(&kinds).queues(&[Kind::Failed; 495]);
+    while kinds.pop().is_some() {
+        device.queues(&[Kind::Failed]);
+        let events = &device.machine.state.events;
+        assert_eq!(events.len(), 500);
+        assert_eq!(events.iter().map(|event| event.kind).filter(|kind| *kind != Kind::Failed).collect::<Vec<_>>(), kinds);
+    }
+    let before = device.machine.state.events.clone();
+    assert_eq!(device.queues(&[Kind::Downloading]).machine.state.events, before);
+}
+
+#[test]
+fn a_failure_report_does_not_wait_for_refused_events() {
+    for is_in_flight in [false, true] {
+        let mut device = Device::new(SERVICE);
+        device.queues(&[Kind::Downloading]);
+        let refused = device.machine.batch(device.now).unwrap();
+        if is_in_flight {
+            device.queues(&[Kind::Crashed]);
+        }
+        device.machine.report_failed(&refused, Some(600_000), device.now, 0);
+        if !is_in_flight {
+            device.queues(&[Kind::Crashed]);
+        }
+        assert_eq!(device.due_kinds(), [Kind::Downloading, Kind::Crashed]);
+    }
+}
+
+#[test]
+fn a_reduced_batch_still_contains_a_failure_report() {
+    let mut device = Device::new(SERVICE);
+    device.queues(&[Kind::Running, Kind::Downloading, Kind::Installing, Kind::Failed]);
+    let batch = device.machine.batch(device.now).unwrap();
+    device.machine.report_rejected(&batch, "too large", device.now);
+    assert_eq!(device.due_kinds(), [Kind::Running, Kind::Failed]);
+}
+
+#[test]
+fn reports_wait_for_retry_after_even_across_a_restart() {
+    for kind in [Kind::Downloading, Kind::Failed] {
+        let mut device = Device::new(SERVICE);
+        device.queues(&[kind]);
+        let refused = device.machine.batch(device.now).unwrap();
+        device.machine.report_failed(&refused, Some(600_000), device.now, 0);
+        let mut device = device.restarted(None);
+        assert!(device.queues(&[kind]).pass(599_999).due_kinds().is_empty());
+        assert_eq!(device.pass(1).due_kinds(), [kind, kind]);
+    }
 }
 
 #[test]
@@ -530,6 +590,8 @@ fn checks_follow_the_upstreams_retry_delay() {
     assert_eq!(device.machine.state.checks.due_ms - device.now, 101_000, "as soon as it can help, spread by the jitter");
     device.receives(&CheckResponse { retry_after_s: 0, ..nothing("UP_TO_DATE") });
     assert_eq!(device.machine.state.checks.due_ms - device.now, 1_000);
+    device.receives(&CheckResponse { retry_after_s: 86_407, ..nothing("UP_TO_DATE") });
+    assert_eq!(device.machine.state.checks.due_ms - device.now, 3 * 3_600_000 + 7_000, "but the device must not look silent");
 }
 
 #[test]

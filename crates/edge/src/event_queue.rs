@@ -1,36 +1,45 @@
 //! A durable queue for install events, used while no upstream is reachable.
+//!
+//! The log only records what was queued; `backlog` tracks what is delivered. After a restart, everything behind the oldest
+//! undelivered report is sent again, and the cluster deduplicates it.
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use prost::Message as _;
+use tidegate_gateway::event_rules::EventPriority;
 use tidegate_platform::Platform;
 use tidegate_proto::edge::v1::ReportRequest;
 use tidegate_store::{ClusterId, DataDir, Fault, Identity, Log, LogId, LogOptions, LogRecord, LogStore as _, Op, StoreUuid};
 use tokio::sync::{Mutex, oneshot};
 
+use crate::backlog::{Backlog, Part, Selected};
 use crate::limits::{QUEUE_BYTES_MAX, QUEUE_READ_BYTES, QUEUE_SEGMENT_BYTES};
+use crate::metrics::QueueMetrics;
+use crate::report_parts::by_product;
 
 /// The directory has one log.
 const GROUP: u64 = 0;
 
-/// A FIFO queue of reports.
+/// A queue of reports. Any task may push; only one may remove or compact.
 pub(crate) struct EventQueue {
     log: Log,
-    /// Serializes index assignment.
-    order: Mutex<()>,
-    bytes: AtomicU64,
+    /// Locked while the log is changed, so that both agree.
+    backlog: Mutex<Backlog>,
+    pub(crate) metrics: QueueMetrics,
     /// Holds the directory lock.
     _data_dir: DataDir,
 }
 
-/// Why a report was not queued.
+/// Resolves when an operation is on disk.
+type Durable = oneshot::Receiver<Result<(), Fault>>;
+
+/// Why the queue could not be changed or read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum QueueError {
-    #[error("the event queue has reached {QUEUE_BYTES_MAX} bytes, or the disk is full")]
+    #[error("the event queue or its disk is full")]
     Full,
-    #[error("cannot queue events: {reason}")]
+    #[error("cannot use the event queue: {reason}")]
     Disk { reason: String },
 }
 
@@ -42,7 +51,7 @@ impl QueueError {
 
 impl EventQueue {
     /// Opens or creates the queue. Blocks on disk I/O.
-    pub(crate) fn open(directory: &Path, platform: &Platform) -> Result<Self, Fault> {
+    pub(crate) fn open(directory: &Path, platform: &Platform, metrics: QueueMetrics) -> Result<Self, Fault> {
         let mut options = LogOptions::production();
         options.segment_bytes = QUEUE_SEGMENT_BYTES;
         options.spare_segments = 1;
@@ -65,34 +74,92 @@ impl EventQueue {
                 }
             }),
         );
-        let queue = Self { log, order: Mutex::new(()), bytes: AtomicU64::new(0), _data_dir: data_dir };
-        let mut from = 0;
+        let (mut backlog, mut from) = (Backlog::new(QUEUE_BYTES_MAX), 0);
         loop {
-            let records = queue.log.get(from..u64::MAX, QUEUE_READ_BYTES as u64)?;
-            let Some(last) = records.last() else { return Ok(queue) };
+            let records = log.get(from..u64::MAX, QUEUE_READ_BYTES as u64)?;
+            let Some(last) = records.last() else { break };
             from = last.id.index + 1;
-            queue.bytes.fetch_add(records.iter().map(|record| record.payload.len() as u64).sum(), Ordering::Relaxed);
+            for record in records {
+                backlog.add(record.id.index, Part::all_of(decode(record)));
+            }
         }
+        metrics.set_bytes(backlog.bytes());
+        Ok(Self { log, backlog: Mutex::new(backlog), metrics, _data_dir: data_dir })
     }
 
     /// Appends a report, and returns once it is durable.
     pub(crate) async fn push(&self, report: &ReportRequest) -> Result<(), QueueError> {
-        let payload = report.encode_to_vec();
-        let bytes = payload.len() as u64;
-        if self.bytes.load(Ordering::Relaxed) + bytes > QUEUE_BYTES_MAX || self.log.space().below_low_mark {
-            return Err(QueueError::Full);
-        }
+        let parts = Part::all_of(report.clone());
         let durable = {
-            let _order = self.order.lock().await;
-            let index = self.log.state().last.map_or(1, |last| last.index + 1);
-            let record = LogRecord { id: LogId { term: 1, node: 1, index }, payload: payload.into() };
-            self.submit(Op::Append(vec![record])).await?
+            let mut backlog = self.backlog.lock().await;
+            if !backlog.has_room(&parts) || self.log.space().below_low_mark {
+                return Err(QueueError::Full);
+            }
+            let durable = self.append(&mut backlog, report, parts).await?;
+            self.metrics.set_bytes(backlog.bytes());
+            durable
         };
-        self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        durable.await.map_err(QueueError::disk)?.map_err(QueueError::disk)
+        wait_for(durable).await
     }
 
-    async fn submit(&self, op: Op) -> Result<oneshot::Receiver<Result<(), Fault>>, QueueError> {
+    /// The products with undelivered events.
+    pub(crate) async fn products(&self) -> Vec<String> {
+        self.backlog.lock().await.products()
+    }
+
+    /// The oldest parts of the wanted products and priorities that fit into one request, and the events of each.
+    pub(crate) async fn oldest(
+        &self,
+        is_wanted: impl Fn(&str, EventPriority) -> bool,
+    ) -> Result<(Vec<Selected>, Vec<ReportRequest>), QueueError> {
+        let selected = self.backlog.lock().await.select(is_wanted);
+        let reports = selected.iter().map(|part| self.read(part)).collect::<Result<_, _>>()?;
+        Ok((selected, reports))
+    }
+
+    /// Removes what [`Self::oldest`] returned last.
+    pub(crate) async fn remove(&self, selected: &[Selected]) -> Result<(), QueueError> {
+        let mut backlog = self.backlog.lock().await;
+        backlog.remove(selected);
+        self.metrics.set_bytes(backlog.bytes());
+        let upto = backlog.first_index().map_or_else(|| self.last_index(), |first| first - 1);
+        if upto > self.log.state().purged.map_or(0, |purged| purged.index) {
+            let _written_with_the_next = self.submit(Op::Purge { upto: log_id(upto) }).await?;
+        }
+        Ok(())
+    }
+
+    /// Moves the undelivered parts to the end of the log, if they keep many delivered ones on disk. Otherwise a product that is refused
+    /// for long would take the room of the others. A crash leaves duplicates at worst.
+    pub(crate) async fn compact(&self) -> Result<(), QueueError> {
+        if !self.backlog.lock().await.needs_compaction() {
+            return Ok(());
+        }
+        let end = self.last_index();
+        while !self.log.space().below_low_mark {
+            let (mut selected, reports) = self.oldest(|_, _| true).await?;
+            selected.retain(|part| part.index <= end);
+            let mut last_copy = None;
+            for report in &reports[..selected.len()] {
+                let mut backlog = self.backlog.lock().await;
+                last_copy = Some(self.append(&mut backlog, report, Part::all_of(report.clone())).await?);
+            }
+            let Some(durable) = last_copy else { break };
+            wait_for(durable).await?;
+            self.remove(&selected).await?;
+        }
+        Ok(())
+    }
+
+    async fn append(&self, backlog: &mut Backlog, report: &ReportRequest, parts: Vec<Part>) -> Result<Durable, QueueError> {
+        let index = self.last_index() + 1;
+        let record = LogRecord { id: log_id(index), payload: report.encode_to_vec().into() };
+        let durable = self.submit(Op::Append(vec![record])).await?;
+        backlog.add(index, parts);
+        Ok(durable)
+    }
+
+    async fn submit(&self, op: Op) -> Result<Durable, QueueError> {
         let (done, durable) = oneshot::channel();
         let done = Box::new(move |result| {
             // The caller may have been canceled.
@@ -102,56 +169,72 @@ impl EventQueue {
         Ok(durable)
     }
 
-    /// The oldest reports, with their indexes.
-    pub(crate) fn oldest(&self) -> Result<Vec<(u64, ReportRequest)>, Fault> {
-        let records = self.log.get(0..u64::MAX, QUEUE_READ_BYTES as u64)?;
-        // The log verifies checksums, so decoding cannot fail.
-        let request = |record: LogRecord| (record.id.index, ReportRequest::decode(record.payload).unwrap_or_default());
-        Ok(records.into_iter().map(request).collect())
+    fn read(&self, part: &Selected) -> Result<ReportRequest, QueueError> {
+        let record = self.log.get(part.index..part.index + 1, QUEUE_READ_BYTES as u64).map_err(QueueError::disk)?.pop();
+        let report = record.and_then(|record| by_product(decode(record)).remove(&part.product));
+        report.ok_or_else(|| QueueError::disk(format!("record {} is missing", part.index)))
     }
 
-    /// Removes the reports up to this index.
-    pub(crate) async fn pop(&self, upto: u64, bytes: u64) -> Result<(), QueueError> {
-        let _written_with_the_next = self.submit(Op::Purge { upto: LogId { term: 1, node: 1, index: upto } }).await?;
-        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        Ok(())
+    fn last_index(&self) -> u64 {
+        self.log.state().last.map_or(0, |last| last.index)
     }
+}
 
-    /// Queued bytes.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.bytes.load(Ordering::Relaxed)
-    }
+async fn wait_for(durable: Durable) -> Result<(), QueueError> {
+    durable.await.map_err(QueueError::disk)?.map_err(QueueError::disk)
+}
+
+fn log_id(index: u64) -> LogId {
+    LogId { term: 1, node: 1, index }
+}
+
+/// The log verifies checksums, so decoding cannot fail.
+fn decode(record: LogRecord) -> ReportRequest {
+    ReportRequest::decode(record.payload).unwrap_or_default()
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use tidegate_proto::device::v1::InstallEvent;
+pub(crate) mod tests {
+    use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
     use super::*;
+    use crate::report_parts::join;
 
-    fn report(number: u64) -> ReportRequest {
-        let event = InstallEvent { event_id: format!("e{number}"), ..InstallEvent::default() };
-        ReportRequest { events: vec![event], ..ReportRequest::default() }
+    pub(crate) fn open(directory: &Path) -> EventQueue {
+        EventQueue::open(directory, &Platform::system(), QueueMetrics::default()).unwrap()
+    }
+
+    /// A report of events written as `PRODUCT KIND ID`. The token of each is its id.
+    pub(crate) fn report(events: &[&str]) -> ReportRequest {
+        join(events.iter().map(|text| {
+            let [product, kind, id] = <[&str; 3]>::try_from(text.split(' ').collect::<Vec<_>>()).unwrap();
+            let kind = InstallEventKind::from_name(kind).unwrap().into();
+            let event = InstallEvent { event_id: id.to_owned(), product: product.to_owned(), kind, ..InstallEvent::default() };
+            (event, id.to_owned())
+        }))
     }
 
     #[tokio::test]
-    async fn queued_requests_keep_their_order_and_survive_a_crash() {
+    async fn a_crash_keeps_the_undelivered_reports_in_order_and_compaction_frees_the_others() {
         let directory = tempfile::tempdir().unwrap();
-        let platform = Platform::system();
-        let queue = EventQueue::open(directory.path(), &platform).unwrap();
-        for number in 1..=3 {
-            queue.push(&report(number)).await.unwrap();
+        let queue = open(directory.path());
+        for events in [&["os failed a"][..], &["full running b"], &["os failed c", "full failed d"], &["os failed e"]] {
+            queue.push(&report(events)).await.unwrap();
         }
-        queue.pop(1, report(1).encoded_len() as u64).await.unwrap();
-        queue.push(&report(4)).await.unwrap();
-        let bytes = queue.bytes();
+        let (delivered, _) = queue.oldest(|product, _| product == "os").await.unwrap();
+        queue.remove(&delivered).await.unwrap();
+        queue.compact().await.unwrap();
+        // Older builds stored no tokens.
+        queue.push(&ReportRequest { authorizations: Vec::new(), ..report(&["os failed f"]) }).await.unwrap();
         // A copy of the open directory simulates a crash.
         let copy = tempfile::tempdir().unwrap();
         copy_all(directory.path(), copy.path());
-        let again = EventQueue::open(copy.path(), &platform).unwrap();
-        let expected: Vec<_> = (2..=4).map(|number| (number, report(number))).collect();
-        assert_eq!((again.oldest().unwrap(), again.bytes()), (expected, bytes));
+        let again = open(copy.path());
+        let without_token = ReportRequest { authorizations: vec![String::new()], ..report(&["os failed f"]) };
+        let expected = [report(&["full running b"]), report(&["full failed d"]), without_token];
+        assert_eq!(again.oldest(|_, _| true).await.unwrap().1, expected);
+        assert_eq!(again.metrics.bytes.get(), queue.metrics.bytes.get());
     }
 
     fn copy_all(from: &Path, to: &Path) {

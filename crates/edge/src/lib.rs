@@ -14,11 +14,14 @@ mod failure;
 pub mod limits;
 
 mod admin;
+mod backlog;
 mod metrics;
 mod networks;
 mod origin;
 mod payloads;
+mod queue_delivery;
 mod refusal;
+mod report_parts;
 mod reports;
 mod shared;
 mod sink;

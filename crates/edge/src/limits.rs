@@ -20,8 +20,12 @@ pub const COPY_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 pub const COPY_RECORD_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Bytes written to a disk copy at a time.
 pub const COPY_WRITE_BYTES: usize = 1024 * 1024;
-/// Size of the event queue. Further events get 429.
+/// Size of the event queue. Further events get 429, and those without a failure report earlier.
 pub const QUEUE_BYTES_MAX: u64 = 256 * 1024 * 1024;
+/// One product's share of the event queue. Its further events get 429, in the same order.
+pub const QUEUE_PRODUCT_PERCENT_MAX: u64 = 75;
+/// The event queue is compacted when it stores more than one delivered byte per this many undelivered ones.
+pub const QUEUE_COMPACTION_RATIO: u64 = 16;
 /// Segment size of the event queue.
 pub const QUEUE_SEGMENT_BYTES: u32 = 4 * 1024 * 1024;
 /// Bytes read from the event queue at a time.

@@ -26,6 +26,20 @@ pub(crate) struct Metrics {
     pub(crate) probes: Counter,
     pub(crate) copies: Counter,
     pub(crate) copies_failed: Counter,
+    pub(crate) queue: QueueMetrics,
+}
+
+/// Metrics of the event queue.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct QueueMetrics {
+    pub(crate) bytes: Gauge,
+    pub(crate) rejected: Counter,
+}
+
+impl QueueMetrics {
+    pub(crate) fn set_bytes(&self, bytes: u64) {
+        self.bytes.set(bytes.try_into().unwrap_or(i64::MAX));
+    }
 }
 
 impl Metrics {
@@ -41,6 +55,7 @@ impl Metrics {
         gauge("stops", "Stops in force that the snapshot does not hold yet", &this.stops);
         gauge("followers", "Edges and programs that follow this edge", &this.followers);
         gauge("clock_alarm", "1 while the wall clock is far from the upstream's", &this.clock_alarm);
+        gauge("events_queued_bytes", "Install events that wait on disk for an upstream", &this.queue.bytes);
         registry.register("tidegate_edge_staleness_seconds", "Proven age of the snapshot; -1: not known", this.staleness.clone());
         let mut counter =
             |name: &str, help: &str, count: &Counter| registry.register(format!("tidegate_edge_{name}"), help, count.clone());
@@ -51,6 +66,7 @@ impl Metrics {
         counter("probes", "Probes that proved an age", &this.probes);
         counter("copies", "Disk copies written", &this.copies);
         counter("copies_failed", "Disk copies that could not be written", &this.copies_failed);
+        counter("events_rejected", "Queued install events that the upstream rejected as invalid", &this.queue.rejected);
         this
     }
 }

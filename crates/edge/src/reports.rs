@@ -6,10 +6,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use prost::Message as _;
 use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_eligibility::Snapshot;
-use tidegate_gateway::limits::EVENTS_MAX;
 use tidegate_gateway::{Delivery, EventLogError, IngestCounts, Sightings};
 use tidegate_model::Timestamp;
 use tidegate_platform::Platform;
@@ -18,6 +16,9 @@ use tokio::sync::{OnceCell, watch};
 
 use crate::event_queue::{EventQueue, QueueError};
 use crate::limits::DELIVERY_INTERVAL;
+use crate::metrics::QueueMetrics;
+use crate::queue_delivery::{DeliveryError, DeliveryPass};
+use crate::report_parts::by_product;
 
 /// The edge's outgoing events and sightings.
 pub(crate) struct Reports {
@@ -26,25 +27,31 @@ pub(crate) struct Reports {
     directory: PathBuf,
     /// Opened on first use.
     queue: OnceCell<Arc<EventQueue>>,
+    queue_metrics: QueueMetrics,
     is_offline: AtomicBool,
     /// Sightings to forward.
     pub(crate) sightings: Sightings,
 }
 
 impl Reports {
-    pub(crate) fn new(upstreams: Upstreams, platform: Platform, directory: PathBuf) -> Self {
+    pub(crate) fn new(upstreams: Upstreams, platform: Platform, directory: PathBuf, queue_metrics: QueueMetrics) -> Self {
         Self {
             reporter: Reporter::new(upstreams),
             platform,
             directory,
             queue: OnceCell::new(),
+            queue_metrics,
             is_offline: AtomicBool::new(false),
             sightings: Sightings::default(),
         }
     }
 
-    /// Forwards or queues events.
-    pub(crate) async fn record(&self, report: ReportRequest) -> Result<IngestCounts, EventLogError> {
+    /// Forwards or queues events that were received at `now_ms`.
+    pub(crate) async fn record(&self, report: ReportRequest, now_ms: i64) -> Result<IngestCounts, EventLogError> {
+        record_by_product_if_busy(report, |report| self.forward_or_queue(report, now_ms)).await
+    }
+
+    async fn forward_or_queue(&self, mut report: ReportRequest, now_ms: i64) -> Result<IngestCounts, EventLogError> {
         if !self.is_offline.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
                 Ok(counts) => return Ok(counts),
@@ -58,6 +65,10 @@ impl Reports {
                     }
                 }
             }
+        }
+        // Later events can overtake queued ones. By its time of ingestion, an old success would then supersede a failure.
+        for event in &mut report.events {
+            event.at_ms.get_or_insert(now_ms);
         }
         self.enqueue(&report).await.map_err(|error| match error {
             QueueError::Full => EventLogError::Busy,
@@ -84,8 +95,9 @@ impl Reports {
 
     async fn queue(&self) -> Result<&Arc<EventQueue>, QueueError> {
         let open = async || {
-            let (directory, platform) = (self.directory.clone(), self.platform.clone());
-            let opened = self.platform.spawner.run_blocking("open event queue", move || EventQueue::open(&directory, &platform));
+            let (directory, platform, metrics) = (self.directory.clone(), self.platform.clone(), self.queue_metrics.clone());
+            let open = move || EventQueue::open(&directory, &platform, metrics);
+            let opened = self.platform.spawner.run_blocking("open event queue", open);
             opened.await.map_err(QueueError::disk)?.map(Arc::new).map_err(QueueError::disk)
         };
         self.queue.get_or_try_init(open).await
@@ -104,61 +116,31 @@ impl Reports {
                 _ = stop.wait_for(|is_stopping| *is_stopping) => return,
                 () = tokio::time::sleep(DELIVERY_INTERVAL) => {}
             }
-            let Some(queue) = self.queue.get().filter(|queue| queue.bytes() > 0) else {
-                // With an empty queue, the next report must try the upstream again.
+            let Some(queue) = self.queue.get() else {
+                // Without a queue, the next report must try the upstream again.
                 self.is_offline.store(false, Ordering::Relaxed);
                 continue;
             };
-            while queue.bytes() > 0 {
-                match self.deliver_batch(queue).await {
-                    Ok(count) => tracing::info!(count, "forwarded queued events"),
-                    Err(reason) => {
-                        tracing::debug!(reason, "cannot forward queued events");
-                        break;
-                    }
-                }
+            match self.drain(queue).await {
+                Ok(()) => {}
+                Err(DeliveryError::Upstream(error)) => tracing::debug!(%error, "cannot forward queued events"),
+                Err(DeliveryError::Queue(error)) => tracing::error!(%error, "cannot forward queued events"),
             }
         }
     }
 
-    /// Forwards the oldest reports as one batch, or one by one if the batch is invalid.
-    async fn deliver_batch(&self, queue: &EventQueue) -> Result<usize, String> {
-        let mut batch = Vec::new();
-        let mut count = 0;
-        for (number, report) in queue.oldest().map_err(|fault| fault.to_string())? {
-            count += report.events.len();
-            if count > EVENTS_MAX && !batch.is_empty() {
-                break;
+    /// Forwards all queued events that the upstream accepts now.
+    async fn drain(&self, queue: &EventQueue) -> Result<(), DeliveryError> {
+        let send = |report: ReportRequest| async move { self.reporter.report(&report).await.map(drop) };
+        let mut pass = DeliveryPass::default();
+        loop {
+            let has_sent = pass.round(queue, &send).await?;
+            // An upstream that refuses one product is online for the others.
+            self.is_offline.store(false, Ordering::Relaxed);
+            if !has_sent {
+                return Ok(queue.compact().await?);
             }
-            batch.push((number, report));
         }
-        let mut merged = ReportRequest::default();
-        for (_, report) in &batch {
-            merged.events.extend_from_slice(&report.events);
-            merged.authorizations.extend_from_slice(&report.authorizations);
-            // Requests queued by older builds have no tokens; the next request's must not shift onto their events.
-            merged.authorizations.resize(merged.events.len(), String::new());
-        }
-        let count = merged.events.len();
-        match self.reporter.report(&merged).await {
-            Err(ReportError::Invalid { .. }) => {
-                for (_, report) in &batch {
-                    match self.reporter.report(report).await {
-                        Ok(_) => {}
-                        Err(ReportError::Invalid { reason }) => {
-                            tracing::warn!(reason, count = report.events.len(), "the upstream rejected queued events");
-                        }
-                        Err(error) => return Err(error.to_string()),
-                    }
-                }
-            }
-            result => drop(result.map_err(|error| error.to_string())?),
-        }
-        self.is_offline.store(false, Ordering::Relaxed);
-        let bytes = batch.iter().map(|(_, report)| report.encoded_len() as u64).sum();
-        let last = batch.last().map_or(0, |(number, _)| *number);
-        queue.pop(last, bytes).await.map_err(|error| error.to_string())?;
-        Ok(count)
     }
 
     /// Forwards sightings until `stop` turns true. `current` returns the newest snapshot and the decision time.
@@ -195,18 +177,55 @@ impl Reports {
     }
 }
 
+/// Records a report. If it is refused and has several products, records each separately, because the refusal may concern only one.
+/// Any error is still returned: the sender repeats all events, and the cluster deduplicates them.
+async fn record_by_product_if_busy<F: Future<Output = Result<IngestCounts, EventLogError>>>(
+    report: ReportRequest,
+    record: impl Fn(ReportRequest) -> F,
+) -> Result<IngestCounts, EventLogError> {
+    if report.events.windows(2).all(|pair| pair[0].product == pair[1].product) {
+        return record(report).await;
+    }
+    match record(report.clone()).await {
+        Err(EventLogError::Busy) => {}
+        result => return result,
+    }
+    let mut total = Ok(IngestCounts::default());
+    for part in by_product(report).into_values() {
+        let result = record(part).await;
+        total = total.and_then(|total| result.map(|counts| sum(total, counts)));
+    }
+    total
+}
+
+fn sum(a: IngestCounts, b: IngestCounts) -> IngestCounts {
+    IngestCounts {
+        accepted: a.accepted.saturating_add(b.accepted),
+        duplicates: a.duplicates.saturating_add(b.duplicates),
+        queued: a.queued.saturating_add(b.queued),
+        discarded: a.discarded.saturating_add(b.discarded),
+    }
+}
+
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use std::cell::RefCell;
+    use std::future::ready;
     use std::io;
     use std::net::SocketAddr;
     use std::sync::atomic::AtomicUsize;
+    use std::time::Duration;
 
     use tidegate_distribution::Authorization;
+    use tidegate_eligibility::{Request, Stamp};
+    use tidegate_gateway::DeviceToken;
+    use tidegate_model::{Catalog, CatalogChange, Created, Object, Product, ProductId, Stored};
     use tidegate_platform::net::NetFuture;
     use tidegate_platform::{Io, Listener, Network};
 
     use super::*;
+    use crate::event_queue::tests::report;
 
     /// Refuses all connections, and counts the attempts.
     #[derive(Default)]
@@ -223,23 +242,84 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn an_edge_that_cannot_queue_retries_its_upstream() {
-        let file = tempfile::NamedTempFile::new().unwrap();
+    fn disconnected(directory: PathBuf) -> (Arc<Reports>, Arc<RefusingNetwork>) {
         let network = Arc::new(RefusingNetwork::default());
         let upstreams = Upstreams {
             network: Arc::clone(&network) as Arc<dyn Network>,
             addresses: vec!["upstream:1".to_owned()],
             authorization: Authorization::default(),
         };
+        (Arc::new(Reports::new(upstreams, Platform::system(), directory, QueueMetrics::default())), network)
+    }
+
+    #[tokio::test]
+    async fn a_refused_product_keeps_no_other_in_the_same_request_from_being_recorded() {
+        let recorded = RefCell::new(Vec::new());
+        let record = |report: ReportRequest| {
+            if report.events.iter().any(|event| event.product == "full") {
+                return ready(Err(EventLogError::Busy));
+            }
+            recorded.borrow_mut().push(report);
+            ready(Ok(IngestCounts::default()))
+        };
+        let mixed = report(&["app failed a", "full running b", "os succeeded c", "app failed d"]);
+        assert_eq!(record_by_product_if_busy(mixed, record).await, Err(EventLogError::Busy));
+        assert_eq!(recorded.into_inner(), [report(&["app failed a", "app failed d"]), report(&["os succeeded c"])]);
+    }
+
+    #[tokio::test]
+    async fn a_queued_event_without_a_time_gets_its_time_of_receipt() {
+        let directory = tempfile::tempdir().unwrap();
+        let (reports, _) = disconnected(directory.path().join("events"));
+        let mut sent = report(&["os succeeded a", "os failed b"]);
+        sent.events[1].at_ms = Some(5);
+        assert_eq!(reports.record(sent, 7).await, Ok(IngestCounts { queued: 2, ..IngestCounts::default() }));
+        let (_, queued) = reports.queue().await.unwrap().oldest(|_, _| true).await.unwrap();
+        assert_eq!(queued[0].events.iter().map(|event| event.at_ms).collect::<Vec<_>>(), [Some(7), Some(5)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unchanged_devices_cause_no_upstream_call_for_an_hour() {
+        let body = Product { allow_unregistered: true, ..Product::new(ProductId::new("os").unwrap()) };
+        let product = Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body };
+        let mut catalog = Catalog::default();
+        catalog.apply(&CatalogChange::Put(Object::Product(Arc::new(product))));
+        let snapshot = Snapshot::of(&catalog, Stamp { config_version: 1, epoch: 1, applied_index: 1 });
+        let directory = tempfile::tempdir().unwrap();
+        let (reports, network) = disconnected(directory.path().join("events"));
+        let (_running, stop) = watch::channel(false);
+        let forward = async |now: Timestamp| {
+            let forwarding = reports.forward_sightings(|| Some((snapshot.clone(), now)), stop.clone());
+            tokio::time::timeout(Duration::from_secs(1), forwarding).await.unwrap_err();
+        };
+        let check_all = |now| {
+            for device in (0..100).map(|number| format!("d{number}")) {
+                let request = Request { product: "os", device: Some(&device), version: Some("1.0.0"), ..Request::default() };
+                reports.sightings.record(&catalog, &request, None, &DeviceToken::default(), now);
+            }
+        };
+        let at = |minute: i64| Timestamp::from_secs(minute * 60);
+        forward(at(0)).await;
+        check_all(at(0));
+        reports.sightings.flush(|_| ready(Delivery::Confirmed)).await;
+        for minute in 1..=60 {
+            check_all(at(minute));
+            forward(at(minute)).await;
+            assert_eq!(network.0.load(Ordering::Relaxed) > 0, minute == 60, "minute {minute}");
+        }
+    }
+
+    #[tokio::test]
+    async fn an_edge_that_cannot_queue_retries_its_upstream() {
+        let file = tempfile::NamedTempFile::new().unwrap();
         // A directory cannot be created inside a file.
-        let reports = Arc::new(Reports::new(upstreams, Platform::system(), file.path().join("events")));
+        let (reports, network) = disconnected(file.path().join("events"));
         let (_running, stop) = watch::channel(false);
         let delivering = tokio::spawn(Arc::clone(&reports).deliver(stop));
         for _ in 0..2 {
             let before = network.0.load(Ordering::Relaxed);
             while network.0.load(Ordering::Relaxed) == before {
-                assert_eq!(reports.record(ReportRequest::default()).await, Err(EventLogError::Unavailable));
+                assert_eq!(reports.record(ReportRequest::default(), 0).await, Err(EventLogError::Unavailable));
             }
         }
         delivering.abort();

@@ -53,7 +53,7 @@ impl Shared {
         authorization.set(config.authorization.as_ref().and_then(|text| text.parse().ok()));
         let upstreams =
             Upstreams { network: upstream, addresses: config.upstreams.clone(), authorization: authorization.clone() };
-        let reports = Arc::new(Reports::new(upstreams, platform.clone(), config.data_dir.join("events")));
+        let reports = Arc::new(Reports::new(upstreams, platform.clone(), config.data_dir.join("events"), metrics.queue.clone()));
         let store = PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join("payloads"))?;
         let (source, spawner) = (Arc::new(Upstream(Arc::clone(&reports))), Arc::clone(&platform.spawner));
         let payloads = PieceCache::bounded(store, source, spawner, config.payload_bytes)?;
@@ -80,7 +80,7 @@ impl Shared {
         let compiled = self.snapshots.load().ok_or(EventLogError::Unavailable)?;
         event_rules::check_senders(&compiled.verified.catalog, &report.events)?;
         drop(compiled);
-        self.reports.record(report).await
+        self.reports.record(report, self.freshness.decision_wall_ms()).await
     }
 
     /// Starts draining.

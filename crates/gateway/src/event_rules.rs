@@ -1,4 +1,4 @@
-//! Normalizes and validates install events, for every transport.
+//! Normalizes, validates and prioritizes install events, for every transport.
 
 use tidegate_eligibility::spelling::{plain, trimmed};
 use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
@@ -6,10 +6,52 @@ use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use crate::admission;
-use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX};
+use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX, HEARTBEAT_PERCENT_MAX, PROGRESS_PERCENT_MAX};
 
 /// Marks the place at which a text was truncated.
 const ELLIPSIS: &str = "...";
+
+/// The order in which requests are refused when space runs out, first to last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EventPriority {
+    /// Only `running` events.
+    Heartbeat,
+    /// Other events, but no failure report.
+    Progress,
+    /// At least one failure, rollback, crash or restart.
+    Failure,
+}
+
+impl EventPriority {
+    /// The highest priority among the events. Released agents send their whole queue at once, so their failure reports must carry
+    /// the rest.
+    #[must_use]
+    pub fn of<'a>(events: impl IntoIterator<Item = &'a InstallEvent>) -> Self {
+        events.into_iter().map(|event| Self::of_kind(event.kind())).max().unwrap_or(Self::Heartbeat)
+    }
+
+    /// How much of a capacity may be in use for a request of this priority to be accepted.
+    #[must_use]
+    pub fn share_of(self, capacity: u64) -> u64 {
+        let percent = match self {
+            Self::Heartbeat => HEARTBEAT_PERCENT_MAX,
+            Self::Progress => PROGRESS_PERCENT_MAX,
+            Self::Failure => 100,
+        };
+        capacity / 100 * percent + capacity % 100 * percent / 100
+    }
+
+    fn of_kind(kind: InstallEventKind) -> Self {
+        use InstallEventKind as Kind;
+        match kind {
+            Kind::Running | Kind::Unspecified => Self::Heartbeat,
+            Kind::Offered | Kind::Downloading | Kind::Installing | Kind::Rebooting | Kind::Succeeded | Kind::Deferred => {
+                Self::Progress
+            }
+            Kind::Failed | Kind::RolledBackLocally | Kind::Crashed | Kind::Restarted => Self::Failure,
+        }
+    }
+}
 
 /// Normalizes names as an update check does, and truncates long texts. Call it before [`check`].
 ///

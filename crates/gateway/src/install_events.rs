@@ -129,7 +129,8 @@ impl Fields {
 pub(crate) fn accepted(counts: IngestCounts) -> Response<Body> {
     let mut body = match counts.queued {
         0 => json!({"accepted": counts.accepted, "duplicates": counts.duplicates}),
-        queued => json!({"queued": queued}),
+        // An edge that forwards products separately can have some events accepted and others queued.
+        queued => json!({"queued": queued.saturating_add(counts.accepted).saturating_add(counts.duplicates)}),
     };
     if counts.discarded > 0 {
         body["discarded"] = counts.discarded.into();

@@ -19,7 +19,7 @@ pub struct InstallEvent {
     pub version: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(enumeration = "InstallEventKind", tag = "7")]
     pub kind: i32,
-    /// By the device's clock; defaults to the ingestion time.
+    /// By the device's clock; defaults to the time at which a node ingests the event, or an edge queues it.
     #[prost(int64, optional, tag = "8")]
     pub at_ms: ::core::option::Option<i64>,
     /// Code of a failure. Beyond 512 bytes, its start is kept.
@@ -67,6 +67,7 @@ pub enum InstallEventKind {
     Failed = 6,
     RolledBackLocally = 7,
     Deferred = 8,
+    /// The device runs the release. A check reports that too, at less cost; near a quota these events are refused first.
     Running = 9,
     /// Software on the device has crashed.
     Crashed = 10,
@@ -364,9 +365,9 @@ pub mod device_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Decides from this node's memory; writes nothing. Errors: INVALID_ARGUMENT (INVALID_REQUEST), NOT_FOUND
+        /// Decides from this node's memory; waits for no write. Errors: INVALID_ARGUMENT (INVALID_REQUEST), NOT_FOUND
         /// (UNKNOWN_PRODUCT), UNAVAILABLE (NOT_READY), RESOURCE_EXHAUSTED (shed load). SNAPSHOT_STALE and REPLICA_BEHIND are
-        /// decisions.
+        /// decisions. A check is also the device's heartbeat: the cluster records when it was last seen, and what it runs.
         pub async fn check(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckRequest>,
@@ -464,9 +465,9 @@ pub mod device_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with DeviceServiceServer.
     #[async_trait]
     pub trait DeviceService: std::marker::Send + std::marker::Sync + 'static {
-        /// Decides from this node's memory; writes nothing. Errors: INVALID_ARGUMENT (INVALID_REQUEST), NOT_FOUND
+        /// Decides from this node's memory; waits for no write. Errors: INVALID_ARGUMENT (INVALID_REQUEST), NOT_FOUND
         /// (UNKNOWN_PRODUCT), UNAVAILABLE (NOT_READY), RESOURCE_EXHAUSTED (shed load). SNAPSHOT_STALE and REPLICA_BEHIND are
-        /// decisions.
+        /// decisions. A check is also the device's heartbeat: the cluster records when it was last seen, and what it runs.
         async fn check(
             &self,
             request: tonic::Request<super::CheckRequest>,

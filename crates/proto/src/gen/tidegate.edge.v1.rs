@@ -67,10 +67,11 @@ pub struct RelayResponse {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReportRequest {
-    /// At most 500; refused together if one of them breaks a rule.
+    /// At most 500; refused together if one of them breaks a rule. RESOURCE_EXHAUSTED may concern only one of their products, so
+    /// the caller should then send each product separately.
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<super::super::device::v1::InstallEvent>,
-    /// Devices seen by update checks. Best effort.
+    /// New and changed devices, and periodic repeats of unchanged ones. The caller resends them until a call succeeds.
     #[prost(message, repeated, tag = "2")]
     pub sightings: ::prost::alloc::vec::Vec<Sighting>,
     /// The `Authorization` value that each event came with, in the order of the events. Empty or missing: it had none.

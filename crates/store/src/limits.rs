@@ -73,6 +73,9 @@ pub const BACKUP_BUILD_BYTES_MAX: usize = 256;
 /// Bytes buffered while a snapshot is written or read; one system call each.
 pub const SNAPSHOT_BUFFER_BYTES: usize = 256 * 1024;
 
+/// Bytes of a snapshot after which it is synced while it is written. One sync of gigabytes could stall the logs on the same disk.
+pub const SNAPSHOT_SYNC_BYTES: u64 = 32 * 1024 * 1024;
+
 /// The newest verified snapshot and its predecessor. Older ones are removed.
 pub const SNAPSHOTS_RETAINED: usize = 2;
 
@@ -157,6 +160,12 @@ pub const ARCHIVE_WRITERS_MAX: usize = 2;
 
 /// Cached read positions. On a miss, the reader scans the file from its start.
 pub const ARCHIVE_CURSORS_MAX: usize = 256;
+
+/// Files that one search consults. The caller continues with another search.
+pub const ARCHIVE_SEARCH_FILES_MAX: usize = 256;
+
+/// Bytes buffered while an archive file is rewritten; one system call each.
+pub const ARCHIVE_REWRITE_BUFFER_BYTES: usize = 256 * 1024;
 
 /// Size of a file's piece list, which must fit in one peer message. A larger one is rejected.
 pub const PIECE_LIST_BYTES_MAX: u64 = 1536 * 1024;

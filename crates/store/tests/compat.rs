@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_platform::{OpenMode, Vfs};
+use tidegate_store::archive::{Key, KeyQuery, ScrubState};
 use tidegate_store::log::LogStore;
 use tidegate_store::testing::FaultVfs;
 use tidegate_store::{
@@ -208,6 +209,33 @@ fn archive_of_format_1() {
     for _ in 0..2 {
         assert_eq!(archive(&vfs).read(5, usize::MAX).unwrap(), blocks);
     }
+}
+
+fn archive_with_keys(vfs: &FaultVfs) -> Archive {
+    let bounds = ArchiveBounds { bytes_max: 1 << 24, age_max: std::time::Duration::from_secs(1) };
+    Archive::open(Arc::new(vfs.clone()), Path::new("/archive"), IDENTITY.cluster, bounds)
+        .with_keys(|body| vec![Key::new(body, b"group")])
+}
+
+#[test]
+fn archive_key_file_of_format_1() {
+    let vfs = FaultVfs::new();
+    write(&vfs, "/archive/00000000000000000005.open", &std::fs::read(sample_path("archive-v1.bin")).unwrap());
+    archive_with_keys(&vfs).index_file(5).unwrap();
+    let bytes = read(&vfs, "/archive/00000000000000000005.keys");
+    assert_eq!(bytes, sample("archive-keys-v1.bin", &bytes), "this build writes other bytes");
+    let found = archive_with_keys(&vfs).search(5, KeyQuery::new(b"ninety records", Some(b"group")), usize::MAX);
+    assert_eq!((found.blocks.len(), found.blocks[0].first, found.end), (1, 8, 98));
+}
+
+#[test]
+fn archive_scrub_state_of_format_1() {
+    let (vfs, state) = (FaultVfs::new(), ScrubState { generation: 7, pending_since_ms: Some(1_700_000_000_000) });
+    assert_eq!(archive_with_keys(&vfs).scrub_state().unwrap(), ScrubState::default());
+    archive_with_keys(&vfs).set_scrub_state(state).unwrap();
+    let bytes = read(&vfs, "/archive/scrub");
+    assert_eq!(bytes, sample("archive-scrub-v1.bin", &bytes), "this build writes other bytes");
+    assert_eq!(archive_with_keys(&vfs.crash(1)).scrub_state().unwrap(), state);
 }
 
 #[test]

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! Numbers are little endian. An open file is named `FIRST.open` and a sealed one `FIRST-END-TIME.sealed` (first record,
-//! exclusive end, time of the last block), so the index can be built from the names.
+//! exclusive end, time of the last block), so the index can be built from the names. Beside them lie `FIRST.keys` (`keys`),
+//! `FIRST.rewrite` during a rewrite, and `scrub` (`scrub_state`). Every build ignores names that it does not know.
 
 use std::path::Path;
 
@@ -94,6 +95,20 @@ pub(super) fn encode_block(block: &Block<&[u8]>) -> Vec<u8> {
     bytes.extend_from_slice(&block.at_ms.to_le_bytes());
     bytes.extend_from_slice(block.body);
     bytes
+}
+
+pub(super) const KEYS_EXTENSION: &str = "keys";
+pub(super) const TEMPORARY_EXTENSION: &str = "rewrite";
+pub(super) const QUARANTINED_EXTENSION: &str = "damaged";
+
+/// The first record of the file that a key file describes; `None` for other names.
+pub(super) fn key_file_of(name: &str) -> Option<u64> {
+    name.strip_suffix(KEYS_EXTENSION)?.strip_suffix('.')?.parse().ok()
+}
+
+/// Whether this names a quarantined file, or the copy of an interrupted rewrite.
+pub(super) fn is_leftover(name: &str) -> bool {
+    name.rsplit_once('.').is_some_and(|(_, extension)| [TEMPORARY_EXTENSION, QUARANTINED_EXTENSION].contains(&extension))
 }
 
 /// A parsed file name.

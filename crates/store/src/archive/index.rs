@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::format::{HEADER, Name};
+use super::keys::{Entry, Extent};
+use crate::fault::Fault;
 use crate::limits::ARCHIVE_CURSORS_MAX;
 
 #[derive(Clone, Debug)]
@@ -31,13 +33,32 @@ pub(super) struct Cursor {
     pub(super) offset: u64,
 }
 
+impl Cursor {
+    pub(super) fn extent(&self) -> Extent {
+        [self.first, self.end, self.len]
+    }
+}
+
+/// Where the keys of a file are.
+#[derive(Debug)]
+pub(super) enum Keys {
+    /// Those of an open file, unsorted.
+    InMemory(Vec<Entry>),
+    /// In its key file, which each lookup verifies.
+    InFile,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// By first record. Where two files overlap, the one that begins later counts.
     files: BTreeMap<u64, FileInfo>,
     /// Cached read positions: record number to file and block offset.
     cursors: BTreeMap<u64, (u64, u64)>,
+    /// By first record. A file without an entry can only be scanned.
+    keys: BTreeMap<u64, Keys>,
     bytes: u64,
+    /// Why files that may be intact were left out at startup.
+    pub(super) skipped: Option<Fault>,
 }
 
 impl Index {
@@ -69,7 +90,65 @@ impl Index {
     pub(super) fn take_oldest(&mut self) -> Option<(u64, Name)> {
         let (first, file_info) = self.files.pop_first()?;
         self.bytes -= file_info.len;
+        self.invalidate(first);
         Some((first, file_info.name))
+    }
+
+    pub(super) fn firsts(&self) -> Vec<u64> {
+        self.files.keys().copied().collect()
+    }
+
+    /// The start of a file.
+    pub(super) fn start(&self, first: u64) -> Option<Cursor> {
+        let &FileInfo { name, end, len, .. } = self.files.get(&first)?;
+        Some(Cursor { name, first, end, len, at: first, offset: HEADER as u64 })
+    }
+
+    /// Whether the cursor's file still has the same name and extent.
+    pub(super) fn is_unchanged(&self, cursor: &Cursor) -> bool {
+        self.start(cursor.first).is_some_and(|now| now.name == cursor.name && now.extent() == cursor.extent())
+    }
+
+    /// Forgets all offsets into a file, because its content is replaced.
+    pub(super) fn invalidate(&mut self, first: u64) {
+        self.cursors.retain(|_, (file, _)| *file != first);
+        self.keys.remove(&first);
+    }
+
+    pub(super) fn keys(&self, first: u64) -> Option<&Keys> {
+        self.keys.get(&first)
+    }
+
+    pub(super) fn set_keys(&mut self, first: u64, keys: Keys) {
+        self.keys.insert(first, keys);
+    }
+
+    /// Adds the keys of a block that was appended to an open file.
+    pub(super) fn add_keys(&mut self, first: u64, added: impl Iterator<Item = Entry>) {
+        if let Some(Keys::InMemory(entries)) = self.keys.get_mut(&first) {
+            entries.extend(added);
+        }
+    }
+
+    /// Takes the keys of an open file.
+    pub(super) fn take_keys(&mut self, first: u64) -> Option<Vec<Entry>> {
+        match self.keys.remove(&first)? {
+            Keys::InMemory(entries) => Some(entries),
+            Keys::InFile => None,
+        }
+    }
+
+    /// Marks the key file of the cursor's file as unusable; `false` if it has none, or the file has changed.
+    pub(super) fn distrust_key_file(&mut self, cursor: &Cursor) -> bool {
+        self.is_unchanged(cursor)
+            && matches!(self.keys(cursor.first), Some(Keys::InFile))
+            && self.keys.remove(&cursor.first).is_some()
+    }
+
+    /// The sealed files without keys, newest first.
+    pub(super) fn unindexed(&self) -> Vec<u64> {
+        let sealed = self.files.iter().rev().filter(|(_, file_info)| matches!(file_info.name, Name::Sealed { .. }));
+        sealed.map(|(first, _)| *first).filter(|first| !self.keys.contains_key(first)).collect()
     }
 
     fn file_info(&self, number: u64) -> Option<(u64, &FileInfo)> {
@@ -125,6 +204,7 @@ impl Index {
             if end == first {
                 self.bytes -= file_info.len;
                 self.files.remove(&first);
+                self.keys.remove(&first);
             }
         }
     }

@@ -4,11 +4,17 @@
 //! is best-effort: unreadable records are logged, count as missing and can be appended again. It never prevents a node from
 //! starting.
 //!
+//! Records can have keys, by which `search` finds their blocks. `rewrite` changes stored records, to erase them.
+//!
 //! Start with [`Archive`].
 
 mod directory;
 mod format;
 mod index;
+mod keys;
+mod rewrite;
+mod scrub_state;
+mod search;
 #[cfg(test)]
 mod tests;
 mod writer;
@@ -22,6 +28,10 @@ use tidegate_platform::Vfs;
 use self::directory::Directory;
 pub use self::format::Block;
 use self::index::Index;
+pub use self::keys::{Key, KeyQuery, KeysOf};
+pub use self::rewrite::Edit;
+pub use self::scrub_state::ScrubState;
+pub use self::search::Matches;
 use self::writer::{UNPOISONED, Writers};
 use crate::fault::Fault;
 use crate::files::Files;
@@ -32,7 +42,7 @@ use crate::sabotage::Build;
 /// Retention limits. Beyond either one, the oldest files are removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArchiveBounds {
-    /// Bytes of all files.
+    /// Bytes of all files, without their key files. Those may be missing, and must not make nodes retain different records.
     pub bytes_max: u64,
     /// Age of the last record in a file, which spans a day at most.
     pub age_max: Duration,
@@ -50,6 +60,8 @@ impl ArchiveBounds {
 pub struct Archive {
     directory: Directory,
     bounds: ArchiveBounds,
+    /// Held during a rewrite; locked first.
+    rewriting: Mutex<()>,
     /// Locked before the index, and held while files are written.
     writers: Mutex<Writers>,
     /// Never held during I/O.
@@ -60,12 +72,21 @@ impl Archive {
     /// Opens the archive in `path`. Errors are logged; it then starts empty or without the affected file.
     #[must_use]
     pub fn open(vfs: Arc<dyn Vfs>, path: &Path, cluster: ClusterId, bounds: ArchiveBounds) -> Self {
-        let directory = Directory { files: Files::new(vfs, Build::default()), path: path.to_owned(), cluster };
+        let directory = Directory::new(Files::new(vfs, Build::default()), path, cluster);
         let index = directory.index().unwrap_or_else(|fault| {
             tracing::warn!(%fault, "cannot read the archive; starting empty");
-            Index::default()
+            let mut index = Index::default();
+            index.skipped = Some(fault);
+            index
         });
-        Self { directory, bounds, writers: Mutex::default(), index: Mutex::new(index) }
+        Self { directory, bounds, rewriting: Mutex::default(), writers: Mutex::default(), index: Mutex::new(index) }
+    }
+
+    /// Gives records keys, for [`search`](Self::search). Key files persist, so `keys_of` must be the same at every start.
+    #[must_use]
+    pub fn with_keys(mut self, keys_of: KeysOf) -> Self {
+        self.directory.keys_of = Some(keys_of);
+        self
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {
@@ -86,7 +107,8 @@ impl Archive {
         if block.count == 0 || self.index().first_missing(block.first..block.end()).is_none() {
             return Ok(());
         }
-        writers.append(&self.directory, &self.index, &block.with_body(&block.body[..]), self.bounds.file_bytes())?;
+        let keys = self.directory.keys_of.map(|keys_of| keys_of(&block.body)).unwrap_or_default();
+        writers.append(&self.directory, &self.index, &block.with_body(&block.body[..]), keys, self.bounds.file_bytes())?;
         while self.index().bytes() > self.bounds.bytes_max && self.remove_oldest(&mut writers) {}
         Ok(())
     }
@@ -105,6 +127,7 @@ impl Archive {
     /// # Errors
     /// The file cannot be read. If it is damaged, its records from there on count as missing now.
     pub fn read(&self, from: u64, bytes_max: usize) -> Result<Vec<Block>, Fault> {
+        let _names = self.directory.hold_names();
         let Some(mut cursor) = self.index().find(from) else { return Ok(Vec::new()) };
         let mut blocks = Vec::new();
         let read = self.directory.read(&mut cursor, from, bytes_max, &mut blocks);
@@ -173,7 +196,9 @@ impl Archive {
     fn remove_oldest(&self, writers: &mut Writers) -> bool {
         let Some((first, name)) = self.index().take_oldest() else { return false };
         writers.forget(first);
-        if let Err(fault) = self.directory.files.remove(&self.directory.file(name)) {
+        let files = &self.directory.files;
+        let removed = files.remove(&self.directory.file(name));
+        if let Err(fault) = removed.and_then(|()| files.remove_if_exists(&self.directory.key_file(first))) {
             tracing::warn!(%fault, "cannot remove an old archive file");
         }
         true

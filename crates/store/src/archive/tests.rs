@@ -179,3 +179,167 @@ proptest! {
         prop_assert_eq!(&found, &records(0..found.len() as u64));
     }
 }
+
+/// The name of a record is its last two digits, and its group is its number of digits.
+fn keys_of(body: &Bytes) -> Vec<Key> {
+    let numbers = std::str::from_utf8(body).unwrap().split_terminator(';').filter_map(|text| text.strip_prefix("record "));
+    numbers.map(|number| Key::new(&number.as_bytes()[number.len().saturating_sub(2)..], &number.len().to_le_bytes())).collect()
+}
+
+fn open_with_keys(vfs: &FaultVfs) -> Archive {
+    open(vfs).with_keys(keys_of)
+}
+
+/// Appends the records 0 to 400 in blocks of ten. Each hundred is from another day, and so gets its own file.
+fn append_four_files(archive: &Archive) {
+    for first in (0..400).step_by(10) {
+        archive.append(&Block { at_ms: i64::try_from(first / 100).unwrap() * DAY_MS, ..block(first..first + 10) }).unwrap();
+    }
+    archive.sync().unwrap();
+}
+
+/// The first records of the blocks with a record 42, 142 and so on, and where the search ended.
+fn search_42(archive: &Archive, from: u64) -> (Vec<u64>, u64) {
+    let Matches { blocks, end } = archive.search(from, KeyQuery::new(b"42", None), usize::MAX);
+    (blocks.iter().map(|block| block.first).collect(), end)
+}
+
+fn build_key_files(archive: &Archive) {
+    archive.unindexed_files().into_iter().for_each(|first| archive.index_file(first).unwrap());
+}
+
+fn erase_42(block: &Block) -> Option<Bytes> {
+    let texts = std::str::from_utf8(&block.body).unwrap().split_terminator(';');
+    let body: String = texts.flat_map(|text| [if text.ends_with("42") { "" } else { text }, ";"]).collect();
+    (body.len() < block.body.len()).then(|| body.into())
+}
+
+fn scrub_42(archive: &Archive) -> Result<(), Fault> {
+    archive.files().into_iter().try_for_each(|first| archive.rewrite(first, &erase_42).map(drop))?;
+    archive.remove_leftovers()
+}
+
+fn without_42(numbers: Range<u64>) -> Vec<String> {
+    records(numbers).into_iter().map(|text| if text.ends_with("42") { String::new() } else { text }).collect()
+}
+
+fn files_with_42(vfs: &FaultVfs) -> Vec<std::path::PathBuf> {
+    let has_42 = |path: &Path| vfs.read_bounded(path, u64::MAX).unwrap().windows(3).any(|bytes| bytes == b"42;");
+    vfs.files().into_iter().filter(|path| has_42(path)).collect()
+}
+
+fn file_named(vfs: &FaultVfs, first: u64, extension: &str) -> std::path::PathBuf {
+    let is_wanted = |name: &str| name.starts_with(&format!("/archive/{first:020}")) && name.ends_with(extension);
+    vfs.files().into_iter().find(|path| is_wanted(path.to_str().unwrap())).unwrap()
+}
+
+#[test]
+fn a_search_reads_only_blocks_with_the_key_and_stops_at_a_gap() {
+    let vfs = FaultVfs::new();
+    let archive = open_with_keys(&vfs);
+    append_four_files(&archive);
+    archive.append(&block(440..450)).unwrap();
+    assert_eq!(search_42(&archive, 0), (vec![40, 140, 240, 340], 400));
+    assert_eq!(search_42(&archive, 149), (vec![140, 240, 340], 400));
+    assert_eq!(search_42(&archive, 150), (vec![240, 340], 400));
+    assert_eq!(search_42(&archive, 400), (vec![], 400));
+    let in_group = archive.search(0, KeyQuery::new(b"42", Some(&2_usize.to_le_bytes())), usize::MAX);
+    assert_eq!((in_group.blocks.len(), in_group.end), (1, 400));
+    let limited = archive.search(0, KeyQuery::new(b"42", None), 1);
+    assert_eq!((limited.blocks.len(), limited.end), (1, 50));
+    assert_eq!(open_with_keys(&vfs.kill()).unindexed_files(), [440, 300], "only those that were open");
+}
+
+#[test]
+fn missing_and_corrupt_key_files_hide_no_record_and_are_rebuilt() {
+    let vfs = FaultVfs::new();
+    append_four_files(&open(&vfs));
+    let vfs = vfs.kill();
+    let archive = open_with_keys(&vfs);
+    assert_eq!(search_42(&archive, 0), (vec![], 0));
+    build_key_files(&archive);
+    let key_file = file_named(&vfs, 100, ".keys");
+    for offset in (0..vfs.len(&key_file).unwrap()).step_by(7) {
+        vfs.flip(&key_file, offset, 1).unwrap();
+        let found = search_42(&archive, 0);
+        if found == (vec![40], 100) {
+            build_key_files(&archive);
+        } else {
+            // The byte belongs to another bucket.
+            assert_eq!(found, (vec![40, 140, 240, 340], 400));
+            vfs.flip(&key_file, offset, 1).unwrap();
+        }
+    }
+    assert_eq!(search_42(&archive, 0), (vec![40, 140, 240, 340], 400));
+    archive.trim(40 * DAY_MS);
+    assert!(vfs.files().is_empty(), "key files are removed with their records");
+}
+
+#[test]
+fn a_rewrite_keeps_numbers_and_other_records_and_appends_continue() {
+    let vfs = FaultVfs::new();
+    let archive = open_with_keys(&vfs);
+    append_four_files(&archive);
+    assert_eq!(run(&archive, 0), records(0..400), "caches read positions");
+    let (key_file, bytes) = (file_named(&vfs, 0, ".keys"), archive.bytes());
+    let outdated = vfs.read_bounded(&key_file, u64::MAX).unwrap();
+    scrub_42(&archive).unwrap();
+    assert!(files_with_42(&vfs).is_empty() && archive.bytes() < bytes);
+    archive.append(&block(400..410)).unwrap();
+    assert_eq!(run(&archive, 75), without_42(75..410));
+    build_key_files(&archive);
+    assert_eq!(search_42(&archive, 0), (vec![], 410));
+    assert!(archive.files().into_iter().all(|first| !archive.rewrite(first, &erase_42).unwrap()));
+
+    vfs.open(&key_file, OpenMode::Write).unwrap().write_at(0, &outdated).unwrap();
+    assert_eq!(search_42(&archive, 0), (vec![], 0), "a key file of the old content is not used");
+    assert_eq!(run(&open(&vfs.kill()), 0), without_42(0..410));
+}
+
+#[test]
+fn a_scrub_removes_what_corruption_made_unreadable() {
+    let vfs = FaultVfs::new();
+    append_four_files(&open(&vfs));
+    let vfs = vfs.kill();
+    // In the header of a file, in a first block, and in a second block.
+    for (first, offset) in [(0, 15), (100, 80), (200, 220)] {
+        vfs.flip(&file_named(&vfs, first, ".sealed"), offset, 1).unwrap();
+    }
+    scrub_42(&open(&vfs)).unwrap();
+    assert!(files_with_42(&vfs).is_empty());
+    let archive = open(&vfs.kill());
+    assert_eq!((archive.first_retained(0), archive.first_missing(200..400)), (Some(200), Some(210)));
+    assert_eq!(run(&archive, 300), without_42(300..400));
+}
+
+#[test]
+fn a_rewrite_on_a_full_disk_fails_and_loses_nothing() {
+    let vfs = FaultVfs::new();
+    let archive = open(&vfs);
+    append_four_files(&archive);
+    let used = vfs.used();
+    vfs.set_capacity(Some(used + 100));
+    assert!(scrub_42(&archive).unwrap_err().is_full());
+    assert_eq!((run(&archive, 0), vfs.used()), (records(0..400), used));
+}
+
+#[test]
+fn a_power_loss_at_any_step_of_a_scrub_loses_nothing_and_a_finished_scrub_is_durable() {
+    for cut in 1.. {
+        let vfs = FaultVfs::new();
+        let archive = open_with_keys(&vfs);
+        append_four_files(&archive);
+        vfs.cut_power_after(cut);
+        let is_finished = scrub_42(&archive).is_ok();
+        let vfs = vfs.crash(cut);
+        let archive = open_with_keys(&vfs);
+        if !is_finished {
+            scrub_42(&archive).unwrap();
+        }
+        assert!(files_with_42(&vfs).is_empty(), "cut at step {cut}");
+        assert_eq!(run(&archive, 0), without_42(0..400), "cut at step {cut}");
+        if is_finished {
+            break;
+        }
+    }
+}

@@ -4,7 +4,8 @@ use std::sync::Mutex;
 
 use super::directory::Directory;
 use super::format::{Block, HEADER, Name, encode_block, encode_header};
-use super::index::{FileInfo, Index};
+use super::index::{FileInfo, Index, Keys};
+use super::keys::{self, Entry, Key};
 use crate::fault::Fault;
 use crate::files::OpenFile;
 use crate::limits::{ARCHIVE_FILE_SPAN_MS, ARCHIVE_WRITERS_MAX};
@@ -55,6 +56,7 @@ impl Writers {
         directory: &Directory,
         index: &Mutex<Index>,
         block: &Block<&[u8]>,
+        keys: Vec<Key>,
         file_bytes: u64,
     ) -> Result<(), Fault> {
         let mut writer = match self.0.iter().position(|writer| writer.end == block.first) {
@@ -76,9 +78,23 @@ impl Writers {
             }
             return Err(fault);
         }
+        let offset = writer.len;
         (writer.end, writer.at_ms) = (block.end(), block.at_ms);
         writer.len += bytes.len() as u64;
-        let replaced = index.lock().expect(UNPOISONED).insert(writer.first, writer.file_info());
+        let replaced = {
+            let is_first = offset == HEADER as u64;
+            // The file may replace one with the same first record, and other offsets.
+            let _names = is_first.then(|| directory.change_names());
+            let mut index = index.lock().expect(UNPOISONED);
+            if is_first {
+                index.invalidate(writer.first);
+                if directory.keys_of.is_some() {
+                    index.set_keys(writer.first, Keys::InMemory(Vec::new()));
+                }
+            }
+            index.add_keys(writer.first, Entry::of_block(keys, offset));
+            index.insert(writer.first, writer.file_info())
+        };
         if let Some(name) = replaced {
             directory.files.remove(&directory.file(name))?;
         }
@@ -103,6 +119,14 @@ impl Writers {
         synced
     }
 
+    /// Seals the file with this first record, if it is open.
+    pub(super) fn seal(&mut self, directory: &Directory, index: &Mutex<Index>, first: u64) -> Result<(), Fault> {
+        match self.0.iter().position(|writer| writer.first == first) {
+            Some(open) => seal(directory, index, self.0.remove(open)),
+            None => Ok(()),
+        }
+    }
+
     /// Drops the writer of a removed file.
     pub(super) fn forget(&mut self, first: u64) {
         self.0.retain(|writer| writer.first != first);
@@ -125,14 +149,30 @@ fn seal(directory: &Directory, index: &Mutex<Index>, mut writer: Writer) -> Resu
     }
     let Writer { first, end, at_ms, .. } = writer;
     let name = Name::Sealed { first, end, at_ms };
-    let sealed = writer.sync(directory).and_then(|()| directory.files.rename(&writer.file.path, &directory.file(name)));
-    if let Err(fault) = sealed {
+    let synced = writer.sync(directory);
+    let names = directory.change_names();
+    if let Err(fault) = synced.and_then(|()| directory.files.rename(&writer.file.path, &directory.file(name))) {
         discard_unsynced(index, &writer);
         return Err(fault);
     }
     // This replaces the entry of the same file under its open name.
     let _own_name = index.lock().expect(UNPOISONED).insert(first, FileInfo { name, ..writer.file_info() });
+    store_keys(directory, index, first);
+    drop(names);
     directory.files.sync_dir(&directory.path)
+}
+
+/// Moves the keys of a file that was just sealed to its key file. After a failure the file is unindexed.
+fn store_keys(directory: &Directory, index: &Mutex<Index>, first: u64) {
+    let taken = {
+        let mut index = index.lock().expect(UNPOISONED);
+        index.start(first).zip(index.take_keys(first))
+    };
+    let Some((start, entries)) = taken else { return };
+    match directory.write_key_file(first, &keys::encode(start.extent(), entries)) {
+        Ok(()) => index.lock().expect(UNPOISONED).set_keys(first, Keys::InFile),
+        Err(fault) => tracing::warn!(%fault, "cannot write the key file of an archive file"),
+    }
 }
 
 /// After an I/O error, unsynced records count as missing.

@@ -11,7 +11,7 @@ mod write;
 
 use percent_encoding::percent_decode_str;
 
-pub use tidegate_proto::storage::v1::{DdiAction, DdiActionState, DdiAutoConfirm, DdiDevice};
+pub use tidegate_proto::storage::v1::{DdiAction, DdiActionState, DdiAutoConfirm, DdiDevice, Fact};
 
 pub use self::deployment::Deployment;
 pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, read_json};

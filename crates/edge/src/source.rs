@@ -90,7 +90,8 @@ impl SnapshotSource for Source {
         Box::pin(self.0.record(ReportRequest { events, authorizations, sightings: Vec::new() }))
     }
 
-    fn relay(&self, request: RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
+    fn relay(&self, request: &dyn Fn() -> RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
+        let request = request();
         Some(Box::pin(async move { self.0.reports.relay(&request).await }))
     }
 

@@ -121,11 +121,12 @@ impl CheckService {
     pub(crate) async fn pin_snapshot(&self) -> Result<(PinnedSnapshot<'_>, BootTime), Refusal> {
         let started = self.clock.boot();
         let bound = self.source.max_staleness();
-        let is_old = self.source.current().is_some_and(|guard| guard.staleness().is_none_or(|age| age > bound));
-        if is_old {
-            self.metrics.probes_waited.inc();
-            self.source.ensure_fresh(bound).await;
-        }
+        match self.source.current() {
+            None => return Err(self.not_ready()),
+            Some(guard) if guard.staleness().is_some_and(|age| age <= bound) => return Ok((guard, started)),
+            Some(_) => self.metrics.probes_waited.inc(),
+        };
+        self.source.ensure_fresh(bound).await;
         let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         Ok((guard, started))
     }

@@ -40,7 +40,7 @@ impl<'r> RequestOrigin<'r> {
         let own = if self.has_tls { "https" } else { "http" };
         let forwarded = text("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
         let host = self.authority.or_else(|| text(HOST.as_str())).filter(|host| !host.is_empty()).unwrap_or("localhost");
-        format!("{}://{host}", forwarded.unwrap_or(own))
+        [forwarded.unwrap_or(own), "://", host].concat()
     }
 
     /// Encodes a response in which the URLs of hosted files are absolute.

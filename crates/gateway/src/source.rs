@@ -97,8 +97,8 @@ pub trait SnapshotSource: Send + Sync + 'static {
         Box::pin(std::future::ready(Err(EventLogError::Unsupported)))
     }
 
-    /// Relays a stateful request to a node; `None` if this process is one.
-    fn relay(&self, _request: RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
+    /// Relays a stateful request to a node; `None` if this process is one, which saves building the request.
+    fn relay(&self, _request: &dyn Fn() -> RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
         None
     }
 

@@ -17,7 +17,7 @@ pub struct CurrentOffer<'a> {
     pub offer: &'a Offer<'a>,
     /// A user must confirm the update.
     pub needs_consent: bool,
-    /// The device failed to install it, and the failure was not cleared.
+    /// The device failed to install it, and the failure was not cleared. Only read if the newest action has [`failed`].
     pub has_failed: bool,
     /// Whether the product has a retry policy.
     pub is_retried: bool,
@@ -55,6 +55,12 @@ pub fn installing(device: &DdiDevice) -> Option<&DdiAction> {
     device.action.as_ref().filter(|action| action.state() == State::Installing)
 }
 
+/// The newest action, if it has failed.
+#[must_use]
+pub fn failed(device: &DdiDevice) -> Option<&DdiAction> {
+    device.action.as_ref().filter(|action| action.state() == State::Failed)
+}
+
 /// Whether an action still depends on an offer.
 #[must_use]
 pub fn is_cancelable(action: &DdiAction) -> bool {
@@ -86,14 +92,12 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
         }
     }
     let Some(wanted) = wanted else { return };
-    let last = device.action.as_ref();
-    let has_failed = last.is_some_and(|last| last.state() == State::Failed && is_wanted(last));
-    if has_failed && wanted.has_failed && !wanted.is_retried {
+    if failed(device).is_some_and(is_wanted) && wanted.has_failed && !wanted.is_retried {
         return;
     }
     let state = if needs_confirmation { State::Unconfirmed } else { State::Offered };
     // Clients read it into an `int`.
-    let id = last.map_or(0, |last| last.id) % 0x7fff_ffff + 1;
+    let id = device.action.as_ref().map_or(0, |last| last.id) % 0x7fff_ffff + 1;
     let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
     device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
     // Clients send `configData` only on request, and the device may have been reflashed. The fetch is decided with the reply.

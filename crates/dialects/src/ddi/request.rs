@@ -1,9 +1,9 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
 use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
-use tidegate_model::{Catalog, Product};
+use tidegate_model::{Catalog, Product, ReleaseId};
 
-use super::DdiDevice;
+use super::{DdiAction, Fact};
 use crate::version_of;
 
 /// Whether a device may get no update only because its stored attributes are out of date, and would stay excluded if nobody
@@ -28,7 +28,8 @@ pub fn may_have_stale_attributes(product: &Product, reason: Reason) -> bool {
     }
 }
 
-/// `last_seen_release` is what the device runs according to sources other than its actions.
+/// `last_seen_release` reads what the device runs according to sources other than its actions. That may need the disk, so it is only
+/// called if `installed`, the last successful action, is absent.
 ///
 /// # Errors
 /// The stored attributes exceed a limit of a request.
@@ -36,14 +37,16 @@ pub fn check_request(
     catalog: &Catalog,
     product: &Product,
     key: &str,
-    device: &DdiDevice,
-    last_seen_release: Option<&str>,
+    installed: Option<&DdiAction>,
+    attributes: &[Fact],
+    last_seen_release: impl FnOnce() -> Option<ReleaseId>,
 ) -> Result<CheckRequest, BadRequest> {
-    let (release, bundle) = match &device.installed {
+    let last_seen = installed.is_none().then(last_seen_release).flatten();
+    let (release, bundle) = match installed {
         Some(installed) => (installed.release.as_str(), installed.bundle.as_str()),
-        None => (last_seen_release.unwrap_or_default(), ""),
+        None => (last_seen.as_ref().map_or("", ReleaseId::as_str), ""),
     };
-    let reported = device.attributes.iter().find(|fact| fact.name == "version").map(|fact| fact.value.as_str());
+    let reported = attributes.iter().find(|fact| fact.name == "version").map(|fact| fact.value.as_str());
     // Many devices report a constant from their configuration file, so a lower version means nothing. A higher one means that
     // the device was updated in another way.
     let versions = reported.zip(version_of(catalog, release, bundle));
@@ -51,7 +54,7 @@ pub fn check_request(
     let mut request = CheckRequest {
         product: product.id.to_string(),
         device: Some(key.to_owned()),
-        attributes: device.attributes.iter().map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
+        attributes: attributes.iter().map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
         ..CheckRequest::default()
     };
     if is_ahead || (release.is_empty() && bundle.is_empty()) {

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
+use tidegate_check::json_writer;
 use tidegate_model::{Artifact, Protocol};
 
 use super::action::open;
@@ -13,6 +14,8 @@ use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment};
 const NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Range of the poll interval, in seconds.
 const SLEEP_S: std::ops::RangeInclusive<u64> = 30..=86_399;
+/// Enough for a poll with one link.
+const POLL_BYTES: usize = 256;
 
 /// Builds the URLs of a device's resources.
 #[derive(Clone, Copy, Debug)]
@@ -25,10 +28,11 @@ impl Links<'_> {
     fn to(self, rest: &str) -> Value {
         json!({"href": format!("{}/{rest}", self.base)})
     }
+}
 
-    fn to_action(self, kind: &str, action: &DdiAction) -> Value {
-        self.to(&format!("{kind}/{}?c={}", action.id, cache_buster(action)))
-    }
+/// The part of an action's URL after the name of the resource.
+fn action_path(action: &DdiAction) -> String {
+    format!("/{}?c={}", action.id, cache_buster(action))
 }
 
 /// Cache buster: an FNV-1a hash of the action's content.
@@ -41,24 +45,38 @@ fn cache_buster(action: &DdiAction) -> i32 {
 /// The response to a poll.
 #[must_use]
 pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
+    // Polls are most requests, and a tree of JSON values costs more than the decision.
+    let mut body = String::with_capacity(POLL_BYTES);
     let sleep = sleep_s.clamp(*SLEEP_S.start(), *SLEEP_S.end());
-    let sleep = format!("{:02}:{:02}:{:02}", sleep / 3_600, sleep / 60 % 60, sleep % 60);
-    let mut body = json!({"config": {"polling": {"sleep": sleep}}});
-    let mut link = |name: &str, to: Value| body["_links"][name] = to;
+    write!(body, r#"{{"config":{{"polling":{{"sleep":"{:02}:{:02}:{:02}"}}}}"#, sleep / 3_600, sleep / 60 % 60, sleep % 60)
+        .expect("writing to a string cannot fail");
+    let mut has_links = false;
+    let mut link = |name: &'static str, below: &str| {
+        if std::mem::replace(&mut has_links, true) {
+            json_writer::field(&mut body, name);
+        } else {
+            json_writer::field(&mut body, "_links");
+            json_writer::open(&mut body, name);
+        }
+        json_writer::open(&mut body, "href");
+        json_writer::text(&mut body, &[links.base, "/", name, below].concat());
+        body.push('}');
+    };
     if let Some(action) = open(device) {
         match action.state() {
-            State::Canceling => link("cancelAction", links.to(&format!("cancelAction/{}", action.id))),
-            State::Unconfirmed => link("confirmationBase", links.to_action("confirmationBase", action)),
-            _ => link("deploymentBase", links.to_action("deploymentBase", action)),
+            State::Canceling => link("cancelAction", &format!("/{}", action.id)),
+            State::Unconfirmed => link("confirmationBase", &action_path(action)),
+            _ => link("deploymentBase", &action_path(action)),
         }
     }
     if !device.has_told {
-        link("configData", links.to("configData"));
+        link("configData", "");
     }
     if let Some(installed) = &device.installed {
-        link("installedBase", links.to(&format!("installedBase/{}", installed.id)));
+        link("installedBase", &format!("/{}", installed.id));
     }
-    body.to_string()
+    body.push_str(if has_links { "}}" } else { "}" });
+    body
 }
 
 /// Describes an action, with up to `messages` of the device's feedback messages.
@@ -143,7 +161,7 @@ pub fn auto_confirm(device: &DdiDevice, links: Links<'_>) -> String {
         }),
     };
     if let Some(action) = open(device).filter(|action| action.state() == State::Unconfirmed) {
-        body["_links"]["confirmationBase"] = links.to_action("confirmationBase", action);
+        body["_links"]["confirmationBase"] = links.to(&format!("confirmationBase{}", action_path(action)));
     }
     body.to_string()
 }
@@ -190,6 +208,15 @@ mod tests {
         device.action.as_mut().unwrap().set_state(State::Canceling);
         let links = read(&poll(&device, LINKS, 300))["_links"].clone();
         assert_eq!(links, json!({"cancelAction": {"href": "http://h/p/controller/v1/d/cancelAction/1"}}));
+    }
+
+    #[test]
+    fn a_poll_keeps_its_bytes_and_so_its_etag() {
+        let installed = Some(DdiAction { id: 7, ..DdiAction::default() });
+        let body = poll(&DdiDevice { installed, ..DdiDevice::default() }, Links { base: "http://\"h" }, 300);
+        let links =
+            json!({"configData": {"href": "http://\"h/configData"}, "installedBase": {"href": "http://\"h/installedBase/7"}});
+        assert_eq!(body, json!({"config": {"polling": {"sleep": "00:05:00"}}, "_links": links}).to_string());
     }
 
     #[test]

@@ -53,7 +53,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         // DDI clients expect an empty 401 body.
         return Ok(respond(StatusCode::UNAUTHORIZED, JSON, ""));
     }
-    let register = format!("ddi/{product}/{key}");
+    let register = ["ddi/", product.as_str(), "/", key.as_str()].concat();
     let is_unknown = admission == Err(Discard::UnknownDevice);
     let device = Device { handler, http, product, key, register, is_unknown, base: base(handler, http, &address), sleep_s };
     let response = device.handle(address.resource).await?;
@@ -66,7 +66,7 @@ fn not_found(what: &str) -> Response<Body> {
 
 /// The device's base URL. DDI clients need absolute links.
 fn base(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, address: &Address<'_>) -> String {
-    format!("{}{}", http.origin(handler).base_url(), address.base)
+    [&http.origin(handler).base_url(), address.base].concat()
 }
 
 /// One request of one device.

@@ -16,20 +16,23 @@ const HEADERS: [&str; 6] =
 
 /// The node's response; `Err` if none is reachable, and `None` if this process is a node.
 pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Option<Result<Response<Body>, ()>> {
+    let response = handler.checks.source().relay(&|| to_relay_request(handler, http))?;
+    Some(response.await.map_err(|refused| tracing::debug!(?refused, "cannot relay a device request")).map(to_http))
+}
+
+fn to_relay_request(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> RelayRequest {
     let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(http.headers, name)?.to_owned())));
     let mut headers: BTreeMap<String, String> = given.collect();
     let host = http.authority.or_else(|| header(http.headers, "host")).unwrap_or("localhost");
     headers.insert("host".to_owned(), host.to_owned());
     headers.entry("x-forwarded-proto".to_owned()).or_insert_with(|| if handler.has_tls { "https" } else { "http" }.to_owned());
     let query = if http.query.is_empty() { String::new() } else { format!("?{}", http.query) };
-    let request = RelayRequest {
+    RelayRequest {
         method: http.method.to_string(),
         path: format!("{}{query}", http.path),
         headers,
         body: Bytes::copy_from_slice(http.body),
-    };
-    let relayed = handler.checks.source().relay(request)?.await;
-    Some(relayed.map_err(|refused| tracing::debug!(?refused, "cannot relay a device request")).map(to_http))
+    }
 }
 
 fn to_http(relayed: RelayResponse) -> Response<Body> {

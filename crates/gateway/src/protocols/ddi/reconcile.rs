@@ -3,10 +3,10 @@
 
 use tidegate_check::{CheckRequest, Mode, Query, RequiredReleases, Verdict};
 use tidegate_dialects::ddi::action::{self, CurrentOffer};
-use tidegate_dialects::ddi::{self, DdiDevice, Deployment};
+use tidegate_dialects::ddi::{self, DdiDevice, Deployment, Fact};
 use tidegate_dialects::select_artifact;
 use tidegate_eligibility::Reason;
-use tidegate_model::{Artifact, Bundle, BundleId, Protocol, ReleaseId};
+use tidegate_model::{Artifact, Bundle, BundleId, Protocol};
 
 use super::{ATTEMPTS_MAX, BUSY, Device};
 use crate::device_state::{DeviceStateView, ReadConsistency};
@@ -42,7 +42,7 @@ impl Device<'_, '_> {
         // A fetch must see the action and the `configData` that another node has just stored.
         let mut consistency = if trigger == Trigger::Poll { ReadConsistency::Recent } else { ReadConsistency::Linearizable };
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, state) = match self.load(consistency).await {
+            let (revision, mut before, state) = match self.load(consistency).await {
                 // The quick read times out on a node that is merely busy, and SWUpdate drops its outcome after a poll with no link.
                 Err(_)
                     if consistency == ReadConsistency::Recent
@@ -55,8 +55,13 @@ impl Device<'_, '_> {
             };
             // An open action may just have ended on another node.
             if consistency == ReadConsistency::Linearizable || action::open(&before).is_none() {
-                let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*state, &before, trigger)).await??;
-                if after.device == before || self.write(revision, &after.device).await? {
+                // They are most of the state and no decision changes them, so they are neither copied nor compared.
+                let attributes = std::mem::take(&mut before.attributes);
+                let decide = |view: &SnapshotView<'_>| self.decide(view, &*state, &before, &attributes, trigger);
+                let mut after = self.handler.with_snapshot(self.http, decide).await??;
+                let is_unchanged = after.device == before;
+                after.device.attributes = attributes;
+                if is_unchanged || self.write(revision, &after.device).await? {
                     return Ok(after);
                 }
             }
@@ -65,11 +70,13 @@ impl Device<'_, '_> {
         Err(BUSY)
     }
 
+    /// `before` and the result lack the device's `attributes`.
     fn decide(
         &self,
         view: &SnapshotView<'_>,
         state: &dyn DeviceStateView,
         before: &DdiDevice,
+        attributes: &[Fact],
         trigger: Trigger,
     ) -> Result<Reconciled, Refusal> {
         let catalog = view.catalog();
@@ -85,14 +92,14 @@ impl Device<'_, '_> {
         }
 
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
-        let runs = state.running_release(&self.product, &self.key);
-        let request = ddi::check_request(catalog, product, self.key.as_str(), before, runs.as_ref().map(ReleaseId::as_str))?;
+        let runs = || state.running_release(&self.product, &self.key);
+        let request = ddi::check_request(catalog, product, self.key.as_str(), before.installed.as_ref(), attributes, runs)?;
         let query = Query::UpdateFromAnyVersion {
             required: RequiredReleases::Install,
             can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
         };
         let verdict = view.decide(&request, query);
-        if *before == DdiDevice::default() {
+        if attributes.is_empty() && *before == DdiDevice::default() {
             // The first poll only asks for `configData`, which holds and requirements depend on. Refused devices take no space.
             after.device.has_polled = !matches!(verdict.reason, Reason::UnknownDevice | Reason::DeviceDecommissioned);
             after.is_deferred = verdict.offer.is_some() || verdict.reason == Reason::IncompatibleHardware;
@@ -117,7 +124,7 @@ impl Device<'_, '_> {
             offer,
             needs_consent,
             // Attempts are not tracked for overrides, so their failures are never cleared.
-            has_failed: offer.release().is_none() || has_failed(offer.bundle()),
+            has_failed: action::failed(before).is_some() && (offer.release().is_none() || has_failed(offer.bundle())),
             is_retried: product.retry.is_some(),
         });
         action::decide(&mut after.device, wanted.as_ref());

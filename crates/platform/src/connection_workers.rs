@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 use crate::runtime_thread::RuntimeThread;
 use crate::spawn::{Spawner, Task, log_panic};
@@ -59,6 +60,15 @@ impl ConnectionWorkers {
 }
 
 impl ConnectionWorker {
+    /// Runs a step of the connection's setup on its worker, else in the caller. Dropping the future cancels the step. `None` if it
+    /// panics on a worker.
+    pub(crate) async fn run<T: Send + 'static>(&self, step: impl Future<Output = T> + Send + 'static) -> Option<T> {
+        let Some(thread) = &self.thread else { return Some(step.await) };
+        let mut task = JoinSet::new();
+        task.spawn_on(step, thread.runtime());
+        task.join_next().await?.inspect_err(|error| tracing::error!(%error, "connection setup failed")).ok()
+    }
+
     /// Spawns the connection's task on its worker, else through `spawner`. Its subtasks run on the same runtime.
     pub fn spawn(self, spawner: &dyn Spawner, name: &'static str, task: Task) {
         let runtime = self.thread.as_ref().map(|thread| thread.runtime().clone());
@@ -151,6 +161,20 @@ mod tests {
         assert_eq!(runtime.spawn(async { 5 }).await.unwrap(), 5, "still there for the connection");
         drop(last);
         assert!(gone.await.is_err(), "and gone with it");
+    }
+
+    #[tokio::test]
+    async fn a_setup_step_runs_on_the_worker_and_ends_with_its_caller() {
+        let worker = ConnectionWorker { thread: Some(RuntimeThread::start(THREAD).unwrap()), open: None };
+        let name = worker.run(async { std::thread::current().name().map(str::to_owned) }).await;
+        assert_eq!(name.flatten().as_deref(), Some(THREAD));
+        let (held, gone) = tokio::sync::oneshot::channel::<()>();
+        let endless = worker.run(async move {
+            let _held = held;
+            std::future::pending::<()>().await;
+        });
+        assert_eq!(futures_util::FutureExt::now_or_never(endless), None);
+        assert!(gone.await.is_err());
     }
 
     #[tokio::test]

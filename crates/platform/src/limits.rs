@@ -5,6 +5,10 @@ use std::time::Duration;
 /// Longest TLS handshake, either side. Then the connection is closed.
 pub const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Connections that wait to be accepted by a listener with workers, or `net.core.somaxconn` if that is less. The kernel ignores
+/// further attempts, which clients repeat after a second.
+pub const ACCEPT_BACKLOG_MAX: u32 = 4_096;
+
 /// Concurrent TLS handshakes per listener. Further connections wait in the accept backlog.
 pub const TLS_HANDSHAKES_PENDING_MAX: usize = 1_024;
 

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpSocket;
 
 use crate::connection_workers::{ConnectionWorker, ConnectionWorkers};
 
@@ -118,7 +119,11 @@ impl Network for TcpNetwork {
 
     fn listen_with_workers(&self, addr: SocketAddr, unpinned: usize) -> NetFuture<'_, Box<dyn Listener>> {
         Box::pin(async move {
-            let listener = tokio::net::TcpListener::bind(addr).await?;
+            // As `TcpListener::bind`, whose backlog of 128 is too short for clients that connect for each request.
+            let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+            socket.set_reuseaddr(cfg!(unix))?;
+            socket.bind(addr)?;
+            let listener = socket.listen(crate::limits::ACCEPT_BACKLOG_MAX)?;
             Ok(Box::new(TcpAcceptor { listener, workers: Some(ConnectionWorkers::start(unpinned)?) }) as Box<dyn Listener>)
         })
     }

@@ -197,13 +197,14 @@ async fn handshake(
     warnings: Arc<RateLimit>,
 ) -> Option<Accepted> {
     let Accepted { io, peer, worker, .. } = accepted;
-    let warn = || {
+    let warn = move || {
         if let Some(left_out) = warnings.admit(clock.boot()) {
             tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
         }
     };
-    let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
-    match tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await {
+    // On the connection's worker: in the accept loop, all handshakes of a listener would share one core.
+    let handshake = async move { acceptor.accept(plaintext::reject(io, warn).await?).await };
+    match worker.run(async { tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await }).await? {
         Ok(Ok(stream)) => {
             let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
             let names = |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();

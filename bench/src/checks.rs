@@ -11,21 +11,31 @@ use tidegate_proto::device::v1 as device;
 
 use crate::baseline::{Clusters, leader_address};
 use crate::comparison::{Comparison, Peer};
+use crate::handshakes;
 use crate::http1::{self, Workload};
 use crate::http2::{Connection, Method};
 use crate::peers::hyper::HyperServer;
 use crate::peers::nginx::{self, Nginx};
 use crate::peers::unleash::{self, Unleash};
+use crate::population::{NUMBER, Population};
 use crate::slices::{Client, Plan, Slice, alternate, closed_loop};
 
 const CONNECTIONS: [usize; 3] = [1, 64, 512];
 const DEVICES: usize = 64;
+const FLEET_CONNECTIONS: usize = 64;
 const HYPER: Peer = Peer::Other { name: "bare hyper", target: Some(0.85) };
 const NGINX: Peer = Peer::Other { name: "nginx, a static file", target: None };
 const UNLEASH: Peer = Peer::Other { name: "Unleash Edge, one toggle", target: Some(3.0) };
 
-/// Compares with each installed peer, and adds the others to `skipped`.
-pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
+/// What the checks of a large fleet are answered. An offer costs more, because its check is always recorded.
+#[derive(Clone, Copy)]
+enum FleetState {
+    UpToDate,
+    Offered,
+}
+
+/// Compares with each installed peer, and adds the others to `skipped`. `devices` is the size of the large fleet.
+pub async fn compare(plan: Plan, cluster: &Cluster, devices: u64, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
     let address = &cluster.nodes[0].addresses.device;
     let ours = http1_checks(address);
     let length = ours.first_response().await?.len();
@@ -34,8 +44,12 @@ pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -
     let response = GrpcClient::connect(address, &grpc_checks(), 1).await?.check().await?;
     let hyper = HyperServer::start(prost::Message::encoded_len(&response))?;
     rows.extend(grpc_rows(plan, address, &hyper.address, HYPER).await?);
+    for state in [FleetState::UpToDate, FleetState::Offered] {
+        rows.extend(known_devices_row(plan, devices, state).await?);
+    }
     if nginx::is_installed() {
-        let nginx = Nginx::start(&vec![b' '; length]).await?;
+        rows.extend(handshakes::compare(plan).await?);
+        let nginx = Nginx::start(&vec![b' '; length], None).await?;
         let theirs = Workload::new(&[&nginx.address], [http1::get("/answer.json", "")]);
         // These rows have no target, so half the pairs are enough.
         let plan = Plan { pairs: plan.pairs.div_ceil(2), ..plan };
@@ -65,6 +79,37 @@ pub async fn compare_builds(plan: Plan, clusters: &Clusters) -> anyhow::Result<V
     let mut rows = http1_rows(plan, &ours, &theirs, Peer::Baseline).await?;
     rows.extend(grpc_rows(plan, our_address, their_address, Peer::Baseline).await?);
     Ok(rows)
+}
+
+/// Checks of `devices` known devices in turn. They get their own cluster, so that they slow no other row.
+async fn known_devices_row(plan: Plan, devices: u64, state: FleetState) -> anyhow::Result<Option<Comparison>> {
+    let (name, reason) = match state {
+        FleetState::UpToDate => ("up to date", "UP_TO_DATE"),
+        FleetState::Offered => ("all offered an update", "OFFER_LATEST"),
+    };
+    let what = format!("checks over {devices} known devices, {name}, {FLEET_CONNECTIONS} connections");
+    if !plan.wants(&what) {
+        return Ok(None);
+    }
+    let cluster = Cluster::start_direct(3, "").await;
+    match state {
+        // The second release stays a draft.
+        FleetState::UpToDate => drop(cluster.apply(fleet::MANIFEST).await),
+        FleetState::Offered => fleet::load(&cluster).await,
+    }
+    let check = http1::post("/v1/check", &fleet::request(&format!("dev-{NUMBER}")).to_string());
+    let ours = Population::new(&cluster.nodes[0].addresses.device, check.clone(), devices);
+    let length = ours.wait_for_response(|body| body.contains(reason)).await?.len();
+    ours.load("first checks").await?;
+    // The node's table of recent checks misses some devices while it grows.
+    ours.load("second checks").await?;
+
+    let hyper = HyperServer::start(length)?;
+    let theirs = Population::new(&hyper.address, check, devices);
+    eprintln!("measuring {what}");
+    let pairs =
+        alternate(plan, || ours.run_and_drain(FLEET_CONNECTIONS, plan.slice), || theirs.run(FLEET_CONNECTIONS, plan.slice));
+    Ok(Some(Comparison::throughput(what, HYPER, pairs.await?)))
 }
 
 fn http1_checks(address: &str) -> Workload {

@@ -15,7 +15,7 @@ use crate::interference::{self, Interference};
 use crate::peers::etcd::{self, Etcd};
 use crate::peers::nats::{self, Nats};
 use crate::slices::Plan;
-use crate::{checks, cost, dialects, events, machine, propagation, store, table};
+use crate::{checks, cost, dialects, events, machine, population, propagation, store, table};
 
 /// Options of `compare`.
 #[derive(clap::Args)]
@@ -23,7 +23,7 @@ pub struct Arguments {
     /// Compare with this tidegate binary instead of other systems, and mark the rows in which this build is slower.
     #[arg(long, value_name = "PATH")]
     baseline: Option<PathBuf>,
-    /// Use short measurement intervals: under ten minutes in total, or about four with --baseline.
+    /// Use short measurement intervals: about ten minutes in total, or about four with --baseline.
     #[arg(long)]
     quick: bool,
     /// Run only these parts.
@@ -32,6 +32,9 @@ pub struct Arguments {
     /// Run only the rows whose name contains this text, e.g. "1 clients".
     #[arg(long, default_value = "")]
     rows: String,
+    /// Known devices in the rows about a large fleet; hawkBit gets a tenth [default: 1000000, or 100000 with --quick].
+    #[arg(long, conflicts_with = "baseline", value_parser = clap::value_parser!(u64).range(1..=population::DEVICES_MAX))]
+    devices: Option<u64>,
     /// Also write the results to this file.
     #[arg(long)]
     json: Option<PathBuf>,
@@ -125,6 +128,10 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 impl Arguments {
+    fn devices(&self) -> u64 {
+        self.devices.unwrap_or(if self.quick { 100_000 } else { 1_000_000 })
+    }
+
     fn wants(&self, part: Part) -> bool {
         let is_available = self.baseline.is_none() || Part::COMPARED.contains(&part);
         is_available && (self.only.is_empty() || self.only.contains(&part))
@@ -173,11 +180,11 @@ impl Results {
         let cluster = Cluster::start_direct(3, "").await;
         fleet::load(&cluster).await;
         if arguments.wants(Part::Checks) {
-            let comparisons = checks::compare(plan, &cluster, &mut self.skipped).await?;
+            let comparisons = checks::compare(plan, &cluster, arguments.devices(), &mut self.skipped).await?;
             self.add(comparisons);
         }
         if arguments.wants(Part::Dialects) {
-            let comparisons = dialects::compare(plan, &cluster, &mut self.skipped).await?;
+            let comparisons = dialects::compare(plan, &cluster, arguments.devices(), &mut self.skipped).await?;
             self.add(comparisons);
         }
         if arguments.wants(Part::Events) {

@@ -1,15 +1,19 @@
 //! Throughput of each device protocol, compared with a plain check of the same product on the same node.
 
 use anyhow::Context as _;
+use serde_json::json;
 use tidegate_harness::cluster::Cluster;
 
 use crate::baseline::{Clusters, leader_address};
 use crate::comparison::{Comparison, Peer};
 use crate::http1::{self, Workload};
+use crate::population::{NUMBER, Population};
 use crate::slices::{Plan, alternate};
 
 const CONNECTIONS: usize = 64;
 const DEVICES: usize = 64;
+/// Each hawkBit device costs a replicated write to load, so there are this many times fewer than `--devices`.
+const HAWKBIT_FLEET_DIVISOR: u64 = 10;
 /// A check in another protocol may take 1.3 times as long.
 const PLAIN_CHECK: Peer = Peer::Other { name: "a plain check", target: Some(1.0 / 1.3) };
 /// The version that [`MANIFEST`] offers.
@@ -120,8 +124,9 @@ const PROTOCOLS: [Protocol; 8] = [
     },
 ];
 
-/// Compares each protocol with a plain check. A protocol that offers no update is added to `skipped`.
-pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
+/// Compares each protocol with a plain check. A protocol that offers no update is added to `skipped`. `devices` is the
+/// size of the large fleet.
+pub async fn compare(plan: Plan, cluster: &Cluster, devices: u64, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
     cluster.apply(MANIFEST).await;
     let addresses = [cluster.nodes[0].addresses.device.as_str()];
     let plain = NATIVE.prepare(&addresses).await?;
@@ -132,7 +137,39 @@ pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -
             Err(error) => skipped.push(format!("{}: {error:#}", protocol.row_name())),
         }
     }
+    rows.extend(idle_polls_row(plan, devices.div_ceil(HAWKBIT_FLEET_DIVISOR)).await?);
     Ok(rows)
+}
+
+/// hawkBit polls of up-to-date devices, against plain checks of as many with the same attributes, on a cluster of their own.
+///
+/// The devices have never had an action, so each poll reads the device's last sighting as well as its register.
+async fn idle_polls_row(plan: Plan, devices: u64) -> anyhow::Result<Option<Comparison>> {
+    let what = format!("a hawkBit poll with nothing new, {devices} devices, {CONNECTIONS} connections");
+    if !plan.wants(&what) {
+        return Ok(None);
+    }
+    let cluster = Cluster::start_direct(3, "").await;
+    cluster.apply(MANIFEST).await;
+    let population = |request| Population::new(&cluster.nodes[0].addresses.device, request, devices);
+    let attributes = json!({"model": "m1", "serial": NUMBER, "version": OFFERED});
+    let check = json!({"product": "desk", "device": format!("plain-{NUMBER}"), "version": OFFERED, "attributes": attributes});
+    let plain = population(http1::post("/v1/check", &check.to_string()));
+    plain.wait_for_response(|body| body.contains("UP_TO_DATE")).await?;
+
+    let path = format!("/desk/controller/v1/dev-{NUMBER}");
+    let config_data = http1::post(&format!("{path}/configData"), &json!({ "data": attributes }).to_string());
+    population(config_data).load("configData").await?;
+    let polls = population(http1::get(&path, ""));
+    // The second poll differs from the first: it names the release that the first sighting has resolved.
+    for round in ["first", "second"] {
+        polls.load(&format!("{round} polls")).await?;
+        plain.load(&format!("{round} checks")).await?;
+    }
+    polls.wait_for_response(|body| !body.contains("_links")).await?;
+    eprintln!("measuring {what}");
+    let pairs = alternate(plan, || polls.run_and_drain(CONNECTIONS, plan.slice), || plain.run_and_drain(CONNECTIONS, plan.slice));
+    Ok(Some(Comparison::throughput(what, PLAIN_CHECK, pairs.await?)))
 }
 
 /// Compares each protocol with the baseline. A protocol in which either build offers no update is added to `skipped`.

@@ -24,7 +24,8 @@ use crate::slices::{Client, Plan, Slice, alternate, retry, run_slice};
 const BATCHES: [(usize, usize); 3] = [(1, 64), (100, 8), (1_000, 4)];
 /// The server's limit of events per request.
 const REQUEST_EVENTS_MAX: usize = 500;
-const NATS: Peer = Peer::Other { name: "NATS JetStream", target: Some(1.5) };
+const NATS_SINGLE: Peer = Peer::Other { name: "NATS JetStream", target: Some(1.0) };
+const NATS_BATCHED: Peer = Peer::Other { name: "NATS JetStream", target: Some(1.5) };
 
 /// Compares each batch size with NATS. A row counts batches, which gives the same ratio as counting events.
 pub async fn compare(plan: Plan, cluster: &Cluster, nats: &Nats) -> anyhow::Result<Vec<Comparison>> {
@@ -32,7 +33,8 @@ pub async fn compare(plan: Plan, cluster: &Cluster, nats: &Nats) -> anyhow::Resu
     for (what, batch, clients) in selected_rows(plan) {
         let ours = Senders::tidegate(cluster, batch, clients).await?;
         let theirs = Senders::nats(nats, batch, clients);
-        rows.push(Comparison::throughput(what, NATS, alternate(plan, || ours.run(plan), || theirs.run(plan)).await?));
+        let peer = if batch == 1 { NATS_SINGLE } else { NATS_BATCHED };
+        rows.push(Comparison::throughput(what, peer, alternate(plan, || ours.run(plan), || theirs.run(plan)).await?));
     }
     Ok(rows)
 }

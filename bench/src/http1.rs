@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tidegate_platform::Io;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
@@ -86,23 +87,12 @@ impl Connection {
 
     /// Sends a complete request and reads the response. Any status but 200 and 202 is an error.
     pub async fn send(&mut self, request: &[u8]) -> anyhow::Result<()> {
-        self.stream.write_all(request).await?;
-        self.buffer.clear();
-        loop {
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                bail!("the server has closed the connection");
-            }
-            if let Some(length) = response_length(&self.buffer)?
-                && self.buffer.len() >= length
-            {
-                return Ok(());
-            }
-        }
+        exchange(&mut self.stream, request, &mut self.buffer).await
     }
 
     /// The body of the last response.
     pub fn body(&self) -> &[u8] {
-        head_length(&self.buffer).map_or(&[], |head| &self.buffer[head..])
+        body(&self.buffer)
     }
 }
 
@@ -111,6 +101,26 @@ impl Client for Connection {
         *self = Self::open(&self.address, Arc::clone(&self.requests), self.next).await?;
         Ok(())
     }
+}
+
+/// Sends a complete request and reads the response into `response`. Any status but 200 and 202 is an error.
+pub async fn exchange(stream: &mut impl Io, request: &[u8], response: &mut Vec<u8>) -> anyhow::Result<()> {
+    stream.write_all(request).await?;
+    stream.flush().await?;
+    response.clear();
+    loop {
+        if stream.read_buf(response).await? == 0 {
+            bail!("the server has closed the connection");
+        }
+        if response_length(response)?.is_some_and(|length| response.len() >= length) {
+            return Ok(());
+        }
+    }
+}
+
+/// The body of a response.
+pub fn body(response: &[u8]) -> &[u8] {
+    head_length(response).map_or(&[], |head| &response[head..])
 }
 
 /// The lengths of a response's head and body; `None` while the head is incomplete.

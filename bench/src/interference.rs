@@ -1,4 +1,4 @@
-//! Latency of checks and writes at a fixed rate, with and without peak event load. Events must not delay either.
+//! Latency of checks and writes at a fixed rate, with and without event load. Events must not delay either.
 
 use std::sync::Arc;
 
@@ -16,14 +16,36 @@ use crate::table;
 
 /// Numbers of check connections, writers, and reporting devices.
 const CLIENTS: (usize, usize, usize) = (64, 16, 64);
-/// The rate of checks and writes, as a fraction of their peak throughput.
+/// The rate of paced requests, as a fraction of their peak throughput.
 const FRACTION_OF_PEAK: f64 = 0.3;
 /// The maximum ratio of p99 with events to p99 without.
 const TARGET: f64 = 1.5;
 
+/// The peak throughput is the median of this many slices.
+const PEAK_SLICES: usize = 3;
+
+/// How fast single events are sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum EventLoad {
+    /// At [`FRACTION_OF_PEAK`], beside checks only.
+    Paced,
+    /// In a closed loop, beside checks and writes.
+    Peak,
+}
+
+impl EventLoad {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Paced => "beside events at 30%",
+            Self::Peak => "beside events at their peak",
+        }
+    }
+}
+
 /// The results for one kind of request.
 pub struct Interference {
     what: &'static str,
+    load: EventLoad,
     per_second: f64,
     /// Without and with events.
     times: [Latencies; 2],
@@ -42,11 +64,18 @@ impl Interference {
     }
 }
 
-/// Alternates slices with and without events.
+/// Measures each event load that the plan wants.
 pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Interference>> {
-    if !plan.wants("beside events") {
-        return Ok(Vec::new());
+    let mut results = Vec::new();
+    for load in [EventLoad::Paced, EventLoad::Peak].into_iter().filter(|load| plan.wants(load.name())) {
+        eprintln!("measuring latency {}", load.name());
+        results.extend(measure_load(plan, cluster, load).await?);
     }
+    Ok(results)
+}
+
+/// Alternates slices with and without events.
+async fn measure_load(plan: Plan, cluster: &Cluster, load: EventLoad) -> anyhow::Result<Vec<Interference>> {
     let requests: Arc<[Vec<u8>]> =
         (0..CLIENTS.0).map(|number| http1::post("/v1/check", &fleet::request(&format!("dev-{number}")).to_string())).collect();
     let (mut checks, mut writes) = (Vec::new(), Vec::new());
@@ -55,42 +84,55 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Interf
         checks.push(http1::Connection::open(address, Arc::clone(&requests), number).await?);
     }
     let leader = &cluster.nodes[cluster.leader().await].addresses.admin;
-    for number in 0..CLIENTS.1 {
+    for number in (0..CLIENTS.1).filter(|_| load == EventLoad::Peak) {
         writes.push(TidegateClient::new(leader, &format!("beside-{number}"), 1_000_000 + number as u64).await?);
     }
-    let (checks, writes) = (Mutex::new(checks), Mutex::new(writes));
-    let peak_of_checks = run_slice(&checks, plan, async |one: &mut http1::Connection| one.exchange().await).await?.rate;
-    let peak_of_writes = run_slice(&writes, plan, async |one: &mut TidegateClient| one.write().await).await?.rate;
-    let mut devices = Device::several(cluster, CLIENTS.2, "beside").await?;
-    let beside = |what, peak: f64| Interference {
+    let devices = Device::several(cluster, CLIENTS.2, if load == EventLoad::Paced { "paced" } else { "peak" }).await?;
+    let (checks, writes, devices) = (Mutex::new(checks), Mutex::new(writes), Mutex::new(devices));
+    let check = async |one: &mut http1::Connection| one.exchange().await;
+    let write = async |one: &mut TidegateClient| one.write().await;
+    let report = async |device: &mut Device| device.report().await;
+
+    let check_rate = paced_rate(&checks, plan, check).await?;
+    let (write_rate, event_rate) = match load {
+        EventLoad::Paced => (None, Some(paced_rate(&devices, plan, report).await?)),
+        EventLoad::Peak => (Some(paced_rate(&writes, plan, write).await?), None),
+    };
+    let result = |what, per_second| Interference {
         what,
-        per_second: peak * FRACTION_OF_PEAK,
+        load,
+        per_second,
         times: Default::default(),
         ratios: Vec::new(),
         events_per_second: 0.0,
     };
-    let mut results = [beside("checks", peak_of_checks), beside("compare-and-set writes", peak_of_writes)];
+    let mut results = vec![result("checks", check_rate)];
+    results.extend(write_rate.map(|rate| result("compare-and-set writes", rate)));
     for pair in 0..plan.pairs {
         let mut slices = [const { None }; 2];
         for has_events in [pair % 2 == 0, pair % 2 != 0] {
-            let checks = paced(&checks, plan, results[0].per_second, async |one: &mut http1::Connection| one.exchange().await);
-            let writes = paced(&writes, plan, results[1].per_second, async |one: &mut TidegateClient| one.write().await);
-            let events = async {
-                let reporting = if has_events { std::mem::take(&mut devices) } else { Vec::new() };
-                if reporting.is_empty() {
-                    return anyhow::Ok(None);
-                }
-                Ok(Some(background_loop(reporting, plan.slice, async |device: &mut Device| device.report().await).await?))
+            let writing = async {
+                let Some(rate) = write_rate else { return Ok(None) };
+                paced(&writes, plan, rate, write).await.map(Some)
             };
-            let (checks, writes, events) = tokio::try_join!(checks, writes, events)?;
-            if let Some((reported, back)) = events {
-                devices = back;
-                results.iter_mut().for_each(|one| one.events_per_second += reported.rate / plan.pairs as f64);
-            }
-            slices[usize::from(has_events)] = Some([checks, writes]);
+            let reporting = async {
+                match event_rate {
+                    _ if !has_events => Ok(Slice::default()),
+                    Some(rate) => paced(&devices, plan, rate, report).await,
+                    None => {
+                        let mut devices = devices.lock().await;
+                        let (slice, back) = background_loop(std::mem::take(&mut *devices), plan.slice, report).await?;
+                        *devices = back;
+                        Ok(slice)
+                    }
+                }
+            };
+            let (checked, written, reported) = tokio::try_join!(paced(&checks, plan, check_rate, check), writing, reporting)?;
+            results.iter_mut().for_each(|one| one.events_per_second += reported.rate / plan.pairs as f64);
+            slices[usize::from(has_events)] = Some(std::iter::once(checked).chain(written));
         }
         let [Some(alone), Some(beside)] = slices else { anyhow::bail!("a measurement is missing") };
-        for (one, (alone, beside)) in results.iter_mut().zip(alone.into_iter().zip(beside)) {
+        for (one, (alone, beside)) in results.iter_mut().zip(alone.zip(beside)) {
             let p99 = |slice: &Slice| slice.times.at(990).map_or(f64::NAN, |us| us as f64);
             one.ratios.push(p99(&beside) / p99(&alone));
             one.times[0].extend(&alone.times);
@@ -98,7 +140,22 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Interf
         }
     }
     results.iter_mut().for_each(|one| one.ratios.sort_by(f64::total_cmp));
-    Ok(results.into())
+    Ok(results)
+}
+
+/// Measures the peak throughput, and returns [`FRACTION_OF_PEAK`] of it.
+async fn paced_rate<C: Client>(
+    clients: &Mutex<Vec<C>>,
+    plan: Plan,
+    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+) -> anyhow::Result<f64> {
+    let mut rates = [0.0; PEAK_SLICES];
+    for rate in &mut rates {
+        *rate = run_slice(clients, plan, one.clone()).await?.rate;
+    }
+    rates.sort_by(f64::total_cmp);
+    anyhow::ensure!(rates[PEAK_SLICES / 2] > 0.0, "no request completed within a slice");
+    Ok(rates[PEAK_SLICES / 2] * FRACTION_OF_PEAK)
 }
 
 /// Runs one slice at a fixed rate. Any failed request fails the run.
@@ -116,15 +173,18 @@ async fn paced<C: Client>(
 
 /// Prints the table, unless there are no results.
 pub fn print(results: &[Interference]) {
-    let Some(events) = results.first().map(|one| one.events_per_second) else { return };
+    if results.is_empty() {
+        return;
+    }
     let times = |times: &Latencies| format!("p50 {} p99 {} ms", ms(times.at(500)), ms(times.at(990)));
     let row = |one: &Interference| {
         let met = if one.is_met() { "met" } else { "NOT MET" };
         let [alone, beside] = &one.times;
         let rate = format!("{:.0}/s", one.per_second);
         vec![
-            one.what.to_owned(),
+            format!("{} {}", one.what, one.load.name()),
             rate,
+            format!("{:.0}/s", one.events_per_second),
             times(alone),
             times(beside),
             format!("{:.2}", one.ratio()),
@@ -132,12 +192,9 @@ pub fn print(results: &[Interference]) {
             met.to_owned(),
         ]
     };
-    let title = format!(
-        "Latency at 30% of peak throughput, without and with {events:.0} single events a second (ratio: median p99 ratio)"
-    );
     table::print(
-        &title,
-        &["workload", "rate", "without events", "with events", "ratio", "target", "result"],
+        "Latency at 30% of peak throughput, without and with single events (ratio: median p99 ratio)",
+        &["workload", "rate", "events", "without events", "with events", "ratio", "target", "result"],
         &results.iter().map(row).collect::<Vec<_>>(),
     );
 }
@@ -146,7 +203,8 @@ pub fn print(results: &[Interference]) {
 pub fn json(results: &[Interference]) -> Value {
     let one = |one: &Interference| {
         json!({
-            "what": one.what, "per_second": one.per_second, "events_per_second": one.events_per_second, "ratio": one.ratio(),
+            "what": one.what, "load": one.load.name(), "per_second": one.per_second,
+            "events_per_second": one.events_per_second, "ratio": one.ratio(),
             "bar": TARGET, "met": one.is_met(), "alone": one.times[0].json(), "beside": one.times[1].json(),
         })
     };

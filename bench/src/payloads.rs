@@ -122,7 +122,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let ours = push(&cluster, &content, "1.0.0").await?;
     let mut rows = Rows::default();
     if nginx::is_installed() {
-        let nginx = Nginx::start(&content).await?;
+        let nginx = Nginx::start(&content, None).await?;
         let theirs = ServedFile { address: nginx.address.clone(), path: "/answer.json".to_owned(), processes: nginx.processes() };
         match Link::limit() {
             Ok(_link) => rows.add(download::compare(plan, &ours, &theirs, "over 1 Gbit/s", Some(0.95)).await?),

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use tempfile::TempDir;
 use tidegate_harness::ports::free_address;
 use tidegate_harness::wait;
+use tidegate_platform::KeyPair;
 
 /// On Debian, it is not on an ordinary user's PATH.
 const BINARY: &str = "/usr/sbin/nginx";
@@ -25,18 +26,24 @@ pub struct Nginx {
 }
 
 impl Nginx {
-    /// Starts a server for a file with this content.
-    pub async fn start(content: &[u8]) -> anyhow::Result<Self> {
+    /// Starts a server for a file with this content. With `tls`, it serves TLS 1.3 with that certificate.
+    pub async fn start(content: &[u8], tls: Option<&KeyPair>) -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
         let at = folder.path().display();
         std::fs::write(folder.path().join("answer.json"), content)?;
         let address = free_address().to_string();
+        // Without `reuseport`, one worker accepts most connections.
+        let tls = tls.map_or_else(String::new, |KeyPair { certificate, key }| {
+            format!(
+                " ssl reuseport; ssl_protocols TLSv1.3; ssl_ecdh_curve X25519; ssl_certificate {certificate:?}; ssl_certificate_key {key:?}"
+            )
+        });
         let text = format!(
             "daemon off; worker_processes auto; pid {at}/pid; error_log {at}/error.log;\n\
              events {{ worker_connections 2048; }}\n\
              http {{ access_log off; keepalive_requests 1000000000; default_type application/json;\n\
              client_body_temp_path {at}/b; proxy_temp_path {at}/p; fastcgi_temp_path {at}/f; uwsgi_temp_path {at}/u; scgi_temp_path {at}/s;\n\
-             sendfile on; open_file_cache max=10; server {{ listen {address}; root {at}; }} }}\n"
+             sendfile on; open_file_cache max=10; server {{ listen {address}{tls}; root {at}; }} }}\n"
         );
         let config = folder.path().join("nginx.conf");
         std::fs::write(&config, text)?;

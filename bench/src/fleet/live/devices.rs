@@ -81,7 +81,7 @@ pub fn events(product: u64, devices: Range<u64>, release: u64, kind: &str) -> Ve
     let mut body = r#"{"events":["#.to_owned();
     for (index, key) in devices.map(key).enumerate() {
         let comma = if index == 0 { "" } else { "," };
-        write!(body, r#"{comma}{{"event_id":"{key}-{release}-{kind}","device":"{key}",{shared}}}"#)
+        write!(body, r#"{comma}{{"event_id":"{key}-{product}-{release}-{kind}","device":"{key}",{shared}}}"#)
             .expect("writing to a string cannot fail");
     }
     http1::post("/v1/events", &(body + "]}"))

@@ -8,14 +8,13 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail};
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::devices::{self, Fleet};
-use super::metrics::{Metrics, QUEUED_BYTES};
 use super::nodes::Nodes;
-use crate::http1::Connection;
+use crate::metrics::{QUEUED_BYTES_MAX, wait_for_sightings};
+use crate::sender::Sender;
 use crate::usage::Usage;
 
 /// The events of one successful installation.
@@ -30,12 +29,6 @@ const CHECK_WAVE_DEVICES: u64 = 1_000;
 const CHECK_CONNECTIONS_PER_NODE: usize = 4;
 /// Checks between two ticks of the rate limit.
 const CHECKS_PER_TICK: u32 = 10;
-/// Checks wait above this queue size. A node starts to drop sightings at 16 MiB.
-const QUEUED_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// A phase counts as refused when a request has failed, or a queue has stayed full, for this long.
-const PATIENCE: Duration = Duration::from_secs(120);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
-const RETRY_DELAY: Duration = Duration::from_millis(250);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What a phase sends.
@@ -68,8 +61,8 @@ pub struct Phase {
     pub refusal: Option<String>,
 }
 
-/// Runs one phase until it is complete or refused.
-pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work) -> Phase {
+/// Runs one phase until it is complete or refused. No wave starts after `deadline`.
+pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work, deadline: Option<Instant>) -> Phase {
     let (name, per_device, per_node) = match work {
         Work::Checks { .. } => ("checks".to_owned(), 1, CHECK_CONNECTIONS_PER_NODE),
         Work::Events { release } => (format!("rollout {release}"), KINDS.len() as u64, EVENT_CONNECTIONS_PER_NODE),
@@ -79,7 +72,8 @@ pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work) -> Phase {
     let resident_bytes = || nodes.usage().into_iter().map(|usage| Some(usage?.resident_bytes)).collect::<Vec<_>>();
     let (before, own_before, began) = (nodes.usage(), own_usage(), Instant::now());
 
-    let (shared, connections, mut tasks) = (Arc::new(Shared::default()), per_node * node_count, JoinSet::new());
+    let (shared, connections, mut tasks) =
+        (Arc::new(Shared { deadline, ..Shared::default() }), per_node * node_count, JoinSet::new());
     for number in 0..connections {
         let worker = Worker { sender: Sender::new(nodes.address(number % node_count)), fleet, shared: Arc::clone(&shared) };
         tasks.spawn(worker.run(work, connections));
@@ -89,16 +83,17 @@ pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work) -> Phase {
         let finished = timeout(PROGRESS_INTERVAL, &mut done).await;
         let (sent, seconds) = (shared.acknowledged.load(Relaxed), began.elapsed().as_secs_f64());
         let megabytes: Vec<u64> = resident_bytes().into_iter().map(|bytes| bytes.unwrap_or(0) / 1_000_000).collect();
+        let rate = sent as f64 / seconds;
+        let minutes_left = (planned - sent) as f64 / rate / 60.0;
         eprintln!(
-            "{name}: {sent} of {planned} in {seconds:.0} s, {:.0} a second; resident MB {megabytes:?}",
-            sent as f64 / seconds
+            "{name}: {sent} of {planned} in {seconds:.0} s, {rate:.0} a second, {minutes_left:.1} min left; resident MB {megabytes:?}"
         );
         if let Ok(retries) = finished {
             break retries.into_iter().sum();
         }
     };
     if let Some(refusal) = shared.refusal.get() {
-        eprintln!("{name} was refused: {refusal}");
+        eprintln!("{name} ended early: {refusal}");
     }
 
     let cpu = |before: Option<Usage>, after: Option<Usage>| Some(after?.cpu.saturating_sub(before?.cpu));
@@ -116,45 +111,10 @@ pub async fn run(nodes: &Nodes, fleet: Fleet, work: Work) -> Phase {
     }
 }
 
-/// A connection to a device listener that reopens after an error.
-pub struct Sender {
-    address: String,
-    connection: Option<Connection>,
-    retries: u64,
-}
-
-impl Sender {
-    pub fn new(address: &str) -> Self {
-        Self { address: address.to_owned(), connection: None, retries: 0 }
-    }
-
-    /// Sends a request once, and returns the body of a 200 or 202.
-    pub async fn send(&mut self, request: &[u8]) -> anyhow::Result<&[u8]> {
-        let mut connection = match self.connection.take() {
-            Some(connection) => connection,
-            None => Connection::open(&self.address, Arc::new([]), 0).await?,
-        };
-        timeout(REQUEST_TIMEOUT, connection.send(request)).await.context("no response")??;
-        Ok(self.connection.insert(connection).body())
-    }
-
-    /// Sends a request until it is acknowledged, for at most [`PATIENCE`].
-    pub async fn deliver(&mut self, request: &[u8]) -> anyhow::Result<()> {
-        let began = Instant::now();
-        while let Err(error) = self.send(request).await {
-            if began.elapsed() >= PATIENCE {
-                return Err(error.context(format!("not acknowledged within {PATIENCE:?}")));
-            }
-            self.retries += 1;
-            sleep(RETRY_DELAY).await;
-        }
-        Ok(())
-    }
-}
-
 /// The state that the workers of a phase share.
 #[derive(Default)]
 struct Shared {
+    deadline: Option<Instant>,
     next_wave: AtomicU64,
     acknowledged: AtomicU64,
     successes: AtomicU64,
@@ -190,7 +150,7 @@ impl Worker {
         ticks.iter_mut().for_each(|ticks| ticks.set_missed_tick_behavior(MissedTickBehavior::Delay));
         while let Some((product, wave)) = self.next_wave(CHECK_WAVE_DEVICES) {
             if has_queue_metric {
-                wait_for_queue(&self.sender.address, QUEUED_BYTES_MAX).await?;
+                wait_for_sightings(&self.sender.address, QUEUED_BYTES_MAX).await?;
             }
             for device in wave {
                 if let Some(ticks) = ticks.as_mut().filter(|_| device.is_multiple_of(CHECKS_PER_TICK.into())) {
@@ -201,7 +161,7 @@ impl Worker {
             }
         }
         // The phase includes the delivery of the last sightings.
-        if has_queue_metric { wait_for_queue(&self.sender.address, 0).await } else { Ok(()) }
+        if has_queue_metric { wait_for_sightings(&self.sender.address, 0).await } else { Ok(()) }
     }
 
     async fn send_events(&mut self, release: u64) -> anyhow::Result<()> {
@@ -221,8 +181,11 @@ impl Worker {
     }
 
     fn next_wave(&self, size: u64) -> Option<(u64, Range<u64>)> {
-        let is_refused = self.shared.refusal.get().is_some();
-        wave(self.fleet, size, self.shared.next_wave.fetch_add(1, Relaxed)).filter(|_| !is_refused)
+        let wave = wave(self.fleet, size, self.shared.next_wave.fetch_add(1, Relaxed))?;
+        if self.shared.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            self.shared.refusal.get_or_init(|| "--load-minutes have passed".to_owned());
+        }
+        self.shared.refusal.get().is_none().then_some(wave)
     }
 }
 
@@ -230,17 +193,6 @@ impl Worker {
 fn wave(fleet: Fleet, size: u64, number: u64) -> Option<(u64, Range<u64>)> {
     let first = number / fleet.products * size;
     (first < fleet.devices).then(|| (number % fleet.products, first..fleet.devices.min(first + size)))
-}
-
-async fn wait_for_queue(address: &str, bytes_max: u64) -> anyhow::Result<()> {
-    let began = Instant::now();
-    loop {
-        match Metrics::scrape(address).await.and_then(|metrics| metrics.get(QUEUED_BYTES)) {
-            Ok(bytes) if bytes <= bytes_max => return Ok(()),
-            result if began.elapsed() >= PATIENCE => bail!("{} bytes of sightings are still queued after {PATIENCE:?}", result?),
-            _ => sleep(RETRY_DELAY).await,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -7,20 +7,22 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use tidegate_client::admin::v1::EventFilter;
-use tidegate_client::{Client, Consistency, Run};
+use tidegate_client::{Client, Consistency, DeviceFilter, Run};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::process::Build;
 use tidegate_harness::{fleet, folder};
 use tidegate_model::{Command, ObjectKind, ProductId, ReleaseId, Transition, Verb};
 
 use super::devices::{self, Fleet};
-use super::metrics::{Metrics, QUEUED_BYTES};
+use crate::metrics::{Metrics, QUEUED_BYTES};
 use crate::usage::Usage;
 
-/// The deadline of a write or a count, including its retries.
-const TIMEOUT: Duration = Duration::from_secs(120);
-/// A count that has not grown for this long is final. Nodes refresh their metrics once a second.
-const SETTLE_TIME: Duration = Duration::from_secs(3);
+/// The deadline of a write, a count or a node's catching up, including retries.
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// A count that is too low and has not grown for this long is final.
+const SETTLE_TIME: Duration = Duration::from_secs(30);
+/// The interval between counts. Nodes refresh their metrics once a second.
+const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The deadline of one attempt to read from a node that is catching up. It limits the client's backoff.
 const CATCH_UP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,6 +89,14 @@ impl Nodes {
         poll(timeout, POLL_INTERVAL, read).await.with_context(|| format!("node {} has not caught up on events", node + 1))
     }
 
+    /// Waits until the node answers a query about devices, which it refuses while it loads the fleet state.
+    pub async fn wait_for_fleet_state(&self, node: usize, timeout: Duration) -> anyhow::Result<()> {
+        let (client, filter) = (fleet::client(&self.cluster, &[node], CATCH_UP_ATTEMPT_TIMEOUT), DeviceFilter::default());
+        let product = ProductId::new(&devices::product_id(0))?;
+        let read = async || Ok(client.known_devices(&product, &filter, 1, Consistency::Linearizable).await.map(drop)?);
+        poll(timeout, POLL_INTERVAL, read).await.with_context(|| format!("node {} has not loaded the fleet state", node + 1))
+    }
+
     /// The known devices, summed over the products.
     pub async fn known_devices(&self, fleet: Fleet, expected: u64) -> anyhow::Result<u64> {
         eprintln!("counting known devices");
@@ -104,19 +114,24 @@ impl Nodes {
     }
 
     /// The devices that `rollout outcomes` counts as succeeded, summed over the products.
-    pub async fn successes(&self, fleet: Fleet, release: u64) -> anyhow::Result<u64> {
+    pub async fn successes(&self, fleet: Fleet, release: u64, expected: u64) -> anyhow::Result<u64> {
         eprintln!("counting outcomes");
-        let (admin, mut successes) = (self.admin(), 0);
-        for product in 0..fleet.products {
-            let release = ReleaseId::new(&devices::release_id(product, release))?;
-            let counts = admin.outcomes(&release, None, Consistency::Linearizable).await?;
-            successes += counts.outcomes.iter().map(|count| count.succeeded).sum::<u64>();
-        }
-        Ok(successes)
+        let admin = self.admin();
+        let count = async || {
+            let mut successes = 0;
+            for product in 0..fleet.products {
+                let release = ReleaseId::new(&devices::release_id(product, release))?;
+                let counts = admin.outcomes(&release, None, Consistency::Linearizable).await?;
+                successes += counts.outcomes.iter().map(|count| count.succeeded).sum::<u64>();
+            }
+            Ok(successes)
+        };
+        settle(expected, count).await
     }
 
     /// The events applied by the node that has the fewest.
     pub async fn events(&self, expected: u64) -> anyhow::Result<u64> {
+        eprintln!("counting events");
         let mut fewest = u64::MAX;
         for node in 0..self.cluster.nodes.len() {
             self.wait_for_events(node, TIMEOUT).await?;
@@ -141,7 +156,7 @@ impl Nodes {
             ensure!(roles.iter().sum::<u64>() == 2, "the two logs do not have one leader each");
             roles.iter().position(|&led| led == 0).context("every node is a leader")
         };
-        poll(TIMEOUT, SETTLE_TIME / 10, find).await.context("cannot find a follower")
+        poll(TIMEOUT, COUNT_INTERVAL, find).await.context("cannot find a follower")
     }
 
     /// Runs the measured build's CLI against one node. Dropping the future kills the command.
@@ -212,16 +227,19 @@ pub async fn poll<T>(
     }
 }
 
-/// Repeats a count until it reaches `expected` or stops growing.
+/// Repeats a count until it reaches `expected` or stops growing. A failed count is retried.
 async fn settle(expected: u64, mut count: impl AsyncFnMut() -> anyhow::Result<u64>) -> anyhow::Result<u64> {
-    let (mut before, deadline) = (None, Instant::now() + SETTLE_TIMEOUT);
+    let (mut highest, mut grown_at, deadline) = (None, Instant::now(), Instant::now() + SETTLE_TIMEOUT);
     loop {
-        let now = count().await?;
-        if now >= expected || before >= Some(now) {
+        let now = poll(TIMEOUT, COUNT_INTERVAL, &mut count).await?;
+        if Some(now) > highest {
+            (highest, grown_at) = (Some(now), Instant::now());
+        }
+        if now >= expected || grown_at.elapsed() >= SETTLE_TIME {
+            eprintln!("counted {now} of {expected}");
             return Ok(now);
         }
         ensure!(Instant::now() < deadline, "the count is {now} of {expected}, and still grows after {SETTLE_TIMEOUT:?}");
-        before = Some(now);
-        tokio::time::sleep(SETTLE_TIME).await;
+        tokio::time::sleep(COUNT_INTERVAL).await;
     }
 }

@@ -24,14 +24,14 @@ pub struct Run {
     /// Devices that checked, and known devices. A device counts once for each product.
     pub devices: Count,
     pub rollouts: Vec<Rollout>,
-    /// Acknowledged and applied events of all rollouts.
+    /// Acknowledged and applied events of the rollouts so far.
     pub events: Count,
     pub pause: Timing,
     pub restart_empty: Restart,
     pub restart_full: Restart,
     /// Nodes that exited by themselves.
     pub exits: Vec<String>,
-    /// Why the run ended early.
+    /// Why the run ended early, or that it has not ended yet.
     pub aborted: Option<String>,
 }
 
@@ -83,10 +83,10 @@ impl Run {
             rollouts: Vec::new(),
             events: count(),
             pause: timing(),
-            restart_empty: Restart { checks: timing(), events: timing() },
-            restart_full: Restart { checks: timing(), events: timing() },
+            restart_empty: Restart { checks: timing(), fleet_state: timing() },
+            restart_full: Restart { checks: timing(), fleet_state: timing() },
             exits: Vec::new(),
-            aborted: None,
+            aborted: Some("not finished".to_owned()),
         }
     }
 
@@ -167,9 +167,9 @@ impl Run {
         [
             ("failure_report_until_pause", &self.pause),
             ("empty_restart_until_checks", &self.restart_empty.checks),
-            ("empty_restart_until_events", &self.restart_empty.events),
+            ("empty_restart_until_fleet_queries", &self.restart_empty.fleet_state),
             ("full_restart_until_checks", &self.restart_full.checks),
-            ("full_restart_until_events", &self.restart_full.events),
+            ("full_restart_until_fleet_queries", &self.restart_full.fleet_state),
         ]
     }
 }

@@ -28,7 +28,7 @@ impl Target {
     }
 }
 
-pub fn print(runs: &[Run]) {
+pub fn print(runs: &[&Run]) {
     let targets = evaluate(runs);
     let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| ((value * 100.0).round() / 100.0).to_string());
     let row = |target: &Target| {
@@ -39,7 +39,7 @@ pub fn print(runs: &[Run]) {
     table::print_line(format!("\nmissed targets (†): {}", targets.iter().filter(|target| target.is_missed()).count()));
 }
 
-pub fn json(runs: &[Run]) -> Vec<Value> {
+pub fn json(runs: &[&Run]) -> Vec<Value> {
     let json = |target: &Target| {
         let Target { devices, name, value, limit } = target;
         json!({ "devices": devices, "figure": name, "value": value, "limit": limit, "missed": target.is_missed() })
@@ -48,7 +48,7 @@ pub fn json(runs: &[Run]) -> Vec<Value> {
 }
 
 /// The targets of each run, and its growth over the run before it.
-fn evaluate(runs: &[Run]) -> Vec<Target> {
+fn evaluate(runs: &[&Run]) -> Vec<Target> {
     let mut targets = Vec::new();
     for (index, run) in runs.iter().enumerate() {
         targets.extend(absolute(run));

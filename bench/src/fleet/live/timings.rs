@@ -8,17 +8,19 @@ use tidegate_harness::fleet::client;
 use tidegate_model::ProductId;
 
 use super::devices::{self, Fleet};
-use super::load::Sender;
 use super::nodes::{Nodes, poll};
+use crate::sender::Sender;
 
-/// The deadline of a query and of the pause.
+/// The deadline of a query.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The deadline of each of the two steps of a restart.
-const RESTART_TIMEOUT: Duration = Duration::from_secs(600);
+/// The deadline of each step of the pause.
+const PAUSE_TIMEOUT: Duration = Duration::from_secs(300);
+/// The deadline of each step of a restart.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(1_200);
 /// A figure is the median of this many samples.
 const SAMPLES: usize = 5;
 /// No further sample starts after this time.
-const SAMPLING_TIME_MAX: Duration = Duration::from_secs(15);
+const SAMPLING_TIME_MAX: Duration = Duration::from_secs(30);
 /// The page size of `device list`.
 const PAGE_DEVICES: usize = 500;
 /// Rollbacks in the deciding report. Four would fail the gate.
@@ -36,8 +38,8 @@ pub type Timing = Result<Duration, String>;
 pub struct Restart {
     /// Until it answers a check from a fresh snapshot.
     pub checks: Timing,
-    /// Until it also answers a linearizable read of the events.
-    pub events: Timing,
+    /// Until it also answers a linearizable query about devices.
+    pub fleet_state: Timing,
 }
 
 /// Times each query on the first product, while `release` is rolling out.
@@ -78,18 +80,18 @@ pub async fn pause(nodes: &Nodes, fleet: Fleet) -> anyhow::Result<Duration> {
     nodes.publish(0..1, release).await?;
     let mut sender = Sender::new(nodes.address(nodes.follower().await?));
     tokio::time::sleep(WARM_UP).await;
-    wait_for_reason(&mut sender, &probe, TIMEOUT, |reason| reason.starts_with("OFFER")).await.context("no offer")?;
+    wait_for_reason(&mut sender, &probe, PAUSE_TIMEOUT, |reason| reason.starts_with("OFFER")).await.context("no offer")?;
 
     let (report, sent) = (devices::events(0, 0..ROLLBACKS, release, "rolled_back_locally"), Instant::now());
     sender.deliver(&report).await.context("the report was refused")?;
-    wait_for_reason(&mut sender, &probe, TIMEOUT, |reason| reason == "PAUSED").await.context("not paused")?;
+    wait_for_reason(&mut sender, &probe, PAUSE_TIMEOUT, |reason| reason == "PAUSED").await.context("not paused")?;
     Ok(sent.elapsed())
 }
 
 /// Kills and starts a follower, and sends it `probe`.
 pub async fn restart(nodes: &mut Nodes, probe: &[u8]) -> anyhow::Result<Restart> {
     let (node, sampling_began) = (nodes.follower().await?, Instant::now());
-    let (mut checks, mut events) = (Vec::new(), Vec::new());
+    let (mut checks, mut loads) = (Vec::new(), Vec::new());
     while checks.len() < SAMPLES && (checks.is_empty() || sampling_began.elapsed() < SAMPLING_TIME_MAX) {
         eprintln!("restarting node {}", node + 1);
         nodes.cluster.nodes[node].kill();
@@ -97,15 +99,17 @@ pub async fn restart(nodes: &mut Nodes, probe: &[u8]) -> anyhow::Result<Restart>
         nodes.cluster.start_node(node);
         let mut sender = Sender::new(nodes.address(node));
         if let Err(error) = wait_for_reason(&mut sender, probe, RESTART_TIMEOUT, |reason| !reason.contains("STALE")).await {
-            return Ok(Restart { checks: Err(format!("{error:#}")), events: Err("not measured".to_owned()) });
+            return Ok(Restart { checks: Err(format!("{error:#}")), fleet_state: Err("not measured".to_owned()) });
         }
         checks.push(began.elapsed());
-        if let Err(error) = nodes.wait_for_events(node, RESTART_TIMEOUT).await {
-            return Ok(Restart { checks: Ok(median(checks)), events: Err(format!("{error:#}")) });
+        eprintln!("checks are served after {:.1?}; waiting for the fleet state", began.elapsed());
+        if let Err(error) = nodes.wait_for_fleet_state(node, RESTART_TIMEOUT).await {
+            return Ok(Restart { checks: Ok(median(checks)), fleet_state: Err(format!("{error:#}")) });
         }
-        events.push(began.elapsed());
+        loads.push(began.elapsed());
+        eprintln!("fleet queries are served after {:.1?}", began.elapsed());
     }
-    Ok(Restart { checks: Ok(median(checks)), events: Ok(median(events)) })
+    Ok(Restart { checks: Ok(median(checks)), fleet_state: Ok(median(loads)) })
 }
 
 async fn wait_for_reason(sender: &mut Sender, check: &[u8], timeout: Duration, accepts: fn(&str) -> bool) -> anyhow::Result<()> {
@@ -127,6 +131,7 @@ async fn sample(name: &str, mut query: impl AsyncFnMut() -> anyhow::Result<()>) 
         result.map_err(|error| format!("failed after {:.1?}: {error:#}", began.elapsed()))?;
         times.push(began.elapsed());
     }
+    eprintln!("{name}: {times:.1?}");
     Ok(median(times))
 }
 

@@ -1,6 +1,6 @@
 //! Fatal errors of a node.
 
-/// A fatal error. It is logged once; the process must exit, because the state on disk is uncertain.
+/// A fatal error. It is logged once; the node must be restarted, because the state on disk is uncertain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The log or a snapshot file failed.

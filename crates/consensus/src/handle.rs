@@ -2,6 +2,7 @@
 //!
 //! Every call has a deadline. Its result is either definite or typed as an unknown outcome; nothing is retried silently.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::recovery::{Recovering, Recovery};
 use crate::rpc::{RpcError, Target};
-use crate::status::{Counters, Leadership, Member, Status};
+use crate::status::{Counters, Leadership, Member, SnapshotStatus, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,7 +187,30 @@ pub enum DiscoverError {
     },
 }
 
-/// A handle to a running node. Cheap to clone.
+/// Why old data may still be in this node's files. The scrub may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ScrubError {
+    /// There is no space for a new segment and a snapshot.
+    #[error("the disk is nearly full")]
+    DiskLow,
+    /// [`SCRUB_TIMEOUT`](crate::limits::SCRUB_TIMEOUT) has passed.
+    #[error("timed out waiting for {waits_for}")]
+    TimedOut {
+        /// The step that did not finish.
+        waits_for: &'static str,
+    },
+    /// A file cannot be written or deleted.
+    #[error("storage failed: {reason}")]
+    Storage {
+        /// What failed, naming the file.
+        reason: String,
+    },
+    /// The node is not running.
+    #[error("the node has stopped")]
+    Stopped,
+}
+
+/// A handle to a running node, or to a [`Slot`](crate::Slot). Cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) port: Arc<dyn Port>,
@@ -212,11 +236,15 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn remove(&self, node: u64, deadline: Instant) -> BoxFuture<'static, Result<(), ChangeError>>;
     fn transfer_leader(&self, to: Option<u64>, deadline: Instant) -> BoxFuture<'static, Result<u64, ChangeError>>;
     fn build_snapshot(&self) -> BoxFuture<'static, ()>;
+    fn scrub(&self) -> BoxFuture<'static, Result<(), ScrubError>>;
+    fn snapshot_status(&self) -> SnapshotStatus;
     fn status(&self) -> Status;
     fn counters(&self) -> Counters;
     fn leadership(&self) -> watch::Receiver<Leadership>;
     fn set_unready(&self, unready: Option<String>);
     fn shutdown(&self) -> BoxFuture<'static, ()>;
+    /// The node that this port forwards to, if any. Its freshness and recovery replace those of the handle.
+    fn delegate(&self) -> Option<Arc<Handle>>;
 }
 
 impl Handle {
@@ -307,6 +335,22 @@ impl Handle {
         self.port.build_snapshot().await;
     }
 
+    /// Erases history on this node. After `Ok`, no file of this group has an entry that was applied before the call, or a snapshot
+    /// from before those entries. It builds a snapshot, so it can take minutes. Files are deleted or zeroed; the file system may
+    /// keep their blocks.
+    ///
+    /// # Errors
+    /// See [`ScrubError`].
+    pub async fn scrub(&self) -> Result<(), ScrubError> {
+        self.port.scrub().await
+    }
+
+    /// The size and use of this node's snapshot.
+    #[must_use]
+    pub fn snapshot_status(&self) -> SnapshotStatus {
+        self.port.snapshot_status()
+    }
+
     /// This node's view of itself and the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
@@ -334,12 +378,12 @@ impl Handle {
     /// reads need not check this.
     #[must_use]
     pub fn recovering(&self) -> Option<Recovering> {
-        self.recovery.pending()
+        self.port.delegate().map_or_else(|| self.recovery.pending(), |node| node.recovering())
     }
 
     /// The staleness of this node's published snapshot.
     #[must_use]
-    pub fn freshness(&self) -> &Freshness {
-        &self.freshness
+    pub fn freshness(&self) -> Cow<'_, Freshness> {
+        self.port.delegate().map_or(Cow::Borrowed(&self.freshness), |node| Cow::Owned(node.freshness.clone()))
     }
 }

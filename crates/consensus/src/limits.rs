@@ -129,6 +129,15 @@ pub const APPEND_STALL_MAX: Duration = Duration::from_secs(2);
 /// Entries applied between two publications.
 pub const APPLY_BATCH_ENTRIES_MAX: usize = 1_024;
 
+/// Bytes of entries applied between two publications. The last entry may exceed this.
+pub const APPLY_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Timeout of a scrub, which includes building a snapshot. Then it fails, and may be repeated.
+pub const SCRUB_TIMEOUT: Duration = Duration::from_secs(3_600);
+
+/// Interval at which a scrub checks its progress.
+pub const SCRUB_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Entries that a learner may lack when it is promoted.
 pub const PROMOTE_LAG_MAX: u64 = 256;
 

@@ -21,6 +21,7 @@ use crate::freshness::probe::Probe;
 use crate::freshness::sabotage::Faults;
 use crate::handle::{Handle, Port};
 use crate::limits;
+use crate::loading::Loading;
 use crate::node::core::{Core, Shared, Slots};
 use crate::node::health::Health;
 use crate::node::installer::Installer;
@@ -117,8 +118,19 @@ impl Service {
     /// # Errors
     /// See [`StartError`]; nothing keeps running.
     pub fn start(settings: Settings, platform: Platform, application: impl Application, rpcs: Arc<dyn RpcHandler>) -> Starting {
+        Self::start_observed(settings, platform, application, rpcs, Arc::default())
+    }
+
+    /// The same for a large state: `loading` shows the progress of the start, and can cancel it.
+    pub fn start_observed(
+        settings: Settings,
+        platform: Platform,
+        application: impl Application,
+        rpcs: Arc<dyn RpcHandler>,
+        loading: Arc<Loading>,
+    ) -> Starting {
         let (faults, log_options) = (Faults::default(), store::LogOptions::production());
-        Startup { settings, platform, rpcs, faults, log_options }.in_production(Box::new(application))
+        Startup { settings, platform, rpcs, faults, log_options, loading }.in_production(Box::new(application))
     }
 
     /// The same with freshness or the log deliberately broken, for tests that prove they would notice.
@@ -132,7 +144,7 @@ impl Service {
         log: Option<store::Sabotage>,
     ) -> Starting {
         let (faults, log_options) = (Faults { chosen: freshness }, log_options(log));
-        Startup { settings, platform, rpcs, faults, log_options }.in_production(Box::new(application))
+        Startup { settings, platform, rpcs, faults, log_options, loading: Arc::default() }.in_production(Box::new(application))
     }
 
     /// The same on the runtime of the simulation.
@@ -149,7 +161,7 @@ impl Service {
         log: Option<store::Sabotage>,
     ) -> Result<Self, StartError> {
         let (faults, log_options) = (Faults { chosen: freshness }, log_options(log));
-        let startup = Startup { settings, platform, rpcs, faults, log_options };
+        let startup = Startup { settings, platform, rpcs, faults, log_options, loading: Arc::default() };
         startup.start::<crate::runtime::Simulated>(Box::new(application)).await
     }
 
@@ -165,7 +177,7 @@ impl Service {
         self.local_addr
     }
 
-    /// Waits for a fatal error. The process must then exit without waiting for the disk.
+    /// Waits for a fatal error. The store may be opened again only by a new process, or once all blocking work of this node has ended.
     pub async fn failed(&self) -> Fault {
         let mut faults = self.health.faults();
         match faults.wait_for(Option::is_some).await {
@@ -203,6 +215,7 @@ struct Startup {
     rpcs: Arc<dyn RpcHandler>,
     faults: Faults,
     log_options: store::LogOptions,
+    loading: Arc<Loading>,
 }
 
 /// The opened store of one node.
@@ -248,6 +261,9 @@ impl Startup {
         }
         let (log, writer) = data_dir.open_log(group, &options).map_err(fail)?;
         let snapshots = data_dir.open_snapshots(group).map_err(fail)?;
+        let (snapshot, after) = (snapshots.latest(), |id: Option<store::LogId>| id.map_or(0, |id| id.index + 1));
+        let replayed = after(snapshot.as_ref().and_then(|meta| meta.last))..after(log.state().committed);
+        self.loading.begin(snapshot.map_or(0, |meta| meta.bytes), replayed);
         Ok(Opened { data_dir, log, writer, snapshots, store_uuid: u128::from_be_bytes(identity.store.0) })
     }
 
@@ -290,6 +306,7 @@ impl Startup {
         let counters = Arc::new(LiveCounters::default());
         let spawner = &self.platform.spawner;
         let files = SnapshotFiles::new(opened.snapshots.clone(), Arc::clone(spawner), self.settings.epoch);
+        let files = files.with_loading(Arc::clone(&self.loading));
         let log_ended = self.drive_log::<Rt>(opened.writer, &health);
         let opening = Machine::open(application, files.clone(), Arc::clone(&counters)).await;
         let (machine, published) = opening.map_err(|error| self.store_error(&error))?;
@@ -305,7 +322,7 @@ impl Startup {
         let factory = Factory { peers: Arc::clone(&peers) };
         let raft = Raft::<Rt, Machine>::new(self.settings.node, Arc::new(config), factory, log.clone(), machine).await;
         let raft = raft.map_err(|fatal| self.store_error(&fatal))?;
-        let core = self.core(raft, log, peers, identity, published, Arc::clone(&health), counters);
+        let core = self.core(raft, log, files.clone(), peers, identity, published, Arc::clone(&health), counters);
         let core = Arc::new(Core { retired, ..core });
         self.run(&core, listener, files, pending);
         let port: Arc<dyn Port> = Arc::new(Shared(Arc::clone(&core)));
@@ -332,6 +349,7 @@ impl Startup {
         &self,
         raft: Raft<Rt, Machine>,
         log: RaftLog,
+        snapshots: SnapshotFiles,
         peers: Arc<Peers>,
         identity: Identity,
         published: watch::Receiver<Option<u64>>,
@@ -361,6 +379,7 @@ impl Startup {
             rounds: Arc::new(Rounds::new(raft.clone(), Arc::clone(&counters), self.faults)),
             raft,
             log: ArcSwapOption::from_pointee(log),
+            snapshots,
             peers,
             peer_clocks,
             records: Arc::new(records),

@@ -121,6 +121,15 @@ impl Status {
     }
 }
 
+/// What an application needs to schedule its own snapshots.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SnapshotStatus {
+    /// The size of the newest snapshot file; 0 without one.
+    pub bytes: u64,
+    /// A follower is receiving or installing a snapshot of this node. It will need the entries after that one.
+    pub is_sending: bool,
+}
+
 /// A wall clock that is more than [`CLOCK_SKEW_MAX`](tidegate_platform::limits::CLOCK_SKEW_MAX) off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockAlarm {

@@ -294,7 +294,7 @@ async fn every_node_becomes_fresh_and_a_cut_off_one_goes_stale() {
     let proposed = cluster.propose(numbered(1)).await;
     let acknowledged = SystemClock::new().boot();
     for node in cluster.nodes.values() {
-        let freshness = node.handle().freshness().clone();
+        let freshness = node.handle().freshness().into_owned();
         eventually("a later proof", 10, async || freshness.proof().filter(|proof| proof.as_of > acknowledged)).await;
         assert!(
             node.view.applied_index() >= proposed.index,
@@ -304,7 +304,7 @@ async fn every_node_becomes_fresh_and_a_cut_off_one_goes_stale() {
     }
     let leader = cluster.leader().await;
     cluster.wires.cut(leader);
-    let freshness = cluster.handle(leader).freshness().clone();
+    let freshness = cluster.handle(leader).freshness().into_owned();
     eventually("the cut-off leader goes stale", 10, async || {
         (freshness.current_staleness().unwrap() > Duration::from_secs(2)).then_some(())
     })

@@ -17,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(1_000);
 async fn believes_itself_without_a_majority(sabotage: Option<Sabotage>) -> bool {
     let cluster = Cluster::led_with(sabotage).await;
     let leader = cluster.leader().await;
-    let freshness = cluster.handle(leader).freshness().clone();
+    let freshness = cluster.handle(leader).freshness().into_owned();
     eventually("a proof", 10, async || freshness.proof()).await;
     cluster.wires.cut(leader);
     let cut = SystemClock::new().boot();

@@ -3,5 +3,7 @@
 mod cluster;
 mod disks;
 mod freshness;
+mod loading;
 mod sabotage;
+mod scrub;
 mod support;

@@ -25,7 +25,7 @@ pub fn share(network: Arc<dyn Network>) -> (Arc<dyn Network>, Arc<dyn Network>) 
     (Arc::new(first), Arc::new(Second { network, marked }))
 }
 
-/// Holds the second service's listener until it calls `listen`.
+/// The second service's listener. The service may restart, and listen again.
 type Marked = Arc<Mutex<Option<MarkedListener>>>;
 
 struct First {
@@ -42,7 +42,7 @@ impl Network for First {
         Box::pin(async move {
             let listener = self.network.listen(addr).await?;
             let (sender, accepted) = mpsc::channel(MARKED_CONNECTIONS_MAX);
-            let second = MarkedListener { accepted, local_addr: listener.local_addr()? };
+            let second = MarkedListener { accepted: Arc::new(accepted.into()), local_addr: listener.local_addr()? };
             *self.marked.lock().expect("no panic happens under this lock") = Some(second);
             Ok(with_handshake(listener, MARKED_CONNECTIONS_MAX, move |accepted| demultiplex(accepted, sender.clone())))
         })
@@ -65,7 +65,7 @@ impl Network for Second {
     }
 
     fn listen(&self, _addr: SocketAddr) -> NetFuture<'_, Box<dyn Listener>> {
-        let listener = self.marked.lock().expect("no panic happens under this lock").take();
+        let listener = self.marked.lock().expect("no panic happens under this lock").clone();
         Box::pin(async move {
             let listener = listener.ok_or_else(|| io::Error::other("the first service does not listen on the shared port"))?;
             Ok(Box::new(listener) as Box<dyn Listener>)
@@ -86,15 +86,16 @@ async fn demultiplex(mut accepted: Accepted, marked: mpsc::Sender<Accepted>) -> 
 }
 
 /// The listener of the second service. It accepts while the first one does.
+#[derive(Clone)]
 struct MarkedListener {
-    accepted: mpsc::Receiver<Accepted>,
+    accepted: Arc<tokio::sync::Mutex<mpsc::Receiver<Accepted>>>,
     local_addr: SocketAddr,
 }
 
 impl Listener for MarkedListener {
     fn accept(&mut self) -> NetFuture<'_, Accepted> {
         Box::pin(async move {
-            match self.accepted.recv().await {
+            match self.accepted.lock().await.recv().await {
                 Some(accepted) => Ok(accepted),
                 // The first listener is gone, so the process is exiting.
                 None => std::future::pending().await,
@@ -118,6 +119,7 @@ mod tests {
         let any = "127.0.0.1:0".parse().unwrap();
         assert!(second.listen(any).await.is_err(), "there is no port yet");
         let of_first = first.listen(any).await.unwrap();
+        drop(second.listen(any).await.unwrap());
         let of_second = second.listen(any).await.unwrap();
         let addr = of_first.local_addr().unwrap();
         assert_eq!(of_second.local_addr().unwrap(), addr);

@@ -8,3 +8,4 @@ mod driver;
 mod log_conformance;
 mod power_loss;
 mod scratch;
+mod scrub;

@@ -23,25 +23,27 @@ use super::log::RaftLog;
 use super::machine::{Machine, Retired};
 use super::record::MemberRecords;
 use super::rounds::{Confirmation, Rounds};
+use super::snapshot::SnapshotFiles;
 use super::types::{Payload, Raft, RaftMetrics};
 use crate::cluster_members::ClusterMembers;
-use crate::codec;
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::freshness::probe::{ReadIndex, ReadIndexSource};
-use crate::handle::{ChangeError, DiscoverError, Port, Priority, ProposeError, Proposed, ReadError};
+use crate::handle::{ChangeError, DiscoverError, Handle, Port, Priority, ProposeError, Proposed, ReadError, ScrubError};
 use crate::limits::{PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_IN_FLIGHT_MAX, RPC_BYTES_MAX};
+use crate::peer::identify::identify;
 use crate::peer::link::{CallError, Client};
 use crate::peer::peers::Peers;
 use crate::peer::route::Gate;
 use crate::rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 use crate::runtime::Runtime;
-use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, Status};
+use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, SnapshotStatus, Status};
 
 /// One running node. Held by the service, the handle and the node's own tasks.
 pub(crate) struct Core<Rt: Runtime> {
     pub(crate) raft: Raft<Rt, Machine>,
     /// Cleared at shutdown, so that the log can close while handles exist.
     pub(crate) log: ArcSwapOption<RaftLog>,
+    pub(crate) snapshots: SnapshotFiles,
     pub(crate) peers: Arc<Peers>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) cluster_members: ClusterMembers,
@@ -319,24 +321,7 @@ impl<Rt: Runtime> Core<Rt> {
 
     /// The node at `address`, and whether it already has a membership.
     pub(crate) async fn identify(&self, address: String, deadline: Instant) -> Result<(Member, bool), DiscoverError> {
-        let identity = &self.peers.identity;
-        let message = wire::IdentifyRequest { route: Some(identity.route_to_unknown()) };
-        let call = |mut client: Client| async move { client.identify(message).await };
-        let limit = deadline.saturating_duration_since(Instant::now());
-        match self.peers.link_to(&address).call(limit, call).await {
-            Ok(response) => {
-                let member = response.member.map(codec::member_in);
-                let member = member.and_then(Result::ok).ok_or(DiscoverError::Unreachable { address })?;
-                Ok((member, response.is_in_cluster))
-            }
-            Err(CallError::Remote(status)) if status.code() == tonic::Code::FailedPrecondition => {
-                Err(DiscoverError::OtherCluster { address })
-            }
-            Err(error) => {
-                tracing::debug!(address, %error, "node not identified");
-                Err(DiscoverError::Unreachable { address })
-            }
-        }
+        identify(&self.peers.link_to(&address), &self.peers.identity, address, deadline).await
     }
 
     fn status(&self) -> Status {
@@ -465,6 +450,15 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         })
     }
 
+    fn scrub(&self) -> BoxFuture<'static, Result<(), ScrubError>> {
+        self.run(|core| async move { core.scrub().await })
+    }
+
+    fn snapshot_status(&self) -> SnapshotStatus {
+        let bytes = self.0.snapshots.store().latest().map_or(0, |meta| meta.bytes);
+        SnapshotStatus { bytes, is_sending: Arc::strong_count(&self.0.peers.snapshot_senders) > 1 }
+    }
+
     fn status(&self) -> Status {
         self.0.status()
     }
@@ -486,7 +480,12 @@ impl<Rt: Runtime> Port for Shared<Rt> {
             if let Err(error) = core.raft.shutdown().await {
                 tracing::warn!(%error, "consensus did not shut down cleanly");
             }
+            core.snapshots.loading.cancel();
             core.log.store(None);
         })
+    }
+
+    fn delegate(&self) -> Option<Arc<Handle>> {
+        None
     }
 }

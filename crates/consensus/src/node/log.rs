@@ -157,6 +157,11 @@ impl RaftLog {
         self.log.submit_when_ready(op, Box::new(|_| {})).await.map_err(io::Error::other)
     }
 
+    /// Seals the entries so far, so that purging them removes them from all files.
+    pub(crate) async fn scrub(&self) -> io::Result<()> {
+        self.submit_and_wait(Op::Scrub).await
+    }
+
     fn read(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<Entry>> {
         let records = self.log.get(range, bytes_max).map_err(failed)?;
         let decode = |record: store::LogRecord| {

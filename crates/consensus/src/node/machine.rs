@@ -15,7 +15,7 @@ use super::live_counters::LiveCounters;
 use super::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
 use super::types::{ApplyResponse, Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
 use crate::application::{Application, Frozen, InstallError};
-use crate::limits::APPLY_BATCH_ENTRIES_MAX;
+use crate::limits::{APPLY_BATCH_BYTES_MAX, APPLY_BATCH_ENTRIES_MAX};
 use crate::runtime::Runtime;
 
 /// The application and its Raft metadata.
@@ -150,12 +150,11 @@ impl Machine {
     /// Installs a snapshot into the application, on a blocking thread.
     async fn replace(&mut self, meta: &SnapshotMeta, data: SnapshotData) -> Result<(), OpenError> {
         let retired = data.retired().map_err(OpenError::Read)?;
+        let loading = Arc::clone(&self.files.loading);
         let install = move |application: &mut dyn Application| {
-            let mut records = data.records();
-            match &mut records {
-                Ok(records) => application.install(records),
-                Err(error) => Err(InstallError::Read(io::Error::new(error.kind(), error.to_string()))),
-            }
+            let records = data.records().map_err(InstallError::Read)?;
+            let count = |record: &Vec<u8>| loading.count_record(record.len());
+            application.install(&mut records.map(|record| loading.check().and(record).inspect(count)))
         };
         let result = self.run_blocking("install-snapshot", install).await.map_err(OpenError::Read)?;
         result.map_err(OpenError::Install)?;
@@ -200,17 +199,22 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
         Strm: Stream<Item = Result<EntryResponder<Types<Rt>>, io::Error>> + Unpin + Send,
     {
         let mut responders = Vec::new();
-        let mut unpublished = 0;
+        let (mut unpublished, mut unpublished_bytes) = (0, 0);
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
+            self.files.loading.check()?;
             let response = self.apply_one(&entry);
+            self.files.loading.count_entry(entry.log_id.index);
             if let Some(responder) = responder {
                 responders.push((responder, response));
             }
             unpublished += 1;
-            if unpublished >= APPLY_BATCH_ENTRIES_MAX {
+            if let EntryPayload::Normal(payload) = &entry.payload {
+                unpublished_bytes += payload.0.len();
+            }
+            if unpublished >= APPLY_BATCH_ENTRIES_MAX || unpublished_bytes >= APPLY_BATCH_BYTES_MAX {
                 self.finish_batch::<Rt>(&mut responders).await?;
-                unpublished = 0;
+                (unpublished, unpublished_bytes) = (0, 0);
                 // A node that is catching up must still serve its peers.
                 tokio::task::yield_now().await;
             }

@@ -17,6 +17,7 @@ pub(crate) mod members;
 mod races;
 pub(crate) mod record;
 pub(crate) mod rounds;
+mod scrub;
 pub(crate) mod snapshot;
 pub(crate) mod types;
 pub(crate) mod watchers;

@@ -13,6 +13,7 @@ use super::types::{CommittedLeaderId, Record, SnapshotMeta, log_id, term_of};
 use crate::application::{Frozen, RecordSink};
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
 use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
+use crate::loading::Loading;
 
 /// A snapshot with its description.
 pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, SnapshotData>;
@@ -57,13 +58,17 @@ pub(crate) struct SnapshotFiles {
     snapshots: Snapshots,
     spawner: Arc<dyn Spawner>,
     epoch: u64,
-    /// Counts the clones, so that a waiting build notices that the node has shut down.
-    holders: Arc<()>,
+    /// Cancelled at shutdown, which ends a build or an installation.
+    pub(crate) loading: Arc<Loading>,
 }
 
 impl SnapshotFiles {
     pub(crate) fn new(snapshots: Snapshots, spawner: Arc<dyn Spawner>, epoch: u64) -> Self {
-        Self { snapshots, spawner, epoch, holders: Arc::new(()) }
+        Self { snapshots, spawner, epoch, loading: Arc::default() }
+    }
+
+    pub(crate) fn with_loading(self, loading: Arc<Loading>) -> Self {
+        Self { loading, ..self }
     }
 
     pub(crate) fn store(&self) -> &Snapshots {
@@ -102,14 +107,16 @@ impl SnapshotFiles {
         let mut backoff = Backoff::new(SNAPSHOT_BACKOFF_MIN, SNAPSHOT_BACKOFF_MAX);
         loop {
             let delay = backoff.next_delay();
-            let (snapshots, header) = (self.snapshots.clone(), Arc::clone(&header));
+            self.loading.check()?;
+            let (snapshots, header, loading) = (self.snapshots.clone(), Arc::clone(&header), Arc::clone(&self.loading));
             let work = move || {
-                let written = write(&snapshots, &header, |sink| frozen.write(sink));
+                let written =
+                    write(&snapshots, &header, |sink| frozen.write(&mut |record| loading.check().and_then(|()| sink(record))));
                 (frozen, written)
             };
             let (back, written) = self.blocking("build-snapshot", work).await?;
             match written {
-                Err(error) if is_retryable(&error) && Arc::strong_count(&self.holders) > 1 => {
+                Err(error) if is_retryable(&error) => {
                     if delay == SNAPSHOT_BACKOFF_MAX {
                         tracing::warn!(%error, "cannot write the snapshot yet, retrying");
                     }

@@ -12,12 +12,14 @@ use tidegate_platform::Spawner;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_store::snapshot::{Incoming, SnapshotBytes};
 use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
+use super::identify::identify;
 use super::link::CallError;
 use super::peers::{Peer, Peers};
 use crate::codec::{log_id_in, log_id_out, stored_membership_in, stored_membership_out, vote_in, vote_out};
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_INSTALL_TIMEOUT, SNAPSHOT_STALL_MAX};
+use crate::limits::{PEER_CONNECT_TIMEOUT, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_INSTALL_TIMEOUT, SNAPSHOT_STALL_MAX};
 use crate::node::blocking;
 use crate::node::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
 use crate::node::types::{LogId, SnapshotMeta, Types, Vote, term_of};
@@ -31,6 +33,11 @@ pub(crate) async fn send<Rt: Runtime>(
     vote: Vote,
     snapshot: Snapshot,
 ) -> Result<SnapshotResponse<Types<Rt>>, StreamingError<Types<Rt>>> {
+    // Verifying reads the whole file, which must not be repeated for every attempt to reach a node that is down.
+    let deadline = Instant::now() + PEER_CONNECT_TIMEOUT;
+    let reached = identify(&peer.snapshot, &peers.identity, peer.member.peer_addr.clone(), deadline).await;
+    reached.map_err(|error| StreamingError::Unreachable(Unreachable::new(&error)))?;
+    let _sending = Arc::clone(&peers.snapshot_senders);
     let bytes = open_verified::<Rt>(peers, snapshot.snapshot).await?;
     let begin = wire::SnapshotBegin {
         route,
@@ -65,13 +72,15 @@ async fn open_verified<Rt: Runtime>(peers: &Peers, data: SnapshotData) -> Result
         return Err(StreamingError::Network(NetworkError::new(&error)));
     };
     let work = move || {
-        let bytes = snapshots.bytes(&meta)?;
-        snapshots.verify(&meta).map(|()| bytes)
+        let verified = snapshots.bytes(&meta).and_then(|bytes| snapshots.verify(&meta).map(|()| bytes));
+        (verified, snapshots.list().contains(&meta))
     };
     let verified = blocking::run(&*peers.spawner, "verify-snapshot", work).await;
     match verified {
-        Ok(Ok(bytes)) => Ok(bytes),
-        Ok(Err(fault)) => Err(storage_error(&fault)),
+        Ok((Ok(bytes), _)) => Ok(bytes),
+        // A scrub has deleted it. The next attempt sends the newer one.
+        Ok((Err(fault), false)) => Err(StreamingError::Network(NetworkError::new(&fault))),
+        Ok((Err(fault), true)) => Err(storage_error(&fault)),
         Err(error) => Err(storage_error(&error)),
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod api;
 pub(crate) mod append;
 pub(crate) mod commit_notice;
 pub(crate) mod heartbeat_stream;
+pub(crate) mod identify;
 pub(crate) mod install;
 pub(crate) mod link;
 pub(crate) mod network;

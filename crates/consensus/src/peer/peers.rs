@@ -38,6 +38,8 @@ pub(crate) struct Peers {
     /// Index of the last entry that was appended here.
     pub(crate) appended: watch::Receiver<u64>,
     pub(crate) contacts: Arc<Contacts>,
+    /// Each snapshot transfer holds a clone.
+    pub(crate) snapshot_senders: Arc<()>,
     /// By node id; an entry is replaced when the node's store or address changed, so it is as large as the membership
     /// ever was.
     by_id: Mutex<BTreeMap<u64, Arc<Peer>>>,
@@ -51,7 +53,8 @@ impl Peers {
         appended: watch::Receiver<u64>,
         contacts: Arc<Contacts>,
     ) -> Arc<Self> {
-        Arc::new(Self { identity, network, spawner, urgency: Arc::default(), appended, contacts, by_id: Mutex::default() })
+        let (urgency, snapshot_senders, by_id) = Default::default();
+        Arc::new(Self { identity, network, spawner, urgency, appended, contacts, snapshot_senders, by_id })
     }
 
     pub(crate) fn link_to(&self, authority: &str) -> Link {

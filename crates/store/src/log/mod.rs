@@ -180,6 +180,7 @@ fn assemble(files: Files, dir: &Path, header: Header, recovered: Recovered, pool
         active,
         sealed,
         recyclable: leftovers,
+        scrubbed_below: 0,
         pool,
         low_mark: options.low_mark_segments,
         written,
@@ -218,6 +219,12 @@ impl Log {
     #[must_use]
     pub fn stopped(&self) -> Option<Fault> {
         self.shared().fault()
+    }
+
+    /// After an [`Op::Scrub`]: the index up to which the log must be purged. `None` once no file has an entry from before it.
+    #[must_use]
+    pub fn unscrubbed_index(&self) -> Option<u64> {
+        self.shared().lock().unscrubbed_index
     }
 
     /// The largest entry payload that this log takes, in bytes.

@@ -55,6 +55,9 @@ pub enum Op {
         /// Last entry removed.
         upto: LogId,
     },
+    /// Zeroes the spare segments and seals the active one. The sealed segments are then deleted when they are purged, instead of
+    /// being reused with their content. See [`Log::unscrubbed_index`](crate::Log::unscrubbed_index).
+    Scrub,
 }
 
 impl Op {
@@ -63,7 +66,7 @@ impl Op {
         match self {
             Self::Append(records) => records.iter().map(|record| record.payload.len() + 64).sum(),
             Self::SaveVote(vote) => vote.len() + 64,
-            Self::SaveCommitted(_) | Self::Truncate { .. } | Self::Purge { .. } => 64,
+            Self::SaveCommitted(_) | Self::Truncate { .. } | Self::Purge { .. } | Self::Scrub => 64,
         }
     }
 }

@@ -27,6 +27,13 @@ enum Pace {
     AtOnce,
 }
 
+/// Whether purged segments may become spares, which keeps their content on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reuse {
+    AsSpares,
+    Never,
+}
+
 /// The spare segments of one log.
 #[derive(Debug)]
 pub(crate) struct Pool {
@@ -116,6 +123,11 @@ impl Pool {
         Ok(true)
     }
 
+    /// Durably overwrites what the spares held as segments. Retryable.
+    pub(crate) fn zero_spares(&self) -> Result<(), Fault> {
+        self.ready.iter().try_for_each(|spare| write_zeros(spare, 0, self.segment_bytes).and_then(|()| spare.sync()))
+    }
+
     /// Performs one preallocation step; true if more remain.
     pub(crate) fn step(&mut self) -> Result<bool, Fault> {
         self.step_towards(self.target, Pace::Gentle)
@@ -177,13 +189,13 @@ impl Pool {
     }
 
     /// Reuses purged segments as spares, or deletes them. Proceeds oldest first, so that a crash leaves no gap. Retryable.
-    pub(crate) fn recycle(&mut self, segments: &mut VecDeque<OpenFile>) -> Result<(), Fault> {
+    pub(crate) fn recycle(&mut self, segments: &mut VecDeque<OpenFile>, reuse: Reuse) -> Result<(), Fault> {
         if segments.is_empty() && self.returned.is_empty() {
             return Ok(());
         }
         while let Some(segment) = segments.front() {
             let fits = segment.len().is_ok_and(|len| len == u64::from(self.segment_bytes));
-            if fits && self.ready.len() + self.returned.len() < self.target {
+            if reuse == Reuse::AsSpares && fits && self.ready.len() + self.returned.len() < self.target {
                 let path = self.dir.join(format!("{:020}{READY}", self.next_number));
                 self.next_number += 1;
                 self.files.rename(&segment.path, &path)?;

@@ -216,7 +216,7 @@ impl Replay {
                 }
                 Op::Truncate { from } => (first, last.min(from - 1)),
                 Op::Purge { upto } => (first.max(upto.index.saturating_add(1)), last),
-                Op::Append(_) | Op::SaveVote(_) | Op::SaveCommitted(_) => (first, last),
+                Op::Append(_) | Op::SaveVote(_) | Op::SaveCommitted(_) | Op::Scrub => (first, last),
             };
             self.absent = (first <= last).then_some((first, last));
         }

@@ -39,6 +39,7 @@ pub(crate) struct Inner {
     pub(crate) view: View,
     pub(crate) segments: BTreeMap<u64, OpenFile>,
     pub(crate) space: Space,
+    pub(crate) unscrubbed_index: Option<u64>,
     queue: VecDeque<(Op, Waiter)>,
     /// Whether the driver thread is parked. Otherwise the wake-up system call is skipped.
     is_awaited: bool,
@@ -83,6 +84,7 @@ impl Shared {
                 view,
                 segments,
                 space: Space { free_segments: 0, below_low_mark: false, is_waiting: false },
+                unscrubbed_index: None,
                 queue: VecDeque::new(),
                 is_awaited: false,
                 needs_space_check: false,

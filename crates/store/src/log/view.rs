@@ -103,7 +103,7 @@ impl View {
                 Some(purged) if *from <= purged.index => Err(OpError::Purged { from: *from, purged: purged.index }),
                 _ => Ok(()),
             },
-            Op::SaveVote(_) | Op::SaveCommitted(_) | Op::Purge { .. } => Ok(()),
+            Op::SaveVote(_) | Op::SaveCommitted(_) | Op::Purge { .. } | Op::Scrub => Ok(()),
         }
     }
 
@@ -115,6 +115,7 @@ impl View {
             Op::SaveCommitted(committed) => self.committed = *committed,
             Op::Truncate { from } => self.truncate(*from),
             Op::Purge { upto } => self.purge(*upto),
+            Op::Scrub => {}
         }
     }
 

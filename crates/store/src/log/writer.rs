@@ -11,7 +11,7 @@ use tidegate_platform::Spawner;
 use super::active::{Active, Resumed};
 use super::frame::Kind;
 use super::op::{LogId, LogRecord, Op, Space};
-use super::pool::Pool;
+use super::pool::{Pool, Reuse};
 use super::segment::{self, Header, Segment, StateRecord};
 use super::shared::{Shared, Wake};
 use super::view::RecordLocation;
@@ -30,6 +30,8 @@ pub struct LogWriter {
     pub(crate) sealed: VecDeque<Segment>,
     /// Purged segments waiting to be recycled, oldest first.
     pub(crate) recyclable: VecDeque<OpenFile>,
+    /// Segments with a lower sequence number are deleted, never reused.
+    pub(crate) scrubbed_below: u64,
     pub(crate) pool: Pool,
     pub(crate) low_mark: u32,
     /// The log as far as it is written, which may be behind what readers see. The next segment starts with it.
@@ -84,7 +86,7 @@ impl LogWriter {
         let needs_sync = ops.iter().any(|op| match op {
             Op::SaveCommitted(_) => false,
             Op::SaveVote(_) => !self.files.build.leaves_votes_unsynced(),
-            Op::Append(_) | Op::Truncate { .. } | Op::Purge { .. } => true,
+            Op::Append(_) | Op::Truncate { .. } | Op::Purge { .. } | Op::Scrub => true,
         });
         if needs_sync {
             self.sync()?
@@ -122,7 +124,18 @@ impl LogWriter {
                 Ok(())
             }
             Op::Purge { upto } => self.write_purge(*upto),
+            Op::Scrub => self.begin_scrub(),
         }
+    }
+
+    /// A reused segment keeps its old records beyond the new ones, so the spares are zeroed before one becomes active.
+    fn begin_scrub(&mut self) -> Result<(), Fault> {
+        self.retry_when_full(|this| this.pool.zero_spares())?;
+        self.rotate()?;
+        self.scrubbed_below = self.active.segment.sequence;
+        let last = self.sealed.iter().filter_map(|segment| segment.max_index).max();
+        self.shared.lock().unscrubbed_index = Some(last.unwrap_or(0));
+        Ok(())
     }
 
     fn write_entry(&mut self, record: &LogRecord) -> Result<(), Fault> {
@@ -245,11 +258,21 @@ impl LogWriter {
     /// Recycles the oldest fully purged segments.
     pub(crate) fn recycle(&mut self) -> Result<(), Fault> {
         let purged = self.written.purged.map(|purged| purged.index);
+        let was_scrubbing = self.is_scrubbing();
         while let Some(segment) = self.sealed.pop_front_if(|segment| segment.max_index <= purged) {
             drop(self.shared.lock().segments.remove(&segment.sequence));
             self.recyclable.push_back(segment.file);
         }
-        self.retry_when_full(|this| this.pool.recycle(&mut this.recyclable))
+        let reuse = if was_scrubbing { Reuse::Never } else { Reuse::AsSpares };
+        self.retry_when_full(|this| this.pool.recycle(&mut this.recyclable, reuse))?;
+        if was_scrubbing && !self.is_scrubbing() {
+            self.shared.lock().unscrubbed_index = None;
+        }
+        Ok(())
+    }
+
+    fn is_scrubbing(&self) -> bool {
+        self.sealed.front().is_some_and(|segment| segment.sequence < self.scrubbed_below)
     }
 
     /// Performs one step of background preallocation; true if more remain.

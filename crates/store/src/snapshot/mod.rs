@@ -29,6 +29,7 @@ pub use writer::SnapshotWriter;
 
 const SUFFIX: &str = ".snapshot";
 const TEMPORARY: &str = ".tmp";
+const INCOMING: &str = "incoming";
 
 /// Reads a snapshot.
 pub type SnapshotReader = RecordReader<SnapshotHeader>;
@@ -119,7 +120,7 @@ impl Snapshots {
 
     /// Begins to receive a snapshot's bytes from another node.
     pub fn begin_install(&self) -> Result<Incoming, Fault> {
-        Ok(Incoming::begin(self.temporary("incoming")?))
+        Ok(Incoming::begin(self.temporary(INCOMING)?))
     }
 
     /// Syncs, verifies and publishes a snapshot, then removes all but it and its predecessor. On an error nothing has changed.
@@ -145,6 +146,23 @@ impl Snapshots {
     /// The bytes of a snapshot, to be sent to another node.
     pub fn bytes(&self, meta: &SnapshotMeta) -> Result<SnapshotBytes, Fault> {
         Ok(SnapshotBytes { file: self.inner.files.open(&meta.path, OpenMode::Read)?, len: meta.bytes })
+    }
+
+    /// Durably deletes every snapshot before the newest, also unreadable ones. Returns `false`, and deletes nothing, while a
+    /// snapshot is being received: it may be an older one.
+    pub fn remove_older(&self) -> Result<bool, Fault> {
+        let Inner { files, dir, .. } = &*self.inner;
+        let names = files.read_dir(dir)?;
+        if names.iter().any(|name| name.starts_with(INCOMING)) {
+            return Ok(false);
+        }
+        let Some(newest) = self.latest() else { return Ok(true) };
+        self.locked().retain(|meta| meta.order() >= newest.order());
+        let newest = newest.name();
+        for name in names.iter().filter(|name| name.ends_with(SUFFIX) && **name < newest) {
+            files.remove_if_exists(&dir.join(name))?;
+        }
+        files.sync_dir(dir).map(|()| true)
     }
 
     fn reader(&self, path: &Path) -> Result<SnapshotReader, Fault> {

@@ -1,5 +1,6 @@
 //! Sends snapshot files verbatim, and receives them atomically.
 
+use super::writer::append;
 use crate::fault::Fault;
 use crate::files::{OpenFile, Temporary};
 use crate::limits::SNAPSHOT_INCOMING_BYTES_MAX;
@@ -59,7 +60,7 @@ impl Incoming {
         }
         let end = offset.saturating_add(bytes.len() as u64);
         Fault::check_size("snapshot", end, SNAPSHOT_INCOMING_BYTES_MAX)?;
-        self.temporary.file.write_at(offset, bytes)?;
+        append(&self.temporary.file, offset, bytes)?;
         self.received = end;
         Ok(())
     }

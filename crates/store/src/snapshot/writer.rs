@@ -4,8 +4,8 @@ use sha2::{Digest, Sha256};
 
 use super::format;
 use crate::fault::Fault;
-use crate::files::Temporary;
-use crate::limits::SNAPSHOT_BUFFER_BYTES;
+use crate::files::{OpenFile, Temporary};
+use crate::limits::{SNAPSHOT_BUFFER_BYTES, SNAPSHOT_SYNC_BYTES};
 
 /// A snapshot being built. Dropped before [`Snapshots::finish`](super::Snapshots::finish), it leaves nothing.
 #[derive(Debug)]
@@ -35,7 +35,7 @@ impl SnapshotWriter {
     }
 
     fn write_buffer(&mut self) -> Result<(), Fault> {
-        self.temporary.file.write_at(self.flushed, &self.buffer)?;
+        append(&self.temporary.file, self.flushed, &self.buffer)?;
         self.flushed += self.buffer.len() as u64;
         self.buffer.clear();
         Ok(())
@@ -49,4 +49,10 @@ impl SnapshotWriter {
         self.write_buffer()?;
         Ok(self.temporary)
     }
+}
+
+/// Writes at the `end` of a snapshot file, and syncs it every [`SNAPSHOT_SYNC_BYTES`].
+pub(super) fn append(file: &OpenFile, end: u64, bytes: &[u8]) -> Result<(), Fault> {
+    file.write_at(end, bytes)?;
+    if end % SNAPSHOT_SYNC_BYTES + bytes.len() as u64 >= SNAPSHOT_SYNC_BYTES { file.sync() } else { Ok(()) }
 }

@@ -28,6 +28,7 @@ impl Model {
             Op::SaveVote(vote) => self.vote = Some(vote.clone()),
             Op::SaveCommitted(committed) => self.committed = *committed,
             Op::Truncate { from } => drop(self.entries.split_off(from)),
+            Op::Scrub => {}
             Op::Purge { upto } => {
                 if self.purged.is_none_or(|purged| purged.index < upto.index) {
                     self.purged = Some(*upto);

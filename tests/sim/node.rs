@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tidegate_consensus::{Handle, Retention, Service, StartError};
+use tidegate_consensus::{Handle, Loading, Retention, Service, StartError};
 use tidegate_events::EventState;
 use tidegate_platform::{OpenMode, OsRandom, Platform, Random, SeededRandom, Vfs as _};
 use tidegate_replica::{CommandVersions, ReplicatedState};
@@ -185,7 +185,7 @@ impl Node {
             command_versions: CommandVersions::of_this_build(),
             certificates: Box::new(Vec::new),
         };
-        let services = match Services::start(&config, wiring, &*self).await {
+        let services = match Services::start(&config, wiring, &self).await {
             Ok(services) => Arc::new(services),
             Err(error) => return self.failed(&format!("did not start: {}", tidegate_platform::causes(&error))),
         };
@@ -198,8 +198,13 @@ impl Node {
         if incarnation == 0 && self.id == 1 {
             self.initialize(&services).await;
         }
-        let fault = services.failed().await;
-        self.failed(&fault.to_string());
+        // The node would survive a fault of the event log, but only a power cut may cause one here.
+        let reason = tokio::select! {
+            biased;
+            failure = services.failed() => failure.to_string(),
+            reason = services.events.failed() => format!("event log: {reason}"),
+        };
+        self.failed(&reason);
     }
 
     /// A process failure is a violation unless the power was cut.
@@ -267,7 +272,7 @@ impl Launcher for Node {
         Service::start_simulated(settings, platform, application, peers, self.broken.freshness, self.broken.log).await
     }
 
-    async fn start_events(&self, group: RaftGroup<EventState>) -> Result<Service, StartError> {
+    async fn start_events(&self, group: RaftGroup<EventState>, _: Arc<Loading>) -> Result<Service, StartError> {
         let RaftGroup { mut settings, platform, application: mut inner, peers } = group;
         // So small that a node needs the leader's snapshot after a few seconds of absence.
         settings.retention = Retention { snapshot_entries: 16, log_entries_kept: 2, segment_bytes: 128 * 1024 };

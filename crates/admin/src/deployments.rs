@@ -147,6 +147,7 @@ impl Admin {
             kind: InstallEventKind::Running.into(),
             ..InstallEvent::default()
         };
+        node.events.ensure_loaded().await?;
         node.events.record_events(vec![event], |_| Sender::Operator).await?;
         let checked_at_ms = Some(node.replica.decision_time().as_millis());
         let seen = Sighting { product: service, device: machine, version, checked_at_ms, ..Sighting::default() };

@@ -58,6 +58,7 @@ impl Admin {
         request: admin::RecordInstallEventRequest,
     ) -> Result<admin::RecordInstallEventResponse> {
         let node = self.authorize(caller, Action::WriteFleet)?;
+        node.events.ensure_loaded().await?;
         node.events.record_events(request.events, |_| tidegate_gateway::admission::Sender::Operator).await
     }
 }

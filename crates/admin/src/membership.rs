@@ -137,6 +137,9 @@ impl Membership {
 
     /// The event log may lag by at most one change. Otherwise it could lose its quorum before it has the replacements.
     async fn execute_on_leader(&self, handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
+        if matches!(kind, change::Kind::Promote(_) | change::Kind::Remove(_)) {
+            self.events.ensure_loaded().await?;
+        }
         let log = Some(&self.events).filter(|events| events.uses_log() && events.log.status().leader.is_some());
         if let (Some(log), change::Kind::Remove(node)) = (log, kind)
             && !log.has_voters_of(handle, *node)

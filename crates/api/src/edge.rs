@@ -92,6 +92,7 @@ impl Origin for EdgeOrigin {
 
     async fn report(&self, report: ReportRequest) -> Result<ReportResponse, Status> {
         let ReportRequest { events, sightings, authorizations } = report;
+        self.events.ensure_loaded().await.map_err(to_status)?;
         self.events.record_device_sightings(sightings).await.map_err(to_status)?;
         if events.is_empty() {
             return Ok(ReportResponse::default());

@@ -49,13 +49,14 @@ enum Message {
 }
 
 /// The writing side, held by the application.
+#[derive(Clone)]
 pub(crate) struct ArchiveWriter {
     archive: Arc<EventArchive>,
     /// `None`: written inline.
     queue: Option<SyncSender<Message>>,
 }
 
-/// Opens the archive. Unless it is written inline, this starts its thread, which ends with the writer.
+/// Opens the archive. Unless it is written inline, this starts its thread, which ends with the last writer.
 pub(crate) fn open(
     settings: &tidegate_consensus::Settings,
     bounds: ArchiveBounds,

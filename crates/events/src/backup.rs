@@ -15,6 +15,7 @@ impl Events {
         if !self.uses_log() {
             return Ok(None);
         }
+        self.ensure_loaded().await?;
         self.log.read_index(Instant::now() + BACKUP_BARRIER_TIMEOUT).await.map_err(|error| RequestError::NotServing {
             reason: format!("cannot read the event log: {error}; a backup with --no-fleet-state does not need it"),
         })?;

@@ -17,6 +17,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::archive::EventArchive;
+use crate::availability::Availability;
 use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
 use crate::fleet_store::DiskUsage;
@@ -27,7 +28,7 @@ use crate::shared_controller::SharedController;
 
 /// Records and reads install events, sightings and registers, from any node.
 pub struct Events {
-    /// The Raft group of the event log.
+    /// The Raft group of the event log. While it loads or has failed, it behaves like a stopped node.
     pub log: Handle,
     /// The state that this node has applied.
     pub records: Arc<Records>,
@@ -35,6 +36,7 @@ pub struct Events {
     pub archive: Arc<EventArchive>,
     /// Devices that checked on this node and are not replicated yet.
     pub sightings: Sightings,
+    pub(crate) availability: Arc<Availability>,
     pub(crate) fleet_usage: DiskUsage,
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
@@ -52,7 +54,48 @@ impl Events {
         self.replica.cluster_version() >= EVENT_LOG
     }
 
-    /// What this node knows about devices.
+    /// Whether the evidence and the registers may be used. Otherwise they are partial, or come from a failed read.
+    #[must_use]
+    pub fn is_loaded(&self) -> bool {
+        self.availability.is_loaded() || !self.uses_log()
+    }
+
+    /// Why the fleet state cannot be used, with the progress of loading; `None` if it can.
+    #[must_use]
+    pub fn unavailable_reason(&self) -> Option<String> {
+        self.availability.reason().filter(|_| self.uses_log())
+    }
+
+    /// Fails with a retryable error unless the fleet state is loaded. Just after a start it waits, because a small fleet loads soon.
+    pub async fn ensure_loaded(&self) -> Result<()> {
+        if !self.is_loaded() {
+            self.availability.settled().await;
+        }
+        self.require_loaded()
+    }
+
+    /// Fails with a retryable error unless the fleet state is loaded. Call it after a read too, which may have failed.
+    pub fn require_loaded(&self) -> Result<()> {
+        self.unavailable_reason().map_or(Ok(()), |reason| Err(RequestError::NotServing { reason }))
+    }
+
+    /// Waits until the event log has loaded.
+    pub async fn loaded(&self) {
+        self.availability.loaded().await;
+    }
+
+    /// Waits until the event log fails, and returns the reason.
+    pub async fn failed(&self) -> String {
+        self.availability.failed().await
+    }
+
+    /// How often the event log has failed since the node started.
+    #[must_use]
+    pub fn fault_count(&self) -> u64 {
+        self.availability.faults()
+    }
+
+    /// What this node knows about devices. Valid only if it [is loaded](Self::is_loaded).
     #[must_use]
     pub fn evidence(&self) -> Health {
         if self.uses_log() { self.records.replicated() } else { self.records.in_memory() }
@@ -70,13 +113,20 @@ impl Events {
         name: &'static str,
         work: impl FnOnce(&mut Controller, &State, &Health, Timestamp) -> T + Send + 'static,
     ) -> Result<T> {
+        self.ensure_loaded().await?;
         let (service, mut shared) = (Arc::clone(self), self.controller.lock().await);
         let run = move || {
             let published = service.replica.published()?;
             // Taken out, so that a panic leaves a new controller and not a half-updated one.
             let mut controller = std::mem::take(&mut *shared);
+            let faults = service.fault_count();
+            service.require_loaded()?;
             let result = work(&mut controller, &published.state, &service.evidence(), service.replica.now());
-            // Fails if a read of the fleet store has failed meanwhile.
+            // A read of the fleet store may have failed meanwhile.
+            service.require_loaded()?;
+            if service.fault_count() != faults {
+                return Err(RequestError::NotReady);
+            }
             service.replica.published()?;
             if service.replica.is_leader() {
                 *shared = controller;
@@ -95,12 +145,14 @@ impl Events {
     /// Waits until the registers have every write that was acknowledged [`REGISTER_STALENESS_MAX`] ago. Usually they do, at no cost.
     pub async fn sync_registers_recent(&self) -> Result<()> {
         self.replica.require_version(PROTOCOLS)?;
+        self.ensure_loaded().await?;
         self.log.freshness().ensure_fresh(REGISTER_STALENESS_MAX).await.map(drop).map_err(|_| RequestError::NotConfirmed)
     }
 
     /// Waits until the registers have every write that was acknowledged before the call.
     pub async fn sync_registers(&self) -> Result<()> {
         self.replica.require_version(PROTOCOLS)?;
+        self.ensure_loaded().await?;
         self.log.read_index(Instant::now() + PEER_TIMEOUT).await?;
         Ok(())
     }
@@ -108,6 +160,7 @@ impl Events {
     /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.
     pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
         self.replica.require_version(PROTOCOLS)?;
+        self.ensure_loaded().await?;
         let response = self.ingest(Evidence { registers: vec![write], ..Evidence::default() }).await?;
         match response.answers.last() {
             Some(&registers::status::WRITTEN) => Ok(true),

@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use tidegate_controller::Health;
 use tidegate_platform::Platform;
-use tidegate_replica::SnapshotStore;
 use tidegate_store::{IsGarbage, Scratch};
 
+use crate::availability::RunFault;
 use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_WRITE_BUFFER_PART};
 use crate::stored_rows::{self, StoredRows};
 
@@ -21,6 +21,7 @@ pub(crate) struct FleetStore {
     directory: PathBuf,
     /// Names the subdirectory. Readers may still use that of an earlier generation.
     generation: u64,
+    last_generation: Arc<AtomicU64>,
     cache_bytes: u64,
     /// The size of the unstored rows at which they are written.
     flush_at: usize,
@@ -28,7 +29,7 @@ pub(crate) struct FleetStore {
     is_compacting: Arc<AtomicBool>,
     usage: DiskUsage,
     platform: Platform,
-    snapshots: Arc<SnapshotStore>,
+    fault: Arc<RunFault>,
 }
 
 /// The size of a store and its successors, as of the last write.
@@ -42,39 +43,51 @@ impl DiskUsage {
 }
 
 impl FleetStore {
-    /// An empty store that uses about `cache_bytes` of memory. Deletes what an earlier process left in `directory`.
-    pub(crate) fn new(directory: PathBuf, cache_bytes: u64, platform: Platform, snapshots: Arc<SnapshotStore>) -> Self {
-        if platform.vfs.exists(&directory).unwrap_or(true)
-            && let Err(error) = platform.vfs.remove_dir_all(&directory)
-        {
-            tracing::warn!(%error, path = %directory.display(), "cannot delete the previous fleet store");
-        }
+    /// An empty store that uses about `cache_bytes` of memory.
+    pub(crate) fn new(directory: PathBuf, cache_bytes: u64, platform: Platform) -> Self {
         let flush_at = write_buffer_bytes(cache_bytes);
         Self {
             directory,
             generation: 0,
+            last_generation: Arc::default(),
             cache_bytes,
             flush_at,
             scratch: None,
             is_compacting: Arc::default(),
             usage: DiskUsage::default(),
             platform,
-            snapshots,
+            fault: Arc::default(),
         }
+    }
+
+    /// An empty store for a new run of the event log. Blocks while it deletes the files of earlier runs and processes.
+    pub(crate) fn for_run(&self, fault: Arc<RunFault>) -> Self {
+        if self.platform.vfs.exists(&self.directory).unwrap_or(true)
+            && let Err(error) = self.platform.vfs.remove_dir_all(&self.directory)
+        {
+            tracing::warn!(%error, path = %self.directory.display(), "cannot delete the previous fleet store");
+        }
+        self.usage.0.store(0, Ordering::Relaxed);
+        Self { fault, ..self.successor() }
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.fault.is_raised()
     }
 
     /// An empty store for evidence that will replace the present one.
     pub(crate) fn successor(&self) -> Self {
         Self {
             directory: self.directory.clone(),
-            generation: self.generation + 1,
+            generation: self.last_generation.fetch_add(1, Ordering::Relaxed) + 1,
+            last_generation: Arc::clone(&self.last_generation),
             cache_bytes: self.cache_bytes,
             flush_at: write_buffer_bytes(self.cache_bytes),
             scratch: None,
             usage: self.usage(),
             is_compacting: Arc::default(),
             platform: self.platform.clone(),
-            snapshots: Arc::clone(&self.snapshots),
+            fault: Arc::clone(&self.fault),
         }
     }
 
@@ -103,7 +116,7 @@ impl FleetStore {
         let is_garbage: IsGarbage = Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value));
         while scratch.is_backlogged() && scratch.compact(&is_garbage)? {}
         let view = scratch.write(health.unstored().map(stored_rows::encode))?;
-        health.set_stored(Arc::new(StoredRows { view, snapshots: Arc::clone(&self.snapshots) }));
+        health.set_stored(Arc::new(StoredRows { view, fault: Arc::clone(&self.fault) }));
         self.usage.0.store(scratch.bytes(), Ordering::Relaxed);
         self.start_compaction(&scratch, is_garbage);
         Ok(())

@@ -10,12 +10,14 @@
 
 mod admission;
 mod archive;
+mod availability;
 mod backfill;
 mod backup;
 mod batch;
 mod blocks;
 mod clearances;
 mod codec;
+mod compaction;
 mod control_loop;
 mod convert;
 mod discard_counter;
@@ -23,8 +25,10 @@ mod discards;
 mod events;
 mod fleet_store;
 mod forward;
+mod handover;
 mod json;
 pub mod limits;
+mod loader;
 mod members;
 mod news;
 pub mod offline;
@@ -45,6 +49,7 @@ mod tests;
 
 pub use events::Events;
 pub use json::write_event_json;
+pub use loader::{Loader, Run};
 pub use read::{Page, check_filter};
 pub use records::Records;
 pub use service::{DATA_DIR, EventsBuilder, EventsConfig};

@@ -12,12 +12,26 @@ pub const DISCARDS_RECENT_MS: i64 = 24 * 3_600_000;
 pub const WEBHOOK_STATES_MAX: usize = 1_000;
 /// The id of the event log's Raft group.
 pub const RAFT_GROUP: u32 = 1;
-/// Entries after which a snapshot is built, unless [`LOG_BYTES_MAX`] is reached first.
-pub const SNAPSHOT_ENTRIES: u64 = 50_000;
+/// Entries after which a snapshot of a small fleet is built. The threshold grows by the same factor as [`LOG_BYTES_MIN`].
+pub const SNAPSHOT_ENTRIES_MIN: u64 = 50_000;
+/// Entries after which a snapshot is built at any fleet size. The log's index takes 40 bytes of memory for each.
+pub const SNAPSHOT_ENTRIES_MAX: u64 = 1_000_000;
+/// A snapshot is built when the log has grown by one in this many bytes of the last snapshot.
+pub const SNAPSHOT_LOG_PART: u64 = 2;
+/// The factor by which the thresholds rise while a follower receives a snapshot. Beyond it, the follower may need a second one.
+pub const SNAPSHOT_DEFERRAL_FACTOR: u64 = 4;
+/// Interval between checks whether a snapshot is due.
+pub const SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// For how long after a start requests wait for the fleet state. Later ones are refused at once, and leave their slots to checks.
+pub const LOADING_GRACE: Duration = Duration::from_secs(3);
+/// How long a loaded node waits for a quorum that tells it what it has missed. Then it uses the fleet state that it has.
+pub const CATCH_UP_QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval at which a leader without fleet state looks for a successor, and how long it waits for each candidate.
+pub const HANDOVER_INTERVAL: Duration = Duration::from_millis(500);
 /// Entries retained behind a snapshot. A node that lags further receives the snapshot.
 pub const LOG_ENTRIES_RETAINED: u64 = 1_000;
-/// Bytes of entries after which a snapshot of the event log is built.
-pub const LOG_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// Bytes of entries after which a snapshot of a small fleet is built. For a large one, see [`SNAPSHOT_LOG_PART`].
+pub const LOG_BYTES_MIN: u64 = 64 * 1024 * 1024;
 /// Bytes of one segment of the event log.
 pub const LOG_SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
 /// Requests queued for forwarding, and for proposing. Further ones are rejected as `BUSY`.

@@ -14,20 +14,16 @@ use tidegate_replica::limits::PEER_TIMEOUT;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::events::Events;
-use crate::limits::{ABSENT_MEMBER_CHECKS, INITIALIZE_DELAY, LOG_BYTES_MAX, MEMBERS_INTERVAL, RETRY_DELAY, STALE_LEADER_CHECKS};
-use crate::state::Growth;
+use crate::limits::{ABSENT_MEMBER_CHECKS, INITIALIZE_DELAY, MEMBERS_INTERVAL, RETRY_DELAY, STALE_LEADER_CHECKS};
 
-/// Initializes the log and syncs its members. Also triggers a snapshot when the log has grown too large.
-pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
+/// Initializes the log and syncs its members.
+pub(crate) async fn run(service: Arc<Events>) {
     let mut ticks = tokio::time::interval(MEMBERS_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut leader_since = None;
     let (mut absent, mut stale_checks) = (BTreeMap::new(), 0);
     loop {
         ticks.tick().await;
-        if growth.bytes() > LOG_BYTES_MAX {
-            service.log.build_snapshot().await;
-        }
         leader_since = service.replica.is_leader().then(|| leader_since.unwrap_or_else(Instant::now));
         if service.log.status().is_member() {
             if !service.log.leadership().borrow().is_local {
@@ -43,7 +39,10 @@ pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
             } else {
                 service.sync_members(&mut absent).await;
             }
-        } else if leader_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY) && service.uses_log() {
+        } else if leader_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY)
+            && service.uses_log()
+            && service.is_loaded()
+        {
             service.initialize_log(&service.replica.consensus).await;
         }
     }
@@ -53,8 +52,9 @@ impl Events {
     /// Initializes the event log with the cluster's voters, unless it exists. After a failure the leader retries in the
     /// background.
     pub async fn initialize_log(&self, cluster: &Handle) {
+        self.availability.settled().await;
         let deadline = Instant::now() + PEER_TIMEOUT;
-        if cluster.read_index(deadline).await.is_err() {
+        if !self.availability.is_loaded() || cluster.read_index(deadline).await.is_err() {
             return;
         }
         let mut members = Vec::new();
@@ -116,6 +116,14 @@ impl Events {
                 }
             }
         }
+    }
+
+    /// Whether the member has loaded its fleet state, and so counts for the quorum of the event log. Waits for one that is starting.
+    pub async fn is_loaded_on(&self, member: &Member) -> bool {
+        if member.id == self.log.node() {
+            return self.ensure_loaded().await.is_ok();
+        }
+        !self.uses_log() || self.discover(member, Instant::now() + PEER_TIMEOUT).await.is_some()
     }
 
     /// Whether the node has a vote in the event log.

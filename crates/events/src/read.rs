@@ -64,22 +64,24 @@ impl Events {
         Ok(self.archive.newest())
     }
 
-    /// For a linearizable read, waits until every acknowledged event is readable here. Fails without a quorum.
+    /// Fails unless the fleet state is loaded. A linearizable read also needs a quorum, and waits for every acknowledged event.
     pub async fn read_barrier(&self, consistency: i32) -> Result<()> {
         self.replica.require_version(EVENT_LOG)?;
+        self.ensure_loaded().await?;
         if !is_linearizable(consistency)? {
             return Ok(());
         }
         let timeout = self.replica.config.read_timeout;
         self.log.read_index(Instant::now() + timeout).await?;
         let arrivals = self.records.replicated().arrivals();
-        if self.archive.wait_for(arrivals, timeout).await { Ok(()) } else { Err(RequestError::NotConfirmed) }
+        if self.archive.wait_for(arrivals, timeout).await { self.require_loaded() } else { Err(RequestError::NotConfirmed) }
     }
 
     /// Up to `events_max` matching events after a position, or from the oldest retained one. Fails with
     /// [`RequestError::EventsCompacted`] if the next event was deleted.
     pub async fn events_after(&self, after: Option<u64>, filter: &EventFilter, events_max: usize) -> Result<Page> {
         self.replica.require_version(EVENT_LOG)?;
+        self.ensure_loaded().await?;
         let next = match after {
             Some(after) => after,
             None => self.before_oldest().await?,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_consensus::{Handle, Retention, Settings, Timing};
+use tidegate_consensus::{Handle, Retention, Settings, Slot, Timing};
 use tidegate_platform::spawn::Task;
 use tidegate_platform::{Platform, Spawner};
 use tidegate_replica::peer::Router;
@@ -12,12 +12,17 @@ use tokio::sync::mpsc;
 use tracing::{Instrument as _, Span};
 
 use crate::archive::EventArchive;
+use crate::availability::Availability;
 use crate::events::Events;
 use crate::fleet_store::{DiskUsage, FleetStore};
-use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES};
+use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
+use crate::loader::Loader;
 use crate::records::Records;
-use crate::state::{EventState, Growth};
-use crate::{admission, archive, backfill, control_loop, discards, forward, members, peer_requests, propose, retention};
+use crate::state::Growth;
+use crate::{
+    admission, archive, backfill, compaction, control_loop, discards, forward, handover, members, peer_requests, propose,
+    retention,
+};
 
 /// The directory of the event log, within a node's data directory.
 pub const DATA_DIR: &str = "events";
@@ -35,10 +40,8 @@ pub struct EventsConfig {
 
 /// The service before its Raft group runs.
 pub struct EventsBuilder {
-    /// The settings to start the group with.
-    pub settings: Settings,
-    /// The platform to start it with.
-    pub platform: Platform,
+    log: Handle,
+    availability: Arc<Availability>,
     replica: Arc<Replica>,
     records: Arc<Records>,
     archive: Arc<EventArchive>,
@@ -47,7 +50,7 @@ pub struct EventsBuilder {
 }
 
 impl EventsBuilder {
-    /// Opens the archive and returns the application of the group. `base` has the settings of the configuration's group, and
+    /// Opens the archive and returns the loader of the group. `base` has the settings of the configuration's group, and
     /// `platform.network` is the event log's share of the peer port.
     #[must_use]
     pub fn open(
@@ -56,40 +59,81 @@ impl EventsBuilder {
         records: Arc<Records>,
         base: &Settings,
         platform: Platform,
-    ) -> (Self, EventState) {
+    ) -> (Self, Loader) {
         let (settings, growth) = (settings(base), Arc::new(Growth::default()));
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
         let snapshots = Arc::clone(&replica.snapshots);
-        let fleet =
-            FleetStore::new(settings.data_dir.join("fleet"), config.fleet_cache_bytes, platform.clone(), Arc::clone(&snapshots));
+        let fleet = FleetStore::new(settings.data_dir.join("fleet"), config.fleet_cache_bytes, platform.clone());
         let fleet_usage = fleet.usage();
-        let state = EventState::new(&settings, Arc::clone(&records), snapshots, Arc::clone(&growth), writer, fleet);
         let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
-        (Self { settings, platform: Platform { spawner, ..platform }, replica, records, archive, growth, fleet_usage }, state)
+        let platform = Platform { spawner, ..platform };
+        let (slot, log) = Slot::new(&settings, platform.clone());
+        let availability = Availability::new(slot);
+        let loader = Loader {
+            settings,
+            platform,
+            availability: Arc::clone(&availability),
+            records: Arc::clone(&records),
+            snapshots,
+            growth: Arc::clone(&growth),
+            archive: writer,
+            fleet,
+        };
+        (Self { log, availability, replica, records, archive, growth, fleet_usage }, loader)
     }
 
-    /// Starts the service on its running group. `config_peers` and `log_peers` route the requests of the two groups.
+    /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
     #[must_use]
-    pub fn start(self, log: Handle, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { replica, records, archive, growth, fleet_usage, .. } = self;
+    pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
+        let Self { log, availability, replica, records, archive, growth, fleet_usage } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
-        let events =
-            Arc::new(Events { log, records, archive, fleet_usage, sightings, replica, discards, controller, outgoing, incoming });
+        let events = Arc::new(Events {
+            log,
+            availability,
+            records,
+            archive,
+            fleet_usage,
+            sightings,
+            replica,
+            discards,
+            controller,
+            outgoing,
+            incoming,
+        });
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
         let handle = || Arc::clone(&events);
         tasks.spawn("event forwarding", forward::run(handle(), to_forward));
         tasks.spawn("event proposals", propose::run(handle(), to_propose));
-        tasks.spawn("event log members", members::run(handle(), growth));
-        tasks.spawn("event backfill", backfill::run(handle()));
+        tasks.spawn("event log members", members::run(handle()));
+        tasks.spawn("event log snapshots", compaction::run(handle(), growth));
+        tasks.spawn("leader handover", handover::run(handle()));
+        tasks.spawn("event backfill", restart_with_fleet_state(handle(), backfill::run));
         tasks.spawn("event retention", retention::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));
-        tasks.spawn("controller", control_loop::run(handle()));
+        tasks.spawn("controller", restart_with_fleet_state(handle(), run_controller));
         events
     }
+}
+
+/// Restarts a task whenever the fleet state is loaded or lost, so that it keeps neither its backoff nor what it has read.
+async fn restart_with_fleet_state<F: Future<Output = ()>>(service: Arc<Events>, task: fn(Arc<Events>) -> F) {
+    let mut phase = service.availability.subscribe();
+    loop {
+        tokio::select! {
+            biased;
+            _ = phase.changed() => {}
+            () = task(Arc::clone(&service)) => return,
+        }
+    }
+}
+
+async fn run_controller(service: Arc<Events>) {
+    service.controller.reset().await;
+    control_loop::run(service).await;
 }
 
 /// Derives the event log's Raft settings from the configuration's. Elections may be slower, because senders retry.
@@ -108,7 +152,7 @@ pub(crate) fn settings(settings: &Settings) -> Settings {
             probe: (probe * 5).min(max_staleness / 4),
         },
         retention: Retention {
-            snapshot_entries: SNAPSHOT_ENTRIES,
+            snapshot_entries: SNAPSHOT_ENTRIES_MAX,
             log_entries_kept: LOG_ENTRIES_RETAINED,
             segment_bytes: LOG_SEGMENT_BYTES,
         },

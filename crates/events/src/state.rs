@@ -25,6 +25,10 @@ impl Growth {
     pub(crate) fn bytes(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
+
+    pub(crate) fn reset(&self) {
+        self.0.store(0, Ordering::Relaxed);
+    }
 }
 
 /// The Raft application of the event log.
@@ -81,7 +85,7 @@ impl Application for EventState {
                 let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
                 let Executed { statuses, at, before, after } = self.records.execute(index, entry);
                 // A failed read of the fleet store makes the result meaningless.
-                if self.snapshots.poison_reason().is_some() {
+                if self.fleet.has_failed() || self.snapshots.poison_reason().is_some() {
                     return Bytes::new();
                 }
                 if after > before {
@@ -112,7 +116,7 @@ impl Application for EventState {
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        self.growth.0.store(0, Ordering::Relaxed);
+        self.growth.reset();
         let frozen = self.records.freeze(self.cluster_id, self.epoch);
         let arrivals = frozen.health.arrivals();
         Box::new(self.archive.archived(frozen, arrivals))
@@ -122,6 +126,7 @@ impl Application for EventState {
         let mut fleet = self.fleet.successor();
         let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
         self.fleet = fleet;
+        self.growth.reset();
         self.archive.reached(frozen.health.arrivals());
         self.records.install(frozen);
         Ok(())

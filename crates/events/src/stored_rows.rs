@@ -11,9 +11,9 @@ use tidegate_controller::health::rows::Trial;
 use tidegate_controller::health::tables::{Garbage, IdHash, Seen, SeenFacts, StoredTables, TableId, UnstoredRow};
 use tidegate_model::{DeviceKey, Timestamp};
 use tidegate_proto::storage::v1 as storage;
-use tidegate_replica::SnapshotStore;
 use tidegate_store::ScratchView;
 
+use crate::availability::RunFault;
 use crate::codec::{release_in, release_out, trial_in, trial_out};
 
 /// Bytes of a key before the row's own.
@@ -22,8 +22,8 @@ const PREFIX_BYTES: usize = 1 + size_of::<u64>();
 /// One version of the stored rows.
 pub(crate) struct StoredRows {
     pub(crate) view: ScratchView,
-    /// Poisoned when a read fails. The node then stops, and rebuilds the store when it starts again.
-    pub(crate) snapshots: Arc<SnapshotStore>,
+    /// Raised when a read fails. The event log then restarts, which rebuilds the store.
+    pub(crate) fault: Arc<RunFault>,
 }
 
 /// A kind of row, named by its value.
@@ -62,11 +62,10 @@ fn key_of<R: Row>(table: TableId, key: Option<&R::Key>) -> Vec<u8> {
 }
 
 impl StoredRows {
-    /// Stops the node unless a row was read and decoded.
+    /// Stops the event log unless a row was read and decoded.
     fn check<T>(&self, row: io::Result<Option<T>>) -> Option<T> {
         let row = row.and_then(|row| row.ok_or_else(|| io::Error::other("a row cannot be decoded")));
-        row.inspect_err(|error| self.snapshots.poison(format!("cannot read the fleet store: {error}; a restart rebuilds it")))
-            .ok()
+        row.inspect_err(|error| self.fault.raise(format!("cannot read the fleet store: {error}"))).ok()
     }
 }
 
@@ -85,7 +84,7 @@ macro_rules! stored_tables {
             }
 
             fn is_intact(&self) -> bool {
-                self.snapshots.poison_reason().is_none()
+                !self.fault.is_raised()
             }
         }
     };

@@ -40,10 +40,7 @@ pub enum Failure {
     /// The configuration's Raft group failed.
     #[error(transparent)]
     Consensus(#[from] Fault),
-    /// The event log failed.
-    #[error("event log: {0}")]
-    EventLog(#[source] Fault),
-    /// The log contains an entry that this build cannot apply, or the fleet store is unreadable.
+    /// A log contains an entry that this build cannot apply.
     #[error("{reason}")]
     Poisoned {
         /// The cause.

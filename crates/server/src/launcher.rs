@@ -1,11 +1,40 @@
-//! Runs each Raft group on a thread of its own.
+//! Where the Raft groups run. In production, each has a thread of its own.
 
-use tidegate_consensus::{Service, StartError};
+use std::sync::Arc;
+
+use tidegate_consensus::{Loading, Service, Settings, StartError};
 use tidegate_events::EventState;
-use tidegate_platform::RuntimeThread;
+use tidegate_platform::{Platform, RuntimeThread};
+use tidegate_replica::peer::Router;
 use tidegate_replica::{CommandVersions, ReplicatedState};
 
-use crate::services::{Launcher, RaftGroup};
+/// What a Raft group is started with.
+pub struct RaftGroup<A> {
+    /// Its settings.
+    pub settings: Settings,
+    /// The platform, with the group's share of the peer port.
+    pub platform: Platform,
+    /// Applies its entries.
+    pub application: A,
+    /// Handles the requests of peers.
+    pub peers: Arc<Router>,
+}
+
+/// Starts the two Raft groups: on threads in production, on one deterministic runtime in the simulation.
+pub trait Launcher: Send + Sync + 'static {
+    /// Without threads, the journal and the event archive are written while applying.
+    const HAS_THREADS: bool;
+
+    /// Starts the group of the configuration.
+    fn start_config(&self, group: RaftGroup<ReplicatedState>) -> impl Future<Output = Result<Service, StartError>>;
+
+    /// Starts the group of the event log, again after each fault. `loading` receives its progress.
+    fn start_events(
+        &self,
+        group: RaftGroup<EventState>,
+        loading: Arc<Loading>,
+    ) -> impl Future<Output = Result<Service, StartError>> + Send;
+}
 
 pub(crate) struct RaftThreads {
     config: RuntimeThread,
@@ -36,7 +65,7 @@ impl Launcher for RaftThreads {
         self.config.run(starting).await
     }
 
-    async fn start_events(&self, group: RaftGroup<EventState>) -> Result<Service, StartError> {
+    async fn start_events(&self, group: RaftGroup<EventState>, loading: Arc<Loading>) -> Result<Service, StartError> {
         let RaftGroup { settings, platform, application, peers } = group;
         #[cfg(feature = "testing")]
         let application = {
@@ -45,7 +74,7 @@ impl Launcher for RaftThreads {
                 self.overrides.application == Some(tidegate_replica::sabotage::Sabotage::EventsCountAgain);
             application
         };
-        self.events.run(Service::start(settings, platform, application, peers)).await
+        self.events.run(Service::start_observed(settings, platform, application, peers, loading)).await
     }
 }
 

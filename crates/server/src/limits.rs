@@ -28,5 +28,17 @@ pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 pub const WRITE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the log and journal threads. Then the process exits anyway.
 pub const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a start waits for the fleet state. Then the node serves checks, and loading continues.
+pub const FLEET_LOAD_WAIT: Duration = Duration::from_millis(50);
+/// Interval at which a node logs that its fleet state is still loading.
+pub const FLEET_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+/// How long shutdown waits for a cancelled load of the fleet state. Then it is abandoned.
+pub const FLEET_CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Delay before the first restart of a failed event log. It doubles with each further fault.
+pub const FLEET_RESTART_DELAY_MIN: Duration = Duration::from_secs(1);
+/// Maximum of that delay. A run that lasts longer resets it.
+pub const FLEET_RESTART_DELAY_MAX: Duration = Duration::from_secs(300);
 /// Range of `payloads.gc_grace`. Other values are refused.
 pub const PAYLOAD_GC_GRACE: std::ops::RangeInclusive<Duration> = Duration::from_secs(10)..=Duration::from_hours(3_650 * 24);
+/// Products with their own series of fleet usage. Those that use the least of their quota have none.
+pub const PRODUCTS_MEASURED_MAX: usize = 1_000;

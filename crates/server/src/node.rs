@@ -1,7 +1,8 @@
 //! One running node: the order in which its parts start and stop.
 //!
 //! A node locks its data directory, binds its listeners, starts its [`Services`], serves devices and operators, and then
-//! bootstraps the cluster if configured to. Reads and checks fail until the log is recovered.
+//! bootstraps the cluster if configured to. Reads and checks fail until the log of the configuration is recovered; they do not wait for
+//! the fleet state.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -34,7 +35,7 @@ pub type NodeStarting = Pin<Box<dyn Future<Output = Result<Node, StartFailure>> 
 /// A node that serves until [`Node::shutdown`] or a [`Failure`].
 pub struct Node {
     services: Services,
-    raft_threads: RaftThreads,
+    raft_threads: Arc<RaftThreads>,
     drain: Duration,
     device_addr: SocketAddr,
     admin_addr: SocketAddr,
@@ -74,7 +75,7 @@ impl Node {
         let status_addr = listeners.status.as_ref().map(|status| status.address);
 
         let advertised = |set: &Option<String>, bound: SocketAddr| set.clone().unwrap_or_else(|| bound.to_string());
-        let (raft_threads, tls) = (RaftThreads::start(overrides).map_err(StartFailure::Thread)?, Arc::clone(&networks));
+        let (raft_threads, tls) = (Arc::new(RaftThreads::start(overrides).map_err(StartFailure::Thread)?), Arc::clone(&networks));
         let shell = Supervisor::new(Arc::clone(&platform.spawner));
         let wiring = Wiring {
             platform,
@@ -206,7 +207,9 @@ impl Node {
         if !self.shell.stop(deadline).await {
             tracing::warn!(?drain, "drain timed out with requests in flight");
         }
-        self.services.events.flush_sightings().await;
+        if self.services.events.is_loaded() {
+            self.services.events.flush_sightings().await;
+        }
         self.services.shutdown().await;
         drop(self.raft_threads);
         // The threads of the logs and the journal close their files once the last handle is dropped.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership, Repairs};
-use tidegate_consensus::{Service, Settings, StartError};
-use tidegate_events::{EventState, Events, EventsBuilder, EventsConfig, Records};
+use tidegate_consensus::{Service, Settings};
+use tidegate_events::{Events, EventsBuilder, EventsConfig, Records};
 use tidegate_payloads::{Payloads, PayloadsConfig};
 use tidegate_platform::{Platform, shared_port};
 use tidegate_replica::peer::Router;
@@ -13,7 +13,10 @@ use tidegate_store::Journal;
 use tidegate_webhooks::{Dispatcher, Webhooks};
 
 use crate::config::Config;
+use crate::event_group::EventGroup;
 use crate::failure::{Failure, StartFailure};
+use crate::launcher::{Launcher, RaftGroup};
+use crate::limits::FLEET_LOAD_WAIT;
 use crate::source::Source;
 
 /// The running services of a node, without its listeners. Dropping it cancels their background tasks.
@@ -31,7 +34,7 @@ pub struct Services {
     pub(crate) webhooks: Arc<Dispatcher>,
     pub(crate) backups: Arc<Backups>,
     config_group: Service,
-    event_group: Service,
+    event_group: EventGroup,
     pub(crate) tasks: TaskGroup,
 }
 
@@ -51,33 +54,9 @@ pub struct Wiring {
     pub certificates: CertificateExpiries,
 }
 
-/// What a Raft group is started with.
-pub struct RaftGroup<A> {
-    /// Its settings.
-    pub settings: Settings,
-    /// The platform, with the group's share of the peer port.
-    pub platform: Platform,
-    /// Applies its entries.
-    pub application: A,
-    /// Handles the requests of peers.
-    pub peers: Arc<Router>,
-}
-
-/// Starts the two Raft groups: on threads in production, on one deterministic runtime in the simulation.
-pub trait Launcher {
-    /// Without threads, the journal and the event archive are written while applying.
-    const HAS_THREADS: bool;
-
-    /// Starts the group of the configuration.
-    fn start_config(&self, group: RaftGroup<ReplicatedState>) -> impl Future<Output = Result<Service, StartError>>;
-
-    /// Starts the group of the event log.
-    fn start_events(&self, group: RaftGroup<EventState>) -> impl Future<Output = Result<Service, StartError>>;
-}
-
 impl Services {
-    /// Recovers both logs and starts all services.
-    pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &L) -> Result<Self, StartFailure> {
+    /// Recovers the configuration and starts all services. The fleet state loads in the background.
+    pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &Arc<L>) -> Result<Self, StartFailure> {
         let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
         let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
@@ -98,7 +77,6 @@ impl Services {
         let replica =
             Replica::new(replica_config(config, command_versions), config_group.handle(), snapshots, journal, platform.clone());
         let payloads = Payloads::open(payloads_config(config), Arc::clone(&replica))?;
-        // Recovering the event log can take long. If this node is elected meanwhile, it must execute a forwarded pause.
         replica.start(payloads.clone(), &config_peers, &tasks);
 
         let events_config = EventsConfig {
@@ -106,12 +84,11 @@ impl Services {
             fleet_cache_bytes: config.fleet_cache_bytes,
             is_archive_inline: !L::HAS_THREADS,
         };
-        let (events, application) =
+        let (events, loader) =
             EventsBuilder::open(events_config, Arc::clone(&replica), records, &settings, with_network(log_network));
-        let (settings, platform, peers) = (events.settings.clone(), events.platform.clone(), Arc::clone(&log_peers));
-        let event_group = launcher.start_events(RaftGroup { settings, platform, application, peers }).await?;
-        let events = events.start(event_group.handle(), &config_peers, &log_peers, &tasks);
-        payloads.start(event_group.handle(), [&config_peers, &log_peers], &tasks);
+        let event_group = EventGroup::start(loader, Arc::clone(launcher), Arc::clone(&log_peers));
+        let events = events.start(&config_peers, &log_peers, &tasks);
+        payloads.start(events.log.clone(), [&config_peers, &log_peers], &tasks);
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
         let membership = Membership::start(Arc::clone(&replica), Arc::clone(&events), config.peer_addr(), &config_peers);
         let backups = Arc::new(Backups::default());
@@ -125,6 +102,7 @@ impl Services {
             repairs: Repairs::default(),
             certificates,
         }));
+        let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
         replica.set_open(true);
         Ok(Self { replica, events, payloads, admin, membership, webhooks, backups, config_group, event_group, tasks })
     }
@@ -141,11 +119,10 @@ impl Services {
         self.config_group.local_addr()
     }
 
-    /// Resolves when a service cannot continue.
+    /// Resolves when the node cannot continue. A fault of the event log is no such failure: that group restarts.
     pub async fn failed(&self) -> Failure {
         tokio::select! {
             fault = self.config_group.failed() => Failure::Consensus(fault),
-            fault = self.event_group.failed() => Failure::EventLog(fault),
             reason = self.replica.snapshots.when_poisoned() => Failure::Poisoned { reason },
         }
     }

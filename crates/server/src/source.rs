@@ -105,11 +105,14 @@ impl SnapshotSource for Source {
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
-        self.events.evidence().outcomes(release)
+        if self.events.is_loaded() { self.events.evidence().outcomes(release) } else { BTreeMap::new() }
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
-        Box::pin(async move { self.events.record_device_events(events, |_| &token).await.map_err(ingest_error) })
+        Box::pin(async move {
+            self.events.ensure_loaded().await.map_err(ingest_error)?;
+            self.events.record_device_events(events, |_| &token).await.map_err(ingest_error)
+        })
     }
 
     fn device_state(&self, consistency: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
@@ -147,6 +150,7 @@ impl SnapshotSource for Source {
         if self.replica.snapshots.has_diverged() {
             alarms.push("the digest of this node differs from another node's: it has stopped serving".to_owned());
         }
+        alarms.extend(self.events.unavailable_reason());
         let status = self.replica.consensus.status();
         if status.is_disk_low {
             alarms.push("the disk is nearly full: only emergency writes are accepted".to_owned());

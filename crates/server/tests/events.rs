@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use tidegate_controller::health::rows::HealthRow;
+use tidegate_platform::Platform;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::types::v1 as types;
-use tidegate_server::Node;
+use tidegate_server::{Config, Node};
 
 use crate::nodes::{Clients, DEADLINE, config, free_port, product, ready, start, until};
 
@@ -25,15 +26,28 @@ impl Cluster {
         cluster
     }
 
-    pub async fn start_all(&mut self) {
+    fn config(&self, number: usize) -> Config {
         let peers: Vec<String> = self.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         // With the smallest cache, a few dozen devices are enough to use the fleet store.
         let more = [("cluster.bootstrap", peers.join(",")), ("storage.fleet_cache_bytes", "65536".to_owned())];
         let more = more.each_ref().map(|(key, value)| (*key, value.as_str()));
+        config(number as u64 + 1, self.dirs[number].path(), self.ports[number], &more)
+    }
+
+    pub fn node(&self, number: usize) -> &Node {
+        self.nodes[number].as_ref().unwrap()
+    }
+
+    /// Starts a stopped node, without waiting for its fleet state.
+    pub async fn start_on(&mut self, number: usize, platform: Platform) {
+        self.nodes[number] = Some(Node::start(self.config(number), platform).await.unwrap());
+        ready(self.node(number)).await;
+    }
+
+    pub async fn start_all(&mut self) {
         for number in 0..3 {
             if self.nodes[number].is_none() {
-                let config = config(number as u64 + 1, self.dirs[number].path(), self.ports[number], &more);
-                self.nodes[number] = Some(start(config).await);
+                self.nodes[number] = Some(start(self.config(number)).await);
             }
         }
         for node in self.nodes.iter().flatten() {
@@ -50,7 +64,7 @@ impl Cluster {
     }
 
     /// Waits until all running nodes have the same evidence, with `arrivals` events.
-    async fn evidence(&self, arrivals: u64) -> Vec<HealthRow> {
+    pub async fn evidence(&self, arrivals: u64) -> Vec<HealthRow> {
         let rows = |node: &Node| node.services().events.records.replicated().rows().collect::<Vec<_>>();
         let mut all = Vec::new();
         until("the same evidence on every node", || {
@@ -74,7 +88,7 @@ fn event(number: usize, kind: InstallEventKind) -> InstallEvent {
     }
 }
 
-fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
+pub fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
     numbers
         .map(|number| event(number, if number % 3 == 0 { InstallEventKind::Failed } else { InstallEventKind::Succeeded }))
         .collect()
@@ -82,7 +96,7 @@ fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
-    let mut cluster = Cluster::start().await;
+    let cluster = Cluster::start().await;
     let clients = cluster.clients(0).await;
     clients.apply(product(2), "").await.unwrap();
     clients.publish("r1").await;
@@ -90,7 +104,7 @@ async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
         clients.record(events(first..first + 100)).await.unwrap();
     }
     let before = cluster.evidence(1_000).await;
-    let node = cluster.nodes[2].as_mut().unwrap();
+    let node = cluster.nodes[2].as_ref().unwrap();
     let service = std::sync::Arc::clone(&node.services().events);
     until("the rows are on disk", || service.evidence().unstored_bytes() < 16 << 10 && service.fleet_store_bytes() > 0).await;
 
@@ -101,10 +115,10 @@ async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
         }
     }
     assert!(service.evidence().rows().count() < before.len() && !service.evidence().is_intact());
-    assert!(node.failed().await.to_string().starts_with("cannot read the fleet store"));
-    drop(service);
-    cluster.stop(2).await;
-    cluster.start_all().await;
+    assert_eq!(service.fault_count(), 1);
+    assert!(node.services().replica.snapshots.is_servable(), "checks continue");
+    until("the restart of the event log", || service.is_loaded()).await;
+    assert!(service.evidence().is_intact());
     assert_eq!(cluster.evidence(1_000).await, before);
 }
 

@@ -9,6 +9,7 @@ mod event_archive;
 mod event_positions;
 mod events;
 mod fleet_backup;
+mod fleet_loading;
 mod new_epoch;
 mod nodes;
 mod single_node;

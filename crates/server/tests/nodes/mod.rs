@@ -40,8 +40,11 @@ pub fn config(node: u64, dir: &Path, peer_port: u16, more: &[(&str, &str)]) -> C
     Config::load([fragment]).unwrap().0
 }
 
+/// Starts a node, and waits for its fleet state.
 pub async fn start(config: Config) -> Node {
-    Node::start(config, Platform::system()).await.unwrap()
+    let node = Node::start(config, Platform::system()).await.unwrap();
+    tokio::time::timeout(DEADLINE, node.services().events.loaded()).await.expect("the fleet state loads");
+    node
 }
 
 /// Waits until `done`, or panics with the description of the condition.

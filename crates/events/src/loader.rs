@@ -1,0 +1,81 @@
+//! Prepares each run of the event log. The service outlives the runs: the first loads in the background, and a fault begins another.
+
+use std::sync::Arc;
+
+use tidegate_consensus::{Handle, Loading, ReadError, Settings};
+use tidegate_platform::Platform;
+use tidegate_replica::SnapshotStore;
+use tokio::time::Instant;
+
+use crate::archive::ArchiveWriter;
+use crate::availability::{Availability, RunFault};
+use crate::fleet_store::FleetStore;
+use crate::limits::CATCH_UP_QUORUM_TIMEOUT;
+use crate::records::Records;
+use crate::state::{EventState, Growth};
+
+/// What the runs of the event log share.
+pub struct Loader {
+    /// The settings to start the group with.
+    pub settings: Settings,
+    /// The platform to start it with.
+    pub platform: Platform,
+    pub(crate) availability: Arc<Availability>,
+    pub(crate) records: Arc<Records>,
+    pub(crate) snapshots: Arc<SnapshotStore>,
+    pub(crate) growth: Arc<Growth>,
+    pub(crate) archive: ArchiveWriter,
+    /// Stays empty: each run gets a successor.
+    pub(crate) fleet: FleetStore,
+}
+
+/// One run of the event log, from loading until a fault or the shutdown.
+#[derive(Clone)]
+pub struct Run {
+    /// The progress of its start.
+    pub loading: Arc<Loading>,
+    loader: Arc<Loader>,
+    fault: Arc<RunFault>,
+}
+
+impl Loader {
+    /// Begins a run. The previous one must have failed, and its group must be gone.
+    #[must_use]
+    pub fn begin(self: &Arc<Self>) -> Run {
+        let loading = Arc::<Loading>::default();
+        Run { fault: self.availability.begin_run(Arc::clone(&loading)), loading, loader: Arc::clone(self) }
+    }
+}
+
+impl Run {
+    /// Discards the fleet state, and returns the empty application of the group. Blocks.
+    #[must_use]
+    pub fn reset(&self) -> EventState {
+        let Loader { settings, records, snapshots, growth, archive, fleet, .. } = &*self.loader;
+        records.install(Records::default().freeze(settings.cluster_id, settings.epoch));
+        growth.reset();
+        let fleet = fleet.for_run(Arc::clone(&self.fault));
+        EventState::new(settings, Arc::clone(records), Arc::clone(snapshots), Arc::clone(growth), archive.clone(), fleet)
+    }
+
+    /// Connects the service to the started group, and makes the fleet state usable. After a long load or a fault, this first waits
+    /// until the node has what the others have committed meanwhile, unless there is no quorum to say what that is.
+    pub async fn open(&self, log: Handle) {
+        let availability = &self.loader.availability;
+        availability.attach(log.clone());
+        if !availability.is_in_grace() && log.status().members.len() > 1 {
+            while let Err(ReadError::Behind { .. }) = log.read_index(Instant::now() + CATCH_UP_QUORUM_TIMEOUT).await {}
+        }
+        availability.open();
+    }
+
+    /// Ends the run, unless it has failed already.
+    pub fn fail(&self, reason: String) {
+        self.fault.raise(reason);
+    }
+
+    /// Waits until the run fails, and returns the reason.
+    pub async fn failed(&self) -> String {
+        self.loader.availability.failed().await
+    }
+}

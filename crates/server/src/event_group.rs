@@ -1,0 +1,133 @@
+//! Runs the Raft group of the event log in the background, and restarts it after a fault. Checks never wait for it.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use tidegate_consensus::Service;
+use tidegate_events::{Loader, Run};
+use tidegate_platform::{Backoff, Platform, Spawner, causes};
+use tidegate_replica::peer::Router;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::launcher::{Launcher, RaftGroup};
+use crate::limits::{FLEET_CANCEL_TIMEOUT, FLEET_PROGRESS_INTERVAL, FLEET_RESTART_DELAY_MAX, FLEET_RESTART_DELAY_MIN};
+use crate::threads::TrackingSpawner;
+
+/// Owns the task that supervises the group. Dropping it stops the group.
+pub(crate) struct EventGroup {
+    /// The task holds the receiver until it ends.
+    stop: watch::Sender<bool>,
+}
+
+struct Supervisor<L> {
+    loader: Arc<Loader>,
+    launcher: Arc<L>,
+    peers: Arc<Router>,
+    /// Tracks the blocking work of the runs.
+    threads: Arc<TrackingSpawner>,
+    stop: watch::Receiver<bool>,
+}
+
+impl EventGroup {
+    pub(crate) fn start<L: Launcher>(loader: Loader, launcher: Arc<L>, peers: Arc<Router>) -> Self {
+        let (spawner, (stop, stopping)) = (Arc::clone(&loader.platform.spawner), watch::channel(false));
+        let threads = Arc::new(TrackingSpawner::new(Arc::clone(&spawner)));
+        let supervisor = Supervisor { loader: Arc::new(loader), launcher, peers, threads, stop: stopping };
+        spawner.spawn("event log supervisor", Box::pin(supervisor.supervise()));
+        Self { stop }
+    }
+
+    /// Stops the group, or cancels its loading.
+    pub(crate) async fn shutdown(self) {
+        self.stop.send_replace(true);
+        self.stop.closed().await;
+    }
+}
+
+impl<L: Launcher> Supervisor<L> {
+    async fn supervise(self) {
+        let mut backoff = Backoff::new(FLEET_RESTART_DELAY_MIN, FLEET_RESTART_DELAY_MAX);
+        loop {
+            let run = self.loader.begin();
+            if let Some(service) = self.load(&run).await {
+                let began_at = Instant::now();
+                self.serve(&run, service).await;
+                if began_at.elapsed() > FLEET_RESTART_DELAY_MAX {
+                    backoff.reset();
+                }
+            }
+            let restart = async {
+                let (reason, delay) = (run.failed().await, backoff.next_delay());
+                tracing::error!(reason, ?delay, "the event log failed and will restart; checks continue");
+                sleep(delay).await;
+                // A stalled write must not reach the files of the next run.
+                while !self.threads.wait_idle(FLEET_PROGRESS_INTERVAL).await {
+                    tracing::warn!("the event log cannot restart before its disk operations end");
+                }
+            };
+            tokio::select! {
+                biased;
+                () = self.stopping() => return,
+                () = restart => {}
+            }
+        }
+    }
+
+    /// Starts the group; `None` if the run fails or the node stops first.
+    async fn load(&self, run: &Run) -> Option<Service> {
+        let mut starting = pin!(self.start_group(run));
+        tokio::select! {
+            biased;
+            started = &mut starting => return started.map_err(|reason| run.fail(reason)).ok(),
+            () = self.stopping() => {}
+            () = watch_loading(run) => {}
+        }
+        run.loading.cancel();
+        // Verifying the log cannot be cancelled, but it is as safe to abandon as to kill.
+        if let Ok(Ok(service)) = timeout(FLEET_CANCEL_TIMEOUT, starting).await {
+            service.shutdown().await;
+        }
+        None
+    }
+
+    async fn start_group(&self, run: &Run) -> Result<Service, String> {
+        let (spawner, own): (Arc<dyn Spawner>, _) = (self.threads.clone(), run.clone());
+        let application = spawner.run_blocking("fleet state reset", move || own.reset()).await;
+        let application = application.map_err(|_| "cannot reset the fleet state".to_owned())?;
+        let platform = Platform { spawner, ..self.loader.platform.clone() };
+        let group = RaftGroup { settings: self.loader.settings.clone(), platform, application, peers: Arc::clone(&self.peers) };
+        self.launcher.start_events(group, Arc::clone(&run.loading)).await.map_err(|error| causes(&error))
+    }
+
+    /// Runs the group until it fails or the node stops. Its shutdown transfers its leadership.
+    async fn serve(&self, run: &Run, service: Service) {
+        let handle = service.handle();
+        let open = async {
+            run.open(handle).await;
+            tracing::info!("fleet state loaded");
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            () = self.stopping() => {}
+            fault = service.failed() => run.fail(fault.to_string()),
+            _ = run.failed() => {}
+            () = open => {}
+        }
+        service.shutdown().await;
+    }
+
+    async fn stopping(&self) {
+        let _is_requested = self.stop.clone().wait_for(|stop| *stop).await.is_ok();
+    }
+}
+
+/// Logs the progress, and cancels the start if the run fails. Never returns.
+async fn watch_loading(run: &Run) {
+    while timeout(FLEET_PROGRESS_INTERVAL, run.failed()).await.is_err() {
+        tracing::info!(percent = run.loading.percent(), "loading the fleet state");
+    }
+    run.loading.cancel();
+    std::future::pending().await
+}

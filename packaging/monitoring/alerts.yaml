@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has diverged from the other nodes and serves nothing"
           action: "tidegate explain divergence-alarm"
+      - alert: TidegateFleetStateUnavailable
+        expr: tidegate_fleet_state_loaded == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its fleet state: it serves checks, but takes no install events"
+          action: "tidegate doctor; tidegate explain nodes-down"
       - alert: TidegateDiskLow
         expr: tidegate_disk_low == 1
         labels: {severity: critical}
@@ -113,6 +120,20 @@ groups:
         annotations:
           summary: "The rollout of {{ $labels.release }} has been waiting for an operator for a day"
           action: "tidegate rollout status {{ $labels.release }}"
+      - alert: TidegateFleetQuotaFilling
+        expr: max by (product) (tidegate_fleet_bytes / tidegate_fleet_quota_bytes) >= 0.7
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Product {{ $labels.product }} uses {{ $value | humanizePercentage }} of its quota of fleet state"
+          action: "tidegate fleet usage; tidegate explain fleet-quota"
+      - alert: TidegateFleetReportsShed
+        expr: max by (product) (tidegate_fleet_shedding_level) >= 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Product {{ $labels.product }} refuses reports at its quota, and its rollouts are paused"
+          action: "tidegate fleet usage; tidegate explain fleet-quota"
       # The other reasons count repeated checks, and checks that are not valid evidence.
       - alert: TidegateSightingsDropped
         expr: increase(tidegate_sightings_dropped_total{reason="queue_full"}[10m]) > 0

@@ -5,6 +5,8 @@ image: tidegate
 imagePullPolicy: IfNotPresent
 # An odd number. After the first install, a change also needs `tidegate cluster join` or `tidegate cluster remove`.
 replicas: 3
+# How long an upgrade waits after a pod is ready. A pod is ready before it has loaded its fleet state: set this above that time.
+minReadySeconds: 0
 clusterName: fleet
 storage:
   size: 10Gi

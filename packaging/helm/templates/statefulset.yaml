@@ -12,6 +12,9 @@ spec:
   replicas: {{ $count }}
   # They wait for each other: the first one would never become ready alone.
   podManagementPolicy: Parallel
+  {{- with .Values.minReadySeconds }}
+  minReadySeconds: {{ int . }}
+  {{- end }}
   selector:
     matchLabels: {app.kubernetes.io/name: tidegate, app.kubernetes.io/instance: {{ $name }}}
   template:

@@ -138,6 +138,7 @@ pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(O
     }
     state.index = done.index;
     state.settings = done.settings;
+    state.fleet_limits = done.fleet_limits;
     state.tokens = done.tokens;
     state.auth_epoch = done.auth_epoch;
     let outcome = Outcome { config_version: state.config_version, objects: done.objects, warnings: done.warnings };

@@ -11,6 +11,7 @@ use tidegate_model::{
     Object, ObjectRef, Policy, Principal, Product, ProductId, Release, ReleaseId, Seed, Stored, StoredBody, Timestamp,
 };
 
+use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::limits;
 use crate::outcome::{Effect, ObjectOutcome, Warning, WarningCode};
@@ -39,6 +40,7 @@ pub(crate) struct Edit {
     /// Whether signatures without a value count as valid.
     pub(crate) bare_signatures: bool,
     pub(crate) settings: Settings,
+    pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) tokens: OrdMap<Principal, Token>,
     pub(crate) auth_epoch: u64,
 }
@@ -55,6 +57,7 @@ pub(crate) struct Done {
     pub(crate) warnings: Vec<Warning>,
     pub(crate) index: Index,
     pub(crate) settings: Settings,
+    pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) tokens: OrdMap<Principal, Token>,
     pub(crate) auth_epoch: u64,
 }
@@ -83,6 +86,7 @@ impl Edit {
             seed: entry.seed,
             bare_signatures: state.genesis.bare_signatures,
             settings: state.settings,
+            fleet_limits: state.fleet_limits.clone(),
             tokens: state.tokens.clone(),
             auth_epoch: state.auth_epoch,
         }
@@ -247,6 +251,7 @@ impl Edit {
             warnings: self.warnings,
             index: self.index,
             settings: self.settings,
+            fleet_limits: self.fleet_limits,
             tokens: self.tokens,
             auth_epoch: self.auth_epoch,
         }

@@ -1,10 +1,11 @@
 //! The replicated state.
 
 use imbl::OrdMap;
-use tidegate_model::{Catalog, Digest, FleetLimits, Principal, ProductId, Role, Timestamp};
+use tidegate_model::{Catalog, Command, Digest, FleetLimits, Principal, ProductId, Role, SettingsChange, Timestamp};
 
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
+use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::requests::RequestTable;
 use crate::settings::{CONTROLLER, Settings, Token};
@@ -30,6 +31,7 @@ pub struct State {
     pub(crate) config_version: u64,
     pub(crate) log_time: Timestamp,
     pub(crate) settings: Settings,
+    pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) auth_epoch: u64,
     pub(crate) tokens: OrdMap<Principal, Token>,
     pub(crate) requests: RequestTable,
@@ -49,6 +51,7 @@ impl State {
             config_version: genesis.version_base,
             log_time: Timestamp::from_millis(0),
             settings: Settings::initial(),
+            fleet_limits: FleetLimitTable::default(),
             auth_epoch: 0,
             tokens: OrdMap::new(),
             requests: RequestTable::default(),
@@ -106,10 +109,18 @@ impl State {
         &self.settings
     }
 
-    /// The limits in force for a product's fleet state.
+    /// The limits in force for a product's fleet state; the cluster's default if there is no such product. Setting them does not
+    /// change the config version.
     #[must_use]
-    pub fn fleet_limits(&self, _product: &ProductId) -> FleetLimits {
-        FleetLimits::default()
+    pub fn fleet_limits(&self, product: &ProductId) -> FleetLimits {
+        let stored = self.catalog.products().get(product);
+        stored.map_or_else(|| self.fleet_limits.default_limits(), |stored| self.fleet_limits.limits(&stored.body))
+    }
+
+    /// The fleet limits as they were set.
+    #[must_use]
+    pub fn fleet_limit_table(&self) -> &FleetLimitTable {
+        &self.fleet_limits
     }
 
     /// API tokens by name.
@@ -151,6 +162,7 @@ impl State {
         Self {
             catalog: self.catalog.clone(),
             index: self.index.clone(),
+            fleet_limits: self.fleet_limits.clone(),
             tokens: self.tokens.clone(),
             requests: self.requests.counted(),
             changes: self.changes.clone(),
@@ -199,6 +211,9 @@ impl State {
             out.extend(number.to_be_bytes());
         }
         out.extend(self.log_time.as_millis().to_be_bytes());
+        for entry in self.fleet_limits.entries() {
+            out.extend(Command::Settings(SettingsChange { fleet_limits: Some(entry), ..SettingsChange::default() }).digest().0);
+        }
         Digest::of("state", &out)
     }
 }

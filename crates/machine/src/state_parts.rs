@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use thiserror::Error;
-use tidegate_model::{Catalog, ObjectRef, Principal, Timestamp};
+use tidegate_model::{Catalog, ObjectRef, Principal, ProductId, Timestamp};
 
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
+use crate::fleet_limits::FleetLimitTable;
 use crate::index::{Index, cohort_of};
 use crate::requests::{RequestEntry, RequestTable};
 use crate::settings::{Settings, Token};
@@ -26,6 +27,8 @@ pub struct StateParts {
     pub log_time: Timestamp,
     /// Cluster-wide settings.
     pub settings: Settings,
+    /// Quotas and retention of fleet state.
+    pub fleet_limits: FleetLimitTable,
     /// Generation of the credentials.
     pub auth_epoch: u64,
     /// API tokens.
@@ -83,6 +86,12 @@ pub enum InvalidState {
         /// The cluster's.
         auth_epoch: u64,
     },
+    /// Fleet limits belong to a product that is not there.
+    #[error("product {product} does not exist and has fleet limits")]
+    FleetLimits {
+        /// The product.
+        product: ProductId,
+    },
     /// An object refers to one that is not there.
     #[error("{object} does not exist and {user} refers to it")]
     Dangling {
@@ -119,6 +128,7 @@ impl State {
             config_version: self.config_version,
             log_time: self.log_time,
             settings: self.settings,
+            fleet_limits: self.fleet_limits.clone(),
             auth_epoch: self.auth_epoch,
             tokens: self.tokens.clone(),
             audit: self.audit,
@@ -143,6 +153,10 @@ impl State {
         if let Some((name, token)) = parts.tokens.iter().find(|(_, token)| token.auth_epoch > auth_epoch) {
             return Err(InvalidState::Token { name: name.clone(), generation: token.auth_epoch, auth_epoch });
         }
+        let is_missing = |product: &ProductId| !parts.catalog.products().contains_key(product);
+        if let Some(product) = parts.fleet_limits.entries().filter_map(|entry| entry.product).find(is_missing) {
+            return Err(InvalidState::FleetLimits { product });
+        }
         let index = index_of(&parts.catalog)?;
         check_graphs(&parts.catalog, &index)?;
         Ok(Self {
@@ -155,6 +169,7 @@ impl State {
             config_version,
             log_time: parts.log_time,
             settings: parts.settings,
+            fleet_limits: parts.fleet_limits,
             auth_epoch,
             tokens: parts.tokens,
             audit: parts.audit,

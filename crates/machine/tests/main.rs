@@ -3,6 +3,7 @@
 
 mod cluster_version;
 mod epoch;
+mod fleet_limits;
 mod lifecycle;
 mod lively;
 mod replication;

@@ -5,6 +5,7 @@
 
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
+use crate::fleet_limits::FleetLimitsChange;
 use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ReleaseId, RequestId};
 use crate::named_enum;
 use crate::position::{Ppm, Salt};
@@ -192,6 +193,8 @@ pub struct SettingsChange {
     pub audit_records_max: Option<u64>,
     /// Feature level: the newest kind of command that may be proposed.
     pub cluster_version: Option<u32>,
+    /// Quota and retention of fleet state. Nodes that do not support cluster version 6 ignore it.
+    pub fleet_limits: Option<FleetLimitsChange>,
 }
 
 named_enum! {

@@ -57,7 +57,7 @@ pub use digest::Digest;
 pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};
 pub use exposure::{Basis, Exposure, Proven, Ramp, RampStep};
-pub use fleet_limits::FleetLimits;
+pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
 pub use gate::{Gate, SequentialTest};
 pub use held::{Held, HeldCause};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};

@@ -56,3 +56,11 @@ pub const INSTANT_MS_MIN: i64 = -62_135_596_800_000;
 pub const INSTANT_MS_MAX: i64 = 253_402_300_799_999;
 /// A product's quota of fleet state where no setting gives one.
 pub const FLEET_QUOTA_BYTES_DEFAULT: u64 = 8 << 30;
+/// Smallest quota of fleet state.
+pub const FLEET_QUOTA_BYTES_MIN: u64 = 64 << 10;
+/// Largest quota of fleet state. Every JSON reader can represent it.
+pub const FLEET_QUOTA_BYTES_MAX: u64 = 1 << 50;
+/// Shortest retention of fleet state, in milliseconds.
+pub const RETENTION_MS_MIN: u64 = 1_000;
+/// Devices that one call may forget. More are refused.
+pub const FORGOTTEN_DEVICES_MAX: usize = 1_000;

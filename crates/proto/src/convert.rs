@@ -7,6 +7,7 @@ mod check;
 mod command;
 mod controller_step;
 mod fields;
+mod fleet_limits;
 mod message;
 mod object;
 mod oneof;

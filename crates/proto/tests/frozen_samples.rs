@@ -13,8 +13,8 @@ use proptest::test_runner::TestRunner;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_model::{
-    Cohort, Command, ControllerStep, Gate, HeldCause, Object, Operation, OperationStatus, Principal, Product, RequestId, Rollout,
-    Spec, StepAction, Timestamp,
+    Cohort, Command, ControllerStep, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, Object, Operation, OperationStatus,
+    Principal, Product, ProductId, RequestId, Retention, Rollout, SettingsChange, Span, Spec, StepAction, Timestamp,
 };
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::ReportRequest;
@@ -26,7 +26,7 @@ use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
 /// Fields that are newer than some samples, with the value that those imply. The texts list only other values.
-const OMITTED_DEFAULTS: [&str; 2] = ["adaptive: false,", "manual: false,"];
+const OMITTED_DEFAULTS: [&str; 3] = ["adaptive: false,", "manual: false,", "fleet_limits: None,"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -132,6 +132,21 @@ fn operations_are_read() {
     let read: Vec<_> = messages.iter().map(|bytes| decode_log_entry(0, bytes).unwrap()).collect();
     check_text("operations-v1", &read);
     assert_eq!(read, operations.map(LogEntry::Operation));
+}
+
+#[test]
+fn fleet_limits_are_read_from_commands_and_snapshots() {
+    let overrides = FleetLimitOverrides {
+        quota_bytes: Some(65_536),
+        device_retention: Some(Retention::Forever),
+        attempt_retention: Some(Retention::For(Span::from_secs(1))),
+    };
+    let limits = FleetLimitsChange { product: Some(ProductId::new("os").unwrap()), overrides };
+    let command = Command::Settings(SettingsChange { fleet_limits: Some(limits.clone()), ..SettingsChange::default() });
+    let record = storage::StateRecord { kind: Some(storage::state_record::Kind::FleetLimits((&limits).into())) };
+    let messages = frozen("fleet-limits-v1", || vec![wire::Command::from(&command).encode_to_vec(), record.encode_to_vec()]);
+    assert_eq!(Command::try_from(wire::Command::decode(messages[0].as_slice()).unwrap()), Ok(command));
+    assert_eq!(storage::StateRecord::decode(messages[1].as_slice()).unwrap(), record);
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use tidegate_model::{
-    BundleState, Command, DeviceState, Document, Entry, HoldKind, HoldScope, ObjectRef, Principal, SettingsChange, Spec,
-    TokenChange, Transition, Verb,
+    BundleState, Command, DeviceState, Document, Entry, FleetLimitOverrides, FleetLimitsChange, HoldKind, HoldScope, ObjectRef,
+    Principal, SettingsChange, Spec, TokenChange, Transition, Verb,
 };
 
 use crate::lifecycle::Action;
@@ -50,7 +50,12 @@ impl Summary<'_> {
             Command::Apply(documents) => documents.iter().for_each(|document| self.add_document(document)),
             Command::Transition(transition) => self.add(Action::of(&transition.verb).as_str(), target(transition)),
             Command::Delete(delete) => self.add("delete", delete.object.to_string()),
-            Command::Settings(change) => settings(change).for_each(|setting| self.add("settings", setting)),
+            Command::Settings(change) => {
+                settings(change).for_each(|setting| self.add("settings", setting));
+                if let Some(limits) = &change.fleet_limits {
+                    self.add("set fleet limits of", fleet_limits(limits));
+                }
+            }
             Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),
             Command::Token(TokenChange { name, grant: Some((_, role)) }) => {
                 self.add("grant token", format!("{name} (role {})", role.as_str()));
@@ -117,13 +122,26 @@ fn target(Transition { release, verb, .. }: &Transition) -> String {
 }
 
 fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
-    let SettingsChange { expected_version: _, history_versions_max, audit_records_max, cluster_version } = *change;
+    let SettingsChange { expected_version: _, history_versions_max, audit_records_max, cluster_version, fleet_limits: _ } =
+        *change;
     let values = [
         ("history_versions_max", history_versions_max.map(u64::from)),
         ("audit_records_max", audit_records_max),
         ("cluster_version", cluster_version.map(u64::from)),
     ];
     values.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)))
+}
+
+fn fleet_limits(FleetLimitsChange { product, overrides }: &FleetLimitsChange) -> String {
+    let FleetLimitOverrides { quota_bytes, device_retention, attempt_retention } = *overrides;
+    let values = [
+        ("quota_bytes", quota_bytes.map(|bytes| bytes.to_string())),
+        ("device_retention", device_retention.map(|retention| retention.to_string())),
+        ("attempt_retention", attempt_retention.map(|retention| retention.to_string())),
+    ];
+    let values = values.map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or("default")));
+    let scope = product.as_ref().map_or_else(|| "the cluster".to_owned(), |product| format!("product {product}"));
+    format!("{scope} ({})", values.join(" "))
 }
 
 /// The wording below [`DETAILED_AUDIT`].

@@ -1,6 +1,8 @@
 //! Cluster-wide settings and API tokens.
 
-use tidegate_model::{Role, SettingsChange, TokenChange};
+use tidegate_model::{
+    FleetLimitOverrides, FleetLimitsChange, ObjectRef, ProductId, Retention, Role, SettingsChange, TokenChange,
+};
 
 use super::rule;
 use crate::edit::Edit;
@@ -30,9 +32,38 @@ pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Resul
         rule(version >= current, "cluster_version", version, || format!("must not go below {current}"))?;
         after.cluster_version = version;
     }
-    if after != before {
+    let mut is_changed = after != before;
+    if let Some(limits) = &change.fleet_limits {
+        check_fleet_limits(edit, limits)?;
+        is_changed |= edit.fleet_limits.set(limits);
+    }
+    if is_changed {
         after.version = before.version.saturating_add(1);
         edit.settings = after;
+    }
+    Ok(())
+}
+
+/// Removes the fleet limits of a deleted product, so that a new product of the same id inherits the default.
+pub(super) fn remove_fleet_limits(edit: &mut Edit, product: &ProductId) {
+    if edit.fleet_limits.set(&FleetLimitsChange { product: Some(product.clone()), overrides: FleetLimitOverrides::default() }) {
+        edit.settings.version = edit.settings.version.saturating_add(1);
+    }
+}
+
+fn check_fleet_limits(edit: &Edit, FleetLimitsChange { product, overrides }: &FleetLimitsChange) -> Result<(), Cause> {
+    if let Some(invalid) = overrides.validate().into_iter().next() {
+        return Err(Cause::field(None, invalid));
+    }
+    let Some(id) = product else { return Ok(()) };
+    let product = edit.product(id).ok_or_else(|| Cause::NotFound { object: ObjectRef::Product(id.clone()) })?;
+    let window = product.body.active_window;
+    // An unchanged retention passes even if the window has outgrown it, so that it never blocks raising the quota.
+    let is_new = overrides.device_retention != edit.fleet_limits.overrides(Some(id)).device_retention;
+    if let Some(span) = overrides.device_retention.and_then(Retention::span).filter(|_| is_new) {
+        rule(span >= window, "device_retention", span, || {
+            format!("must be at least {window}, the active_window of product {id}")
+        })?;
     }
     Ok(())
 }

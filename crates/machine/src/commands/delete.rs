@@ -2,6 +2,7 @@
 
 use tidegate_model::{Delete, ObjectKind, ObjectRef, RolloutState};
 
+use super::control::remove_fleet_limits;
 use crate::edit::Edit;
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::{Cause, Code};
@@ -46,6 +47,9 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             refuse_if_used(edit, name)?;
             refuse_if_it_has_devices(edit, name)?;
             edit.remove(name);
+            if let ObjectRef::Product(product) = name {
+                remove_fleet_limits(edit, product);
+            }
             Ok(())
         }
     }

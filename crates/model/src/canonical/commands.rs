@@ -35,11 +35,26 @@ impl<T: Canonical> Canonical for Box<T> {
     }
 }
 
+impl Canonical for SettingsChange {
+    fn encode(&self, out: &mut Vec<u8>) {
+        // Fleet limits come first, behind a tag that no optional field begins with. So changes without them keep their digest, and
+        // a batch stays unambiguous.
+        if let Some(limits) = &self.fleet_limits {
+            out.push(2);
+            limits.encode(out);
+        }
+        let Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits: _ } = self;
+        expected_version.encode(out);
+        history_versions_max.encode(out);
+        audit_records_max.encode(out);
+        cluster_version.encode(out);
+    }
+}
+
 encode_fields! {
     Document { spec, expected_version }
     Transition { release, expected_version, reason, verb }
     Delete { object, expected_version }
-    SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version }
     TokenChange { name, grant }
     ControllerStep { release, expected_version, step }
 }
@@ -83,6 +98,13 @@ encode_variants! {
 mod tests {
     use super::*;
     use crate::ids::ReleaseId;
+
+    #[test]
+    fn fleet_limits_change_only_the_digests_of_commands_that_have_them() {
+        let settings = |fleet_limits| Command::Settings(SettingsChange { fleet_limits, ..SettingsChange::default() });
+        assert_eq!(settings(None).digest(), Digest::of("command", &[0, 0, 0, 1, 5, 0, 0, 0, 0]));
+        assert_ne!(settings(None).digest(), settings(Some(crate::FleetLimitsChange::default())).digest());
+    }
 
     #[test]
     fn different_requests_have_different_digests() {

@@ -50,7 +50,7 @@ impl TryFrom<wire::Command> for Command {
             Op::Transition(transition) => Self::Transition(inner("transition", transition)?),
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),
-            Op::Settings(change) => Self::Settings(change.into()),
+            Op::Settings(change) => Self::Settings(inner("settings", change)?),
             Op::Token(change) => Self::Token(inner("token", change)?),
             Op::Steer(step) => Self::ControllerStep(inner("steer", step)?),
         })
@@ -121,15 +121,21 @@ oneof! {
 
 impl From<&SettingsChange> for wire::SettingsChange {
     fn from(value: &SettingsChange) -> Self {
-        let SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version } = value.clone();
-        Self { expected_version, history_versions_max, audit_records_max, cluster_version }
+        let SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits } =
+            value.clone();
+        let fleet_limits = fleet_limits.as_ref().map(Into::into);
+        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits }
     }
 }
 
-impl From<wire::SettingsChange> for SettingsChange {
-    fn from(value: wire::SettingsChange) -> Self {
-        let wire::SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version } = value;
-        Self { expected_version, history_versions_max, audit_records_max, cluster_version }
+impl TryFrom<wire::SettingsChange> for SettingsChange {
+    type Error = Malformed;
+
+    fn try_from(value: wire::SettingsChange) -> Result<Self, Malformed> {
+        let wire::SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits } =
+            value;
+        let fleet_limits = fleet_limits.map(|limits| inner("fleet_limits", limits)).transpose()?;
+        Ok(Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits })
     }
 }
 

@@ -2342,6 +2342,9 @@ pub struct GetStatusResponse {
     pub supported_version: u32,
     #[prost(uint32, tag = "29")]
     pub cluster_version: u32,
+    /// Why the node cannot use its fleet state, such as "fleet state is loading (42%)"; empty: it can. Checks do not depend on it.
+    #[prost(string, tag = "35")]
+    pub fleet_state_unavailable: ::prost::alloc::string::String,
     /// Cluster-wide totals for the products and releases that had a report discarded in the last 24 hours.
     #[prost(message, repeated, tag = "40")]
     pub discarded_reports: ::prost::alloc::vec::Vec<
@@ -2447,7 +2450,7 @@ pub struct TokenInfo {
 pub struct VerifyRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VerifyResponse {
-    /// All nodes that answered have the same digest at the config version compared.
+    /// All nodes that answered have the same digest at the config version compared, and no two fleet digests differ.
     #[prost(bool, tag = "1")]
     pub agree: bool,
     #[prost(message, repeated, tag = "2")]
@@ -2467,6 +2470,15 @@ pub struct NodeDigest {
     /// Why the node was unreachable; else empty.
     #[prost(string, tag = "5")]
     pub error: ::prost::alloc::string::String,
+    /// The index of the event log at which its fleet state was compared.
+    #[prost(uint64, tag = "6")]
+    pub fleet_index: u64,
+    /// Of its fleet state at that index, 16 hexadecimal digits; empty: not compared.
+    #[prost(string, tag = "7")]
+    pub fleet_digest: ::prost::alloc::string::String,
+    /// Why its fleet state was not compared; else empty.
+    #[prost(string, tag = "8")]
+    pub fleet_error: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupRequest {
@@ -7257,6 +7269,142 @@ pub struct CodeCount {
     #[prost(bool, tag = "3")]
     pub is_new: bool,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetFleetUsageRequest {
+    #[prost(enumeration = "Consistency", tag = "1")]
+    pub consistency: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetFleetUsageResponse {
+    /// In the order of their ids.
+    #[prost(message, repeated, tag = "1")]
+    pub products: ::prost::alloc::vec::Vec<ProductUsage>,
+    /// The cluster's default, as it is set.
+    #[prost(message, optional, tag = "2")]
+    pub default_overrides: ::core::option::Option<
+        super::super::types::v1::FleetLimitOverrides,
+    >,
+    /// The cluster's default, completed by the built-in values.
+    #[prost(message, optional, tag = "3")]
+    pub default_limits: ::core::option::Option<FleetLimits>,
+    /// The revision of the cluster's settings, for compare-and-set.
+    #[prost(uint64, tag = "4")]
+    pub settings_version: u64,
+    /// Limits need cluster version 6.
+    #[prost(uint32, tag = "5")]
+    pub cluster_version: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProductUsage {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// Devices that were seen.
+    #[prost(uint64, tag = "2")]
+    pub devices: u64,
+    #[prost(uint64, tag = "3")]
+    pub attempts: u64,
+    #[prost(uint64, tag = "4")]
+    pub event_ids: u64,
+    /// Accounted size of devices, attempts, event ids and protocol state.
+    #[prost(uint64, tag = "5")]
+    pub bytes: u64,
+    /// The limits in force.
+    #[prost(message, optional, tag = "6")]
+    pub limits: ::core::option::Option<FleetLimits>,
+    /// Those that are set for this product.
+    #[prost(message, optional, tag = "7")]
+    pub overrides: ::core::option::Option<super::super::types::v1::FleetLimitOverrides>,
+    #[prost(enumeration = "Shedding", tag = "8")]
+    pub shedding: i32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetLimits {
+    #[prost(uint64, tag = "1")]
+    pub quota_bytes: u64,
+    /// Absent: forever.
+    #[prost(uint64, optional, tag = "2")]
+    pub device_retention_ms: ::core::option::Option<u64>,
+    /// Absent: forever.
+    #[prost(uint64, optional, tag = "3")]
+    pub attempt_retention_ms: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ForgetDevicesRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// 1 to 1,000 device keys.
+    #[prost(string, repeated, tag = "2")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Leave a decommissioned record without attributes, tags or token, so that the device cannot become known again.
+    #[prost(bool, tag = "3")]
+    pub decommission: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ForgetDevicesResponse {
+    /// One for each distinct key, in the order of the keys.
+    #[prost(message, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<ForgottenDevice>,
+}
+/// What the call found and erased.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ForgottenDevice {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    /// Whether the device had been seen.
+    #[prost(bool, tag = "2")]
+    pub was_seen: bool,
+    /// Whether it had a record.
+    #[prost(bool, tag = "3")]
+    pub was_registered: bool,
+    /// Whether that record was decommissioned.
+    #[prost(bool, tag = "4")]
+    pub was_decommissioned: bool,
+    /// Ids of its deleted holds.
+    #[prost(string, repeated, tag = "5")]
+    pub holds: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Ids of the overrides that named it. Those that named no other device were deleted.
+    #[prost(string, repeated, tag = "6")]
+    pub overrides: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// What a product near its quota refuses. Each level includes the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Shedding {
+    Unspecified = 0,
+    Nothing = 1,
+    /// Requests with only `running` events.
+    Heartbeats = 2,
+    /// Everything except failure reports and the outcomes of recorded attempts. Gated rollouts are frozen.
+    Reports = 3,
+    /// Failure reports too.
+    Failures = 4,
+}
+impl Shedding {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SHEDDING_UNSPECIFIED",
+            Self::Nothing => "SHEDDING_NOTHING",
+            Self::Heartbeats => "SHEDDING_HEARTBEATS",
+            Self::Reports => "SHEDDING_REPORTS",
+            Self::Failures => "SHEDDING_FAILURES",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SHEDDING_UNSPECIFIED" => Some(Self::Unspecified),
+            "SHEDDING_NOTHING" => Some(Self::Nothing),
+            "SHEDDING_HEARTBEATS" => Some(Self::Heartbeats),
+            "SHEDDING_REPORTS" => Some(Self::Reports),
+            "SHEDDING_FAILURES" => Some(Self::Failures),
+            _ => None,
+        }
+    }
+}
 /// Generated client implementations.
 pub mod fleet_service_client {
     #![allow(
@@ -7527,6 +7675,61 @@ pub mod fleet_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// The fleet state of each product against its limits. ClusterService.UpdateSettings changes the limits.
+        pub async fn get_fleet_usage(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetFleetUsageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetUsageResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.FleetService/GetFleetUsage",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.FleetService", "GetFleetUsage"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Erases devices: their records, what they reported, their holds, and their keys in overrides. Idempotent; after an error, repeat it.
+        /// Needs cluster version 6.
+        pub async fn forget_devices(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ForgetDevicesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ForgetDevicesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.FleetService/ForgetDevices",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.FleetService", "ForgetDevices"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -7596,6 +7799,23 @@ pub mod fleet_service_server {
             request: tonic::Request<super::ReleaseRebootRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ReleaseRebootResponse>,
+            tonic::Status,
+        >;
+        /// The fleet state of each product against its limits. ClusterService.UpdateSettings changes the limits.
+        async fn get_fleet_usage(
+            &self,
+            request: tonic::Request<super::GetFleetUsageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetFleetUsageResponse>,
+            tonic::Status,
+        >;
+        /// Erases devices: their records, what they reported, their holds, and their keys in overrides. Idempotent; after an error, repeat it.
+        /// Needs cluster version 6.
+        async fn forget_devices(
+            &self,
+            request: tonic::Request<super::ForgetDevicesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ForgetDevicesResponse>,
             tonic::Status,
         >;
     }
@@ -7977,6 +8197,96 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReleaseRebootSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.FleetService/GetFleetUsage" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetFleetUsageSvc<T: FleetService>(pub Arc<T>);
+                    impl<
+                        T: FleetService,
+                    > tonic::server::UnaryService<super::GetFleetUsageRequest>
+                    for GetFleetUsageSvc<T> {
+                        type Response = super::GetFleetUsageResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetFleetUsageRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FleetService>::get_fleet_usage(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetFleetUsageSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.FleetService/ForgetDevices" => {
+                    #[allow(non_camel_case_types)]
+                    struct ForgetDevicesSvc<T: FleetService>(pub Arc<T>);
+                    impl<
+                        T: FleetService,
+                    > tonic::server::UnaryService<super::ForgetDevicesRequest>
+                    for ForgetDevicesSvc<T> {
+                        type Response = super::ForgetDevicesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ForgetDevicesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as FleetService>::forget_devices(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ForgetDevicesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

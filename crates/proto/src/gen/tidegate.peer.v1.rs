@@ -2,7 +2,10 @@
 /// A request to a peer.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Question {
-    #[prost(oneof = "question::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20")]
+    #[prost(
+        oneof = "question::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30"
+    )]
     pub kind: ::core::option::Option<question::Kind>,
 }
 /// Nested message and enum types in `Question`.
@@ -45,6 +48,9 @@ pub mod question {
         /// Record an operation in the audit log: an encoded EntryEnvelope. To the leader, which answers with an empty result.
         #[prost(bytes, tag = "20")]
         Operation(::prost::bytes::Bytes),
+        /// Get the recent digests of the fleet state.
+        #[prost(message, tag = "30")]
+        FleetDigests(super::FleetDigestsQuestion),
     }
 }
 /// A forwarded write of an authenticated caller.
@@ -99,6 +105,16 @@ pub struct DigestQuestion {
     /// At this config version; 0: its present one.
     #[prost(uint64, tag = "1")]
     pub config_version: u64,
+}
+/// Requests the digests of the peer's fleet state.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetDigestsQuestion {}
+/// The digests of a node's fleet state after its most recent entries.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FleetDigestsAnswer {
+    /// By index of the event log; empty while the state is loading.
+    #[prost(btree_map = "uint64, fixed64", tag = "1")]
+    pub digests: ::prost::alloc::collections::BTreeMap<u64, u64>,
 }
 /// Rows of the journal, by log index.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -214,7 +230,7 @@ pub struct ProgressQuestion {
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30")]
     pub kind: ::core::option::Option<answer::Kind>,
 }
 /// Nested message and enum types in `Answer`.
@@ -251,6 +267,9 @@ pub mod answer {
         /// A file.
         #[prost(message, tag = "10")]
         Payload(super::PayloadAnswer),
+        /// Digests of the fleet state.
+        #[prost(message, tag = "30")]
+        FleetDigests(super::FleetDigestsAnswer),
     }
 }
 /// Some bytes of a piece.

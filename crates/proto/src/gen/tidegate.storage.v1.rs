@@ -620,7 +620,7 @@ impl DdiActionState {
 /// One record.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StateRecord {
-    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub kind: ::core::option::Option<state_record::Kind>,
 }
 /// Nested message and enum types in `StateRecord`.
@@ -641,6 +641,9 @@ pub mod state_record {
         Change(super::ChangeRecord),
         #[prost(message, tag = "7")]
         Part(super::Part),
+        /// From cluster version 6: the cluster's default and each product's overrides, where they set anything.
+        #[prost(message, tag = "8")]
+        FleetLimits(super::super::super::types::v1::FleetLimitsChange),
     }
 }
 /// A piece of the encoding of one record that is too long for a snapshot file. Pieces follow one another directly.
@@ -754,6 +757,7 @@ pub struct EventBlock {
     pub first: u64,
     #[prost(int64, tag = "2")]
     pub taken_in_at_ms: i64,
+    /// An event without fields was erased, and only holds its position. From cluster version 6.
     #[prost(message, repeated, tag = "3")]
     pub events: ::prost::alloc::vec::Vec<super::super::device::v1::InstallEvent>,
 }

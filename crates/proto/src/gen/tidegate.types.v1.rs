@@ -1944,7 +1944,7 @@ pub struct Delete {
     pub expected_version: ::core::option::Option<u64>,
 }
 /// Changes of cluster-wide settings; what is left out stays.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SettingsChange {
     #[prost(uint64, optional, tag = "1")]
     pub expected_version: ::core::option::Option<u64>,
@@ -1954,6 +1954,40 @@ pub struct SettingsChange {
     pub audit_records_max: ::core::option::Option<u64>,
     #[prost(uint32, optional, tag = "4")]
     pub cluster_version: ::core::option::Option<u32>,
+    /// From cluster version 6. Older nodes ignore it, so check the cluster version first.
+    #[prost(message, optional, tag = "5")]
+    pub fleet_limits: ::core::option::Option<FleetLimitsChange>,
+}
+/// Replaces the fleet limits of one product, or the cluster's default.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetLimitsChange {
+    /// Left out: the cluster's default.
+    #[prost(string, optional, tag = "1")]
+    pub product: ::core::option::Option<::prost::alloc::string::String>,
+    /// Left out: everything is inherited.
+    #[prost(message, optional, tag = "2")]
+    pub overrides: ::core::option::Option<FleetLimitOverrides>,
+}
+/// Limits of fleet state. A product inherits what is left out from the cluster's default, and that from the built-in values: 8 GiB,
+/// and no expiry.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FleetLimitOverrides {
+    /// 64 KiB to 1 PiB.
+    #[prost(uint64, optional, tag = "1")]
+    pub quota_bytes: ::core::option::Option<u64>,
+    /// Of devices that are not seen. A product's must be at least its active_window.
+    #[prost(message, optional, tag = "2")]
+    pub device_retention: ::core::option::Option<Retention>,
+    /// Of the attempts of a completed or rolled-back release, after its last outcome.
+    #[prost(message, optional, tag = "3")]
+    pub attempt_retention: ::core::option::Option<Retention>,
+}
+/// How long something is kept.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Retention {
+    /// 1 second to 100 years. Left out: forever.
+    #[prost(uint64, optional, tag = "1")]
+    pub duration_ms: ::core::option::Option<u64>,
 }
 /// Creates, replaces or (without grant) revokes an API token.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -142,7 +142,13 @@ fn single() -> BoxedStrategy<Command> {
         .prop_map(|(object, expected_version)| Command::Delete(Delete { object, expected_version }));
     let settings = (maybe(any::<u64>()), maybe(any::<u32>()), maybe(any::<u64>()), maybe(any::<u32>())).prop_map(
         |(expected_version, history_versions_max, audit_records_max, cluster_version)| {
-            Command::Settings(SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version })
+            Command::Settings(SettingsChange {
+                expected_version,
+                history_versions_max,
+                audit_records_max,
+                cluster_version,
+                fleet_limits: None,
+            })
         },
     );
     let role = prop_oneof![Just(Role::Read), Just(Role::Operate), Just(Role::Admin)];

@@ -1,6 +1,6 @@
 //! Converts the state to snapshot records and back.
 //!
-//! The order is: meta, settings, tokens, objects, request results, changes. Oversized records are split into parts. Reading
+//! The order is: meta, settings, fleet limits, tokens, objects, request results, changes. Oversized records are split into parts. Reading
 //! verifies the state machine's invariants and the catalog digest.
 
 use std::io;
@@ -9,8 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use imbl::OrdMap;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_machine::{AuditHead, Genesis, RequestEntry, RequestRecord, Settings, State, StateParts, Token};
-use tidegate_model::{Catalog, CatalogChange, Digest, Object, ObjectRef, Principal, RequestId, Timestamp};
+use tidegate_machine::{AuditHead, FleetLimitTable, Genesis, RequestEntry, RequestRecord, Settings, State, StateParts, Token};
+use tidegate_model::{Catalog, CatalogChange, Digest, FleetLimitsChange, Object, ObjectRef, Principal, RequestId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::state_record::Kind;
 use tidegate_proto::types::v1 as types;
@@ -41,6 +41,9 @@ impl Frozen for FrozenState {
         let mut write = |kind: Kind| write_record(&storage::StateRecord { kind: Some(kind) }, &mut *sink);
         write(Kind::Meta(meta_out(&parts, self.cluster_id)))?;
         write(Kind::Settings(settings_out(&parts.settings)))?;
+        for entry in parts.fleet_limits.entries() {
+            write(Kind::FleetLimits((&entry).into()))?;
+        }
         for (name, token) in &parts.tokens {
             write(Kind::Token(token_out(name, token)))?;
         }
@@ -101,6 +104,9 @@ impl Reader {
             Kind::Settings(settings) => {
                 parts.settings = settings_in(&settings);
                 self.has_settings = true;
+            }
+            Kind::FleetLimits(entry) => {
+                parts.fleet_limits.set(&FleetLimitsChange::try_from(entry).map_err(|error| error.to_string())?);
             }
             Kind::Token(token) => {
                 let (name, token) = token_in(&token)?;
@@ -169,6 +175,7 @@ fn meta_in(meta: &storage::StateMeta, cluster_id: u128) -> Result<StateParts, St
         config_version: meta.config_version,
         log_time: Timestamp::from_millis(meta.log_time_ms),
         settings: Settings::initial(),
+        fleet_limits: FleetLimitTable::default(),
         auth_epoch: meta.auth_epoch,
         tokens: OrdMap::new(),
         audit: AuditHead { count: meta.audit_count, head: Digest(array("audit_head", &meta.audit_head)?) },

@@ -7,7 +7,8 @@ use proptest::prelude::*;
 use tidegate_consensus::Frozen;
 use tidegate_machine::{Genesis, State};
 use tidegate_model::{
-    Command, Digest, Document, Entry, Principal, RequestId, Role, Seed, SettingsChange, Timestamp, TokenChange, Transition, Verb,
+    Command, Digest, Document, Entry, FleetLimitOverrides, FleetLimitsChange, Principal, ProductId, RequestId, Role, Seed,
+    SettingsChange, Timestamp, TokenChange, Transition, Verb,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -70,6 +71,11 @@ fn state(releases: usize) -> State {
     }
     let settings = SettingsChange { history_versions_max: Some(50), ..SettingsChange::default() };
     apply(Command::Settings(settings), "anonymous").unwrap();
+    for product in [None, Some(ProductId::new("os").unwrap())] {
+        let overrides = FleetLimitOverrides { quota_bytes: Some(1 << 20), ..FleetLimitOverrides::default() };
+        let fleet_limits = Some(FleetLimitsChange { product, overrides });
+        apply(Command::Settings(SettingsChange { fleet_limits, ..SettingsChange::default() }), "anonymous").unwrap();
+    }
     let token = TokenChange { name: Principal::new("root").unwrap(), grant: Some((Digest([5; 32]), Role::Admin)) };
     apply(Command::Token(token), "anonymous").unwrap();
     state
@@ -104,6 +110,7 @@ fn p_03_a_state_survives_its_snapshot() {
         assert_eq!(again.changes(), state.changes());
         assert_eq!(again.tokens(), state.tokens());
         assert_eq!(again.settings(), state.settings());
+        assert_eq!(again.fleet_limit_table(), state.fleet_limit_table());
         assert_eq!((again.epoch(), again.config_version()), (3, state.config_version()));
         assert_eq!(records(&again), records(&state));
     }

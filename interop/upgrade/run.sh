@@ -1,5 +1,6 @@
 # A rolling upgrade from the previous release under load, with the old CLI, and an old agent behind an old edge.
 . "$(dirname "$0")/../lib.sh"
+. "$suite/fleet.sh"
 new=$TIDEGATE_BIN old=$INTEROP_CACHE/tidegate
 ! cmp -s "$old" "$new" || fail "the old and the new binary are the same"
 TIDEGATE_BIN=$old
@@ -30,6 +31,7 @@ has_reported() { tidegate -o json events tail --release "$1" --kind succeeded | 
 leads() { tidegate -o json cluster status | jq -e ".leader == $1" || { tidegate cluster transfer-leader --to "$1"; false; }; }
 
 # exercise DESCRIPTION: uploads a release, which the agent must install and report, while every load makes progress.
+# Then adds fleet state, through each node in turn, and checks all that exists.
 releases=0
 exercise() {
   local version=$((++releases)).0.0 load
@@ -42,6 +44,8 @@ exercise() {
     wait_for "$load make progress" has_progressed "$load" $(($(count "$load") + 6))
     kill -0 "${pids[$load]}" || fail "$1: $(tail -5 "$load.log")"
   done
+  add_fleet "fleet$releases" $((releases % 3 + 1))
+  check_fleets
   wait_for "all nodes agree" tidegate cluster verify
   pass "$1"
 }
@@ -63,6 +67,7 @@ sed -i 's/allow_unregistered/poll_interval: 1s, &/' product.yaml
 change apply -f product.yaml
 head -c 5M /dev/urandom > load.bin
 change release create 1.0.0 --product load --file load.bin --publish --yes
+create_fleet_products
 start_edge "$old"
 start_agent "$old"
 for load in checks events downloads; do spawn $load python3 "$suite/load.py" $load load.bin https://127.0.0.{1,2,3}:7400; done
@@ -88,6 +93,12 @@ start_edge "$new"
 stop agent
 start_agent "$new"
 exercise "the new CLI, and a new edge and agent on their old data"
+
+change cluster settings cluster_version=6
+exercise "cluster version 6"
+for n in 1 2 3; do restart $n "$new"; done
+check_fleets
+pass "after a restart, every node has the devices, outcomes, event ids, reboot locks and hawkBit state of each step"
 
 touch stop
 for load in "${loads[@]}"; do

@@ -203,10 +203,10 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
         }
     };
     let workloads = match arguments.workload.as_str() {
-        // Until its cluster version is raised, a cluster on the released binary keeps events in memory and accepts no files.
+        // Until its cluster version is raised, a cluster on the released binary may lack the event log, files and other protocols.
         "all" if arguments.released.is_some() => {
-            let supported =
-                ALL.into_iter().filter(|workload| !["events", "payloads", "agents", "pauses"].contains(&workload.name()));
+            let omitted = ["events", "payloads", "agents", "pauses", "locks", "actions"];
+            let supported = ALL.into_iter().filter(|workload| !omitted.contains(&workload.name()));
             supported.chain([&Pauses::NativeOnly as &dyn Workload]).collect()
         }
         "all" => ALL.to_vec(),

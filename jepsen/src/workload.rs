@@ -3,13 +3,17 @@
 //! Each submodule defines the objects that it needs, clients that run until the end, final reads after all faults are healed, and
 //! a checker that reads only the history. To add a workload, write its module and list it in [`ALL`].
 
+mod actions;
 mod agents;
 mod agreement;
 mod audit;
 mod availability;
 mod events;
 mod exclusions;
+mod final_reads;
+mod fleet_client;
 mod lifecycle;
+mod locks;
 pub mod pauses;
 mod payloads;
 mod register;
@@ -38,7 +42,7 @@ use crate::cluster::{self, Place};
 use crate::history::{Call, Caller, Completion, Event, Recorder};
 
 /// All workloads.
-pub const ALL: [&dyn Workload; 14] = [
+pub const ALL: [&dyn Workload; 16] = [
     &register::Register,
     &lifecycle::Lifecycle,
     &requests::Requests,
@@ -53,6 +57,8 @@ pub const ALL: [&dyn Workload; 14] = [
     &events::Events,
     &payloads::Payloads,
     &agents::Agents,
+    &locks::Locks,
+    &actions::Actions,
 ];
 
 /// A boxed fallible future.

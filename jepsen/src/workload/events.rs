@@ -35,6 +35,8 @@ const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(90);
 const STABLE_FOR: Duration = Duration::from_secs(4);
 /// The metric with a node's count of ingested events.
 const METRIC: &str = "tidegate_event_log_events ";
+/// The metric of a node whose count is still incomplete.
+const LOADING: &str = "tidegate_fleet_state_loaded 0";
 
 fn batch(name: &str, count: u64) -> Value {
     let event = |number| {
@@ -59,10 +61,10 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
         .await
 }
 
-/// A node's count of ingested events.
+/// A node's count of ingested events, once it has loaded its fleet state.
 async fn count(place: &Place) -> Option<u64> {
     let answer = Device::new(&place.device).get("/metrics", CHECK_TIMEOUT).await.ok()?;
-    let text = answer.body.as_str()?.to_owned();
+    let text = answer.body.as_str().filter(|text| text.lines().all(|line| line != LOADING))?;
     text.lines().find_map(|line| line.strip_prefix(METRIC)?.trim().parse().ok())
 }
 
@@ -119,8 +121,9 @@ impl Workload for Events {
             })
             .await;
             let mut caller = world.recorder.caller(NAME);
-            // The device agents are the only other source of events.
-            let (least, most) = super::agents::reported(world);
+            // Device agents and hawkBit actions are the only other sources of events.
+            let (agents, actions) = (super::agents::reported(world), super::actions::reported(&world.recorder.events()?));
+            let (least, most) = (agents.0 + actions.0, agents.1 + actions.1);
             let call = Call { f: "others", key: None, value: Value::Null, node: None };
             caller.call(call, async { ((), Completion::Ok(json!([least, most]))) }).await;
             for place in nodes {

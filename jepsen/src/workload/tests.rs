@@ -3,6 +3,7 @@
 //!
 //! Times are in milliseconds. Histories are generated from seeds, and a failure names its seed.
 
+mod actions;
 mod agents;
 mod agreement;
 mod audit;
@@ -10,6 +11,7 @@ mod availability;
 mod events;
 mod exclusions;
 mod lifecycle;
+mod locks;
 mod pauses;
 mod payloads;
 mod requests;
@@ -205,6 +207,11 @@ impl CheckerTest {
             Verdict::Valid | Verdict::Unknown(_) => false,
         };
         self.each(change, is_named);
+    }
+
+    /// Asserts that `change` makes the history inconclusive, for a reason that contains `words`.
+    fn doubts(&self, words: &str, change: Change) {
+        self.each(change, |verdict| matches!(verdict, Verdict::Unknown(reason) if reason.contains(words)));
     }
 }
 

@@ -12,6 +12,7 @@ mod fleet_backup;
 mod fleet_loading;
 mod new_epoch;
 mod nodes;
+mod released_data;
 mod single_node;
 mod three_nodes;
 mod tokens;

@@ -56,14 +56,14 @@ impl Population {
         let mut reported = Instant::now();
         for first in (0..self.devices).step_by(LOAD_WAVE_DEVICES as usize) {
             let end = self.devices.min(first + LOAD_WAVE_DEVICES);
-            let send = async |(start, sender): (u64, &mut Sender)| {
+            let shares = (first..).zip(&mut senders).map(|(start, sender)| async move {
                 let mut request = self.request.clone();
                 for device in (start..end).step_by(LOAD_CONNECTIONS) {
                     sender.deliver(request.of(device)).await?;
                 }
                 anyhow::Ok(())
-            };
-            try_join_all((first..).zip(&mut senders).map(|share| send(share))).await?;
+            });
+            try_join_all(shares).await?;
             wait_for_sightings(&self.address, QUEUED_BYTES_MAX).await?;
             if reported.elapsed() >= PROGRESS_INTERVAL {
                 eprintln!("{what}: {end} of {}", self.devices);

@@ -1,7 +1,7 @@
 //! Runs the Raft group of the event log in the background, and restarts it after a fault. Checks never wait for it.
 
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tidegate_consensus::Service;
 use tidegate_events::{Loader, Run};
@@ -22,7 +22,8 @@ pub(crate) struct EventGroup {
 
 struct Supervisor<L> {
     loader: Arc<Loader>,
-    launcher: Arc<L>,
+    /// Weak, so that the Raft threads end with the node.
+    launcher: Weak<L>,
     peers: Arc<Router>,
     /// Tracks the blocking work of the runs.
     threads: Arc<TrackingSpawner>,
@@ -30,7 +31,7 @@ struct Supervisor<L> {
 }
 
 impl EventGroup {
-    pub(crate) fn start<L: Launcher>(loader: Loader, launcher: Arc<L>, peers: Arc<Router>) -> Self {
+    pub(crate) fn start<L: Launcher>(loader: Loader, launcher: Weak<L>, peers: Arc<Router>) -> Self {
         let (spawner, (stop, stopping)) = (Arc::clone(&loader.platform.spawner), watch::channel(false));
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&spawner)));
         let supervisor = Supervisor { loader: Arc::new(loader), launcher, peers, threads, stop: stopping };
@@ -97,7 +98,8 @@ impl<L: Launcher> Supervisor<L> {
         let application = application.map_err(|_| "cannot reset the fleet state".to_owned())?;
         let platform = Platform { spawner, ..self.loader.platform.clone() };
         let group = RaftGroup { settings: self.loader.settings.clone(), platform, application, peers: Arc::clone(&self.peers) };
-        self.launcher.start_events(group, Arc::clone(&run.loading)).await.map_err(|error| causes(&error))
+        let launcher = self.launcher.upgrade().ok_or("the node has stopped")?;
+        launcher.start_events(group, Arc::clone(&run.loading)).await.map_err(|error| causes(&error))
     }
 
     /// Runs the group until it fails or the node stops. Its shutdown transfers its leadership.
@@ -116,6 +118,8 @@ impl<L: Launcher> Supervisor<L> {
             () = open => {}
         }
         service.shutdown().await;
+        // A shutdown that timed out has left its snapshot work running.
+        run.loading.cancel();
     }
 
     async fn stopping(&self) {

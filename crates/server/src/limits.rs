@@ -12,6 +12,8 @@ pub const CONFIG_LIST_MAX: usize = 64;
 pub const CONFIG_DURATION_MAX: Duration = Duration::from_secs(86_400);
 /// Maximum of `storage.event_archive_age`. More is a configuration error.
 pub const CONFIG_ARCHIVE_AGE_MAX: Duration = Duration::from_secs(10 * 366 * 86_400);
+/// Maximum of `storage.erasure_delay`, which leaves time to finish within a day. More is a configuration error.
+pub const CONFIG_ERASURE_DELAY_MAX: Duration = Duration::from_secs(12 * 3_600);
 /// Rollouts in progress that have their own series: first those that need attention, then by release id. Further ones are only counted.
 pub const ROLLOUTS_MEASURED_MAX: usize = 200;
 /// Bytes read at a time when a journal is copied.

@@ -81,12 +81,13 @@ impl Services {
 
         let events_config = EventsConfig {
             archive: config.event_archive,
+            erasure_delay: config.erasure_delay,
             fleet_cache_bytes: config.fleet_cache_bytes,
             is_archive_inline: !L::HAS_THREADS,
         };
         let (events, loader) =
             EventsBuilder::open(events_config, Arc::clone(&replica), records, &settings, with_network(log_network));
-        let event_group = EventGroup::start(loader, Arc::clone(launcher), Arc::clone(&log_peers));
+        let event_group = EventGroup::start(loader, Arc::downgrade(launcher), Arc::clone(&log_peers));
         let events = events.start(&config_peers, &log_peers, &tasks);
         payloads.start(events.log.clone(), [&config_peers, &log_peers], &tasks);
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);

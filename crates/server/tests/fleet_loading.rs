@@ -77,7 +77,7 @@ async fn a_loading_node_serves_checks_and_writes_but_no_fleet_state() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_event_log_stops_no_checks_and_is_retried() {
     let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
-    let config = config(1, dir.path(), port, &[("cluster.bootstrap", &format!("127.0.0.1:{port}"))]);
+    let config = config(1, dir.path(), port, &[("cluster.bootstrap", format!("127.0.0.1:{port}").as_str())]);
     let node = start(config.clone()).await;
     ready(&node).await;
     let clients = Clients::to(&node).await;

@@ -7,12 +7,14 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
 use prost::Message as _;
 use tidegate_consensus::Frozen;
 use tidegate_model::Timestamp;
@@ -21,8 +23,10 @@ use tidegate_proto::storage::v1::EventBlock;
 use tidegate_store::{Archive, ArchiveBounds, Block, ClusterId};
 use tokio::sync::{Notify, watch};
 
-use crate::blocks::block_of;
-use crate::limits::{ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_BYTES};
+use crate::blocks::{block_of, keys_of};
+use crate::limits::{
+    ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_BYTES, READ_EVENTS,
+};
 
 /// The base position of an epoch. It exceeds all positions of earlier epochs, even if an abandoned cluster kept ingesting events.
 pub(crate) fn epoch_base(epoch: u64) -> u64 {
@@ -39,6 +43,11 @@ pub struct EventArchive {
     newest: watch::Sender<u64>,
     /// Notified when a gap is detected.
     pub(crate) gaps: Notify,
+    /// Seconds since the oldest erasure that `scrub` has not completed.
+    pub(crate) erasure_age: Gauge,
+    queued: AtomicU64,
+    processed: AtomicU64,
+    backfill: Mutex<()>,
 }
 
 enum Message {
@@ -88,9 +97,11 @@ impl ArchiveWriter {
 
     fn send(&self, message: Message) {
         let Some(queue) = &self.queue else { return self.archive.process(message) };
-        if let Err(TrySendError::Full(_)) = queue.try_send(message) {
+        match queue.try_send(message) {
+            Ok(()) => _ = self.archive.queued.fetch_add(1, Ordering::Release),
             // The next message reveals the gap.
-            tracing::debug!("the event archive is too slow, events will be fetched later");
+            Err(TrySendError::Full(_)) => tracing::debug!("the event archive is too slow, events will be fetched later"),
+            Err(TrySendError::Disconnected(_)) => {}
         }
     }
 
@@ -103,15 +114,17 @@ impl ArchiveWriter {
 
 impl EventArchive {
     fn open(vfs: Arc<dyn Vfs>, directory: &Path, cluster_id: u128, epoch: u64, bounds: ArchiveBounds) -> Self {
-        let store = Archive::open(vfs, directory, ClusterId(cluster_id.to_be_bytes()), bounds);
+        let store = Archive::open(vfs, directory, ClusterId(cluster_id.to_be_bytes()), bounds).with_keys(keys_of);
         let base = epoch_base(epoch);
         let newest = store.end().map_or(base, |end| end.saturating_sub(1).max(base));
-        Self { store, base, newest: watch::Sender::new(newest), gaps: Notify::new() }
+        let (gaps, erasure_age, queued, processed, backfill) = Default::default();
+        Self { store, base, newest: watch::Sender::new(newest), gaps, erasure_age, queued, processed, backfill }
     }
 
     fn run(&self, queue: &Receiver<Message>) {
         while let Ok(message) = queue.recv() {
             self.process(message);
+            self.processed.fetch_add(1, Ordering::Release);
         }
         // Unsynced events are replayed from the log at the next start.
         if let Err(fault) = self.store.sync() {
@@ -165,11 +178,33 @@ impl EventArchive {
         tokio::time::timeout(timeout, newest.wait_for(|newest| *newest >= wanted)).await.is_ok()
     }
 
-    /// Contiguous blocks, from the one that contains `position`; empty if it is missing or unreadable. Blocks on the disk.
+    /// Messages ever queued for the archive's thread.
+    pub(crate) fn queued(&self) -> u64 {
+        self.queued.load(Ordering::Acquire)
+    }
+
+    /// How many of them it has processed.
+    pub(crate) fn processed(&self) -> u64 {
+        self.processed.load(Ordering::Acquire)
+    }
+
+    /// Held from reading the erasures until fetched blocks are stored, so that a scrub can wait for blocks that predate its own.
+    pub(crate) fn lock_backfill(&self) -> MutexGuard<'_, ()> {
+        self.backfill.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn register_metrics(&self, registry: &mut Registry) {
+        let help = "Age of the oldest erasure whose data may still be on this node's disk; 0 if there is none";
+        registry.register("tidegate_erasure_pending_seconds", help, self.erasure_age.clone());
+    }
+
+    /// Contiguous blocks, from the one that contains `position`; empty if it is missing or unreadable. They may contain erased
+    /// events. Blocks on the disk.
     pub(crate) fn read_blocks(&self, position: u64) -> Vec<EventBlock> {
         let blocks = self.store.read(position, READ_BYTES);
         let blocks = blocks.inspect_err(|fault| tracing::warn!(%fault, "cannot read archived events")).unwrap_or_default();
-        blocks.into_iter().map_while(|block| EventBlock::decode(block.body).ok()).collect()
+        let wanted = blocks.into_iter().take_while(|block| block.first.saturating_sub(position) < READ_EVENTS);
+        wanted.map_while(|block| EventBlock::decode(block.body).ok()).collect()
     }
 
     /// Bytes on disk.

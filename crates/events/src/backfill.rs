@@ -10,9 +10,10 @@ use tidegate_replica::peer;
 use tokio::time::Instant;
 
 use crate::archive::EventArchive;
-use crate::blocks::block_in;
+use crate::blocks::{blank_erased_in, block_in};
 use crate::events::Events;
 use crate::limits::{BACKFILL_RETRIES_MAX, BACKFILL_RETRY_DELAY};
+use crate::records::Records;
 
 /// What the peers have after a position.
 pub(crate) enum Found {
@@ -26,6 +27,8 @@ pub(crate) enum Found {
 
 /// Fills gaps whenever some are found.
 pub(crate) async fn run(service: Arc<Events>) {
+    // Fetched events must be checked against all erasures.
+    service.loaded().await;
     let mut rounds = 0;
     loop {
         // The first pass is unconditional: events may be older than this node.
@@ -50,8 +53,9 @@ async fn fill(service: &Arc<Events>, archive: &Arc<EventArchive>) -> bool {
         };
         let Some(end) = blocks.last().map(|block| block.first + block.events.len() as u64) else { return true };
         tracing::info!(from = missing, to = end - 1, "fetching events from a peer");
-        let (own, now_ms) = (Arc::clone(archive), service.replica.platform.clock.wall_ms());
-        if service.replica.blocking("events fetched", move || own.append_fetched(&blocks, now_ms)).await != Ok(true) {
+        let (own, records, now_ms) =
+            (Arc::clone(archive), Arc::clone(&service.records), service.replica.platform.clock.wall_ms());
+        if service.replica.blocking("events fetched", move || own.append_fetched(blocks, &records, now_ms)).await != Ok(true) {
             return true;
         }
         // Skips the events that no peer has.
@@ -68,8 +72,11 @@ impl EventArchive {
         oldest.unwrap_or(self.base + 1).max(self.base + 1)
     }
 
-    /// Stores fetched blocks, except expired ones; `false` on a disk error.
-    fn append_fetched(&self, blocks: &[EventBlock], now_ms: i64) -> bool {
+    /// Stores fetched blocks, except expired ones and erased events; `false` on a disk error.
+    fn append_fetched(&self, mut blocks: Vec<EventBlock>, records: &Records, now_ms: i64) -> bool {
+        let _backfill = self.lock_backfill();
+        // The peer may not have applied an erasure that this node has already scrubbed.
+        blank_erased_in(&mut blocks, &records.erasures());
         let age_max = i64::try_from(self.store.bounds().age_max.as_millis()).unwrap_or(i64::MAX);
         let unexpired = blocks.iter().filter(|block| block.taken_in_at_ms >= now_ms.saturating_sub(age_max));
         let mut blocks = unexpired.filter_map(block_in);

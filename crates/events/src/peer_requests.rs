@@ -12,6 +12,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::batch::Incoming;
+use crate::blocks::blank_erased_in;
 use crate::events::Events;
 
 /// Requests on the connections of the event log.
@@ -34,7 +35,10 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
             let read = events.replica.blocking("events read", move || {
                 archive.store.first_retained(request.after.saturating_add(1)).map(|first| archive.read_blocks(first))
             });
-            answer::Kind::Events(wire::EventsAnswer { blocks: read.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default() })
+            let mut blocks = read.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default();
+            blank_erased_in(&mut blocks, &events.records.erasures());
+            events.require_loaded().map_err(|_| RpcRejection::Busy)?;
+            answer::Kind::Events(wire::EventsAnswer { blocks })
         }
         other => return Err(other.into()),
     })
@@ -44,6 +48,10 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
 pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::Kind) -> Handled {
     Ok(match request {
         question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.ingest_in_memory(evidence).map_err(peer::invalid)?),
+        question::Kind::FleetDigests(_) => {
+            let digests = if events.is_loaded() { events.fleet_digests() } else { Vec::new() };
+            answer::Kind::FleetDigests(wire::FleetDigestsAnswer { digests: digests.into_iter().collect() })
+        }
         question::Kind::Progress(request) => {
             let release = ReleaseId::new(&request.release).map_err(peer::invalid)?;
             answer::Kind::Progress(events.local_progress(release).await.unwrap_or_default())

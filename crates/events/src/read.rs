@@ -7,11 +7,13 @@ use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::EventBlock;
 use tidegate_replica::{RequestError, Result, is_linearizable};
+use tidegate_store::archive::{KeyQuery, Matches};
 use tokio::time::Instant;
 
 use crate::backfill::Found;
+use crate::blocks::{events_of_device, is_erased};
 use crate::events::Events;
-use crate::limits::{PAGE_BYTES, PAGE_SCAN_MAX};
+use crate::limits::{PAGE_BYTES, PAGE_SCAN_MAX, READ_BYTES, SEARCH_COST_MIN};
 
 /// A page of events.
 #[derive(Debug, Default)]
@@ -38,21 +40,35 @@ fn matches_filter(filter: &EventFilter, event: &InstallEvent) -> bool {
         && (filter.kind == 0 || filter.kind == event.kind)
 }
 
+/// The events that may match a filter, in a range of positions.
+struct Candidates {
+    events: Vec<RecordedEvent>,
+    /// The last position of the range.
+    last: u64,
+    /// The work that it took, in events scanned.
+    cost: u64,
+}
+
 impl Page {
-    /// Adds the block's matching events after `next`; `false` once the page is full.
-    fn add(&mut self, block: EventBlock, filter: &EventFilter, events_max: usize, bytes: &mut usize) -> bool {
-        let EventBlock { first, taken_in_at_ms, events } = block;
-        let known = self.next;
-        for (position, event) in (first..).zip(events).skip_while(|(position, _)| *position <= known) {
-            self.next = position;
-            if matches_filter(filter, &event) {
-                *bytes += prost::Message::encoded_len(&event);
-                self.events.push(RecordedEvent { position, taken_in_at_ms, event: Some(event) });
+    /// Adds the matching events after `next`; `false` once the page is full.
+    fn add(
+        &mut self,
+        found: Candidates,
+        is_wanted: impl Fn(&RecordedEvent) -> bool,
+        events_max: usize,
+        bytes: &mut usize,
+    ) -> bool {
+        for recorded in found.events {
+            if recorded.position > self.next && is_wanted(&recorded) {
+                self.next = recorded.position;
+                *bytes += recorded.event.as_ref().map_or(0, prost::Message::encoded_len);
+                self.events.push(recorded);
                 if self.events.len() >= events_max || *bytes >= PAGE_BYTES {
                     return false;
                 }
             }
         }
+        self.next = self.next.max(found.last);
         true
     }
 }
@@ -78,7 +94,7 @@ impl Events {
     }
 
     /// Up to `events_max` matching events after a position, or from the oldest retained one. Fails with
-    /// [`RequestError::EventsCompacted`] if the next event was deleted.
+    /// [`RequestError::EventsCompacted`] if the next event was deleted. Erased events are skipped.
     pub async fn events_after(&self, after: Option<u64>, filter: &EventFilter, events_max: usize) -> Result<Page> {
         self.replica.require_version(EVENT_LOG)?;
         self.ensure_loaded().await?;
@@ -86,15 +102,56 @@ impl Events {
             Some(after) => after,
             None => self.before_oldest().await?,
         };
-        let (mut page, begin, mut bytes) = (Page { events: Vec::new(), next }, next, 0);
-        while page.next < self.archive.newest() && page.next - begin < PAGE_SCAN_MAX {
-            for block in self.event_blocks(page.next).await? {
-                if !page.add(block, filter, events_max, &mut bytes) {
-                    return Ok(page);
-                }
+        let (mut page, mut cost, mut bytes) = (Page { events: Vec::new(), next }, 0, 0);
+        while page.next < self.archive.newest() && cost < PAGE_SCAN_MAX {
+            let found = match self.search(page.next, filter).await? {
+                Some(found) => found,
+                None => match self.scan(page.next).await {
+                    // A search covers many files, so return its matches. The next page reports the gap.
+                    Err(_) if filter.device.is_some() && !page.events.is_empty() => break,
+                    scanned => scanned?,
+                },
+            };
+            cost += found.cost;
+            let erasures = self.records.erasures();
+            self.require_loaded()?;
+            let is_wanted = |recorded: &RecordedEvent| {
+                let is_visible = |event| matches_filter(filter, event) && !is_erased(event, recorded.taken_in_at_ms, &erasures);
+                recorded.event.as_ref().is_some_and(is_visible)
+            };
+            if !page.add(found, is_wanted, events_max, &mut bytes) {
+                break;
             }
         }
         Ok(page)
+    }
+
+    /// Finds the events of the filter's device by the index; `None` if it has no device, or the next event is not indexed.
+    async fn search(&self, after: u64, filter: &EventFilter) -> Result<Option<Candidates>> {
+        let Some(device) = filter.device.clone() else { return Ok(None) };
+        let query = KeyQuery::new(device.as_bytes(), filter.product.as_deref().map(str::as_bytes));
+        let archive = Arc::clone(&self.archive);
+        let search = move || {
+            let Matches { blocks, end } = archive.store.search(after + 1, query, READ_BYTES);
+            let cost = blocks.iter().map(|block| u64::from(block.count)).sum::<u64>().max(SEARCH_COST_MIN);
+            let events = blocks.into_iter().flat_map(|block| events_of_device(block.body, &device)).collect();
+            (end > after + 1).then_some(Candidates { events, last: end - 1, cost })
+        };
+        self.replica.blocking("events search", search).await
+    }
+
+    /// Reads the next events; at least one.
+    async fn scan(&self, after: u64) -> Result<Candidates> {
+        let mut events = Vec::new();
+        for EventBlock { first, taken_in_at_ms, events: block } in self.event_blocks(after).await? {
+            events.extend((first..).zip(block).map(|(position, event)| RecordedEvent {
+                position,
+                taken_in_at_ms,
+                event: Some(event),
+            }));
+        }
+        let last = events.last().map_or(after, |recorded| recorded.position);
+        Ok(Candidates { events, last, cost: last.saturating_sub(after).max(1) })
     }
 
     /// The blocks that begin with the event after a position; never empty.

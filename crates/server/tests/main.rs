@@ -6,6 +6,7 @@ mod drain;
 mod edges;
 mod encrypted;
 mod event_archive;
+mod event_erasure;
 mod event_positions;
 mod events;
 mod fleet_backup;

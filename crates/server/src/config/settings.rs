@@ -118,6 +118,12 @@ pub const SETTINGS: &[Setting] = &[
     ),
     setting("storage.event_archive_age", Kind::Duration, Some("30d"), "retention period of the install event archive"),
     setting(
+        "storage.erasure_delay",
+        Kind::Duration,
+        Some("1h"),
+        "how long erasures are batched before they are removed from disk; at most 12h",
+    ),
+    setting(
         "storage.fleet_cache_bytes",
         Kind::Number,
         Some("134217728"),

@@ -39,6 +39,8 @@ pub struct Config {
     pub retention: Retention,
     /// Retention of the event archive.
     pub event_archive: ArchiveBounds,
+    /// How long after an erasure the node begins to remove its data from disk.
+    pub erasure_delay: Duration,
     /// Approximate memory for devices, attempts and event ids.
     pub fleet_cache_bytes: u64,
     /// The S3 bucket for hosted files; absent: the nodes' own disks.

@@ -15,7 +15,7 @@ use super::log_filter::log_filter;
 use super::settings::Setting;
 use super::types::{Advertised, Config, Limits, Listen, Tls, TlsFiles};
 use super::value;
-use crate::limits::{CONFIG_ARCHIVE_AGE_MAX, PAYLOAD_GC_GRACE};
+use crate::limits::{CONFIG_ARCHIVE_AGE_MAX, CONFIG_ERASURE_DELAY_MAX, PAYLOAD_GC_GRACE};
 
 /// An invalid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -92,6 +92,7 @@ impl Validator<'_> {
         let timing = self.timing();
         let retention = self.retention();
         let event_archive = self.event_archive();
+        let erasure_delay = self.require("storage.erasure_delay", |raw| value::duration_within(raw, CONFIG_ERASURE_DELAY_MAX));
         let fleet_cache_bytes = self.require("storage.fleet_cache_bytes", |raw| value::number(raw, 64 << 10, 1 << 40));
         let payload_cache_bytes = self.require("payloads.cache_bytes", |raw| value::number(raw, 64 << 20, 1 << 50));
         let payload_gc_grace = self.payload_gc_grace();
@@ -116,6 +117,7 @@ impl Validator<'_> {
             timing: timing?,
             retention: retention?,
             event_archive: event_archive?,
+            erasure_delay: erasure_delay?,
             fleet_cache_bytes: fleet_cache_bytes?,
             payload_bucket: self.get("payloads.bucket", value::bucket),
             payload_cache_bytes: payload_cache_bytes?,

@@ -52,7 +52,7 @@ pub enum Action<'a> {
     ReadCatalog,
     /// Read the audit log.
     ReadAudit,
-    /// Read known devices, install events and reboot slots.
+    /// Read known devices, install events, reboot slots and the usage of quotas.
     ReadFleet,
     /// Read the cluster's status and settings, and the description of the API.
     ReadCluster,
@@ -66,7 +66,7 @@ pub enum Action<'a> {
     Execute(&'a Command),
     /// Upload files.
     UploadFiles,
-    /// Report on behalf of devices, and change reboot slots.
+    /// Report on behalf of devices, forget devices, and change reboot slots.
     WriteFleet,
     /// Manage members, settings, tokens and the bucket.
     ManageCluster,

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
 use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, RpcError, RpcRejection, Target};
+use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
 use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
@@ -17,6 +18,7 @@ use tokio::time::Instant;
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 use crate::fields::{id, required};
+use crate::limits::VERIFY_RETRY_DELAY;
 
 impl Admin {
     /// Forms a cluster of this node and the given peers.
@@ -118,6 +120,7 @@ impl Admin {
             backup_sent_at_ms: node.backups.last_sent_ms(),
             disk_free_bytes: disk.map(|disk| disk.free),
             disk_bytes: disk.map(|disk| disk.total),
+            fleet_state_unavailable: node.events.unavailable_reason().unwrap_or_default(),
             discarded_reports: node.events.recent_discards(),
             supported_version: node.replica.config.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,
@@ -145,7 +148,12 @@ impl Admin {
         request: admin::UpdateSettingsRequest,
     ) -> Result<admin::UpdateSettingsResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
-        let change = SettingsChange::from(required("change", request.change)?);
+        let change = SettingsChange::try_from(required("change", request.change)?).map_err(codec::malformed)?;
+        if change.fleet_limits.is_some() {
+            // An older leader would drop the field and report success.
+            node.replica.read_linearizable().await?;
+            node.replica.require_version(FLEET_LIMITS)?;
+        }
         let outcome = self.execute(caller, &request.request_id, Command::Settings(change)).await?;
         let version = node.replica.read_linearizable().await?.state.settings().version;
         Ok(admin::UpdateSettingsResponse { version, config_version: outcome.config_version, warnings: outcome.warnings })
@@ -188,7 +196,7 @@ impl Admin {
         Ok(admin::ListTokensResponse { tokens: tokens.collect(), config_version: published.state.config_version() })
     }
 
-    /// Compares the digests of all members at one config version.
+    /// Compares the digests of all members: of the catalog at one config version, and of the fleet state at one log index.
     pub async fn verify(&self, caller: &Caller, _: admin::VerifyRequest) -> Result<admin::VerifyResponse> {
         let node = self.authorize(caller, Action::ReadCluster)?;
         // Other nodes have this config version, had it recently, or will have it soon.
@@ -199,7 +207,12 @@ impl Admin {
         // Concurrently, because each unreachable node takes the full timeout.
         let nodes = join_all(members.iter().map(async |member| {
             let (backends, node) = (node, member.member.id);
-            match backends.digest_of(node, config_version).await {
+            let mut digest = backends.digest_of(node, config_version).await;
+            // A rolling upgrade waits for this: a loading node does not count for the quorum of the event log.
+            if digest.is_ok() && !backends.events.is_loaded_on(&member.member).await {
+                digest = Err("has not loaded its fleet state".to_owned());
+            }
+            match digest {
                 Ok(answer) => admin::NodeDigest {
                     node,
                     epoch: answer.epoch,
@@ -210,14 +223,16 @@ impl Admin {
                     } else {
                         String::new()
                     },
+                    ..admin::NodeDigest::default()
                 },
                 Err(error) => admin::NodeDigest { node, error, ..admin::NodeDigest::default() },
             }
         }));
-        let nodes = nodes.await;
+        let mut nodes = nodes.await;
+        let fleet_agrees = node.compare_fleet_digests(&mut nodes).await;
         let own = published.snapshot.digest().to_string();
         let agree = nodes.iter().all(|node| node.error.is_empty() && node.digest == own && node.epoch == published.state.epoch());
-        Ok(admin::VerifyResponse { agree, nodes })
+        Ok(admin::VerifyResponse { agree: agree && fleet_agrees, nodes })
     }
 }
 
@@ -265,9 +280,6 @@ fn describe_failure(error: &RpcError) -> String {
         RpcError::NotDelivered { .. } | RpcError::Refused { .. } => error.to_string(),
     }
 }
-
-/// Delay between requests to a lagging node.
-const VERIFY_RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(50);
 
 fn digest(bytes: &Bytes) -> Result<Digest> {
     let array: Result<[u8; 32], _> = bytes.as_ref().try_into();

@@ -107,7 +107,7 @@ impl Admin {
 
 impl Backends {
     /// Waits until both the catalog and the evidence have the requested consistency.
-    async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
+    pub(crate) async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
         let published = self.replica.read(consistency).await?;
         if self.events.uses_log() {
             self.events.read_barrier(consistency).await?;
@@ -116,7 +116,7 @@ impl Backends {
     }
 
     /// Reads a product with the requested consistency.
-    async fn product(&self, product: &str, consistency: i32) -> Result<(Arc<Published>, Product)> {
+    pub(crate) async fn product(&self, product: &str, consistency: i32) -> Result<(Arc<Published>, Product)> {
         let product = id("product", product, ProductId::new)?;
         let published = self.read(consistency).await?;
         let Some(stored) = published.state.catalog().products().get(&product) else {

@@ -34,3 +34,9 @@ pub const AUDIT_SCAN_MAX: usize = 20_000;
 pub const BACKUPS_MAX: usize = 2;
 /// Messages of an export that are prepared ahead of the reader.
 pub const EXPORT_BUFFER_MAX: usize = 4;
+/// How often forgetting devices plans its catalog changes when concurrent writes interfere. Then it fails with their error.
+pub const FORGET_ATTEMPTS_MAX: usize = 4;
+/// How long a comparison of fleet digests waits for nodes to respond and reach a common index. The others are not compared.
+pub const FLEET_DIGESTS_TIMEOUT: Duration = Duration::from_secs(1);
+/// Delay between digest requests to a lagging node.
+pub const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(50);

@@ -95,7 +95,7 @@ fn unary_operations() -> Vec<(String, Route)> {
         EventService: list_events;
         ExclusionService: put_exclusion, get_exclusion, list_exclusions, delete_exclusion;
         FleetService: list_known_devices, get_known_device, count_versions, count_outcomes, list_reboots, set_reboot_slots,
-            release_reboot;
+            release_reboot, get_fleet_usage, forget_devices;
         HoldService: put_hold, get_hold, list_holds, delete_hold;
         OverrideService: put_override, get_override, list_overrides, delete_override;
         PayloadService: begin_upload, put_piece, finish_upload, get_storage_status, adopt_bucket, get_payload;

@@ -1,4 +1,4 @@
-//! Fleet inventory and reboot coordination.
+//! Fleet inventory, usage, erasure and reboot coordination.
 
 use std::collections::BTreeMap;
 
@@ -108,6 +108,31 @@ impl Client {
             consistency: wire(consistency),
         };
         self.call(Kind::Read, &message, rpc!(FleetServiceClient::count_outcomes)).await
+    }
+
+    /// The fleet state of each product against its limits. [`Client::cluster_update_settings`] changes the limits.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `UNIMPLEMENTED` from an older node.
+    pub async fn fleet_usage(&self, consistency: Consistency) -> Result<admin::GetFleetUsageResponse, Error> {
+        let message = admin::GetFleetUsageRequest { consistency: wire(consistency) };
+        self.call(Kind::Read, &message, rpc!(FleetServiceClient::get_fleet_usage)).await
+    }
+
+    /// Erases up to 1,000 devices, and returns what was found of each. With `decommission`, each keeps an empty, decommissioned
+    /// record. Idempotent: after an error, call it again.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND` if there is no such product, `CLUSTER_TOO_OLD` below cluster version 6.
+    pub async fn forget_devices(
+        &self,
+        product: &ProductId,
+        keys: &[DeviceKey],
+        decommission: bool,
+    ) -> Result<Vec<admin::ForgottenDevice>, Error> {
+        let keys = keys.iter().map(ToString::to_string).collect();
+        let message = admin::ForgetDevicesRequest { product: product.to_string(), keys, decommission };
+        Ok(self.call(Kind::Read, &message, rpc!(FleetServiceClient::forget_devices)).await?.devices)
     }
 
     /// Lists reboot groups and the machines that hold a slot.

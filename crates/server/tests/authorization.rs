@@ -25,13 +25,13 @@ const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttest
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
     FinishUpload PutProduct DeleteProduct PutReleaseConfig DeleteRelease TransitionRolloutState PutRolloutPolicy
-    DeleteRolloutPolicy apply";
+    DeleteRolloutPolicy ForgetDevices apply";
 const READ: &str =
     "GetObject ListObjects GetHistory Export ListAudit TailAudit GetBundle ListBundles ListAttestations GetStatus GetSettings
     ListWebhooks Verify GetCohort ListCohorts GetDevice ListDevices CheckForUpdate ListEvents TailEvents GetExclusion
     ListExclusions ListKnownDevices GetKnownDevice CountVersions CountOutcomes ListReboots GetHold ListHolds GetOverride
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
-    ListRolloutPolicies GetRolloutStatus CheckFleet Watch FetchSnapshot Follow Report Relay
+    ListRolloutPolicies GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
     ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.

@@ -5,13 +5,15 @@ mod cluster;
 mod discards;
 mod freeze;
 mod held;
+mod quota;
 mod storage;
 
-pub use alarms::{alarms, away_since, diverged_pair};
+pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 pub use cluster::{NodeProbe, of_cluster};
 pub use discards::{discards_summary, of_discards};
 pub use freeze::of_freeze;
 pub use held::of_held;
+pub use quota::{of_quota, used_percent};
 pub use storage::of_storage;
 
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.

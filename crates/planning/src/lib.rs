@@ -12,6 +12,7 @@ mod inventory;
 mod plural;
 pub mod reach;
 pub mod release;
+mod size;
 pub mod staging;
 pub mod time_based;
 mod view;
@@ -19,4 +20,5 @@ pub mod wait;
 
 pub use inventory::Inventory;
 pub use plural::plural;
+pub use size::Size;
 pub use view::RolloutView;

@@ -5,6 +5,7 @@ pub mod bundle;
 pub mod device;
 pub mod edge;
 pub mod events;
+pub mod fleet;
 pub mod import;
 pub mod reboot;
 pub mod release;
@@ -21,6 +22,7 @@ use self::bundle::{Bucket, Bundle, Deploy};
 use self::device::Device;
 use self::edge::Edge;
 use self::events::Events;
+use self::fleet::FleetCommand;
 use self::import::Import;
 use self::reboot::Reboot;
 pub use self::release::Release;
@@ -58,7 +60,7 @@ pub enum Command {
     Get(Get),
     /// Preview the effect of an apply on objects and devices
     Diff(Diff),
-    /// Delete an object
+    /// Delete an object; `device forget` also erases what a device reported
     Delete(Delete),
     /// Show the revisions of an object
     History(ObjectName),
@@ -87,9 +89,12 @@ pub enum Command {
     /// Import releases and devices from other update systems
     #[command(subcommand)]
     Import(Import),
-    /// Inspect devices, their installed versions and their history
+    /// Inspect devices, their installed versions and their history, or forget them
     #[command(subcommand)]
     Device(Device),
+    /// Manage the quotas and retention of what the cluster remembers about devices
+    #[command(subcommand)]
+    Fleet(FleetCommand),
     /// Limit how many machines reboot at once (FleetLock)
     #[command(subcommand)]
     Reboot(Reboot),
@@ -399,7 +404,7 @@ pub enum Cluster {
     },
     /// Show webhook receivers and delivery status
     Webhooks,
-    /// Check that all nodes have the same catalog digest; waits up to --timeout for starting nodes
+    /// Check that all nodes have the same catalog and fleet state; waits up to --timeout for starting nodes
     Verify,
     /// Take an online backup of the configuration and the fleet state, and with --files of the uploaded files
     Backup(Backup),

@@ -80,6 +80,7 @@ async fn run(cli: &Cli) -> Outcome {
         Command::History(arguments) => commands::objects::history(&client()?, output, arguments).await,
         Command::Export(arguments) => commands::objects::export(&client()?, output, arguments).await,
         Command::Device(arguments) => commands::device::device(&cli.global, &client()?, arguments).await,
+        Command::Fleet(command) => commands::fleet::fleet(&client()?, output, command).await,
         Command::Rollout(command) => commands::rollout::rollout(&client()?, output, command).await,
         Command::Deploy(arguments) => commands::deploy::deploy(&client()?, output, arguments).await,
         Command::Bucket(command) => commands::bucket::bucket(&client()?, output, command).await,

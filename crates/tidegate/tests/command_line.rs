@@ -153,6 +153,22 @@ fn the_embedded_agent_accepts_a_log_level() {
 }
 
 #[test]
+fn malformed_fleet_limits_are_usage_errors() {
+    for (flags, expected) in [
+        ("--quota 2GiB", "--cluster-default"),
+        ("--product app --cluster-default", "cannot be used with"),
+        ("--product app --quota off", "--quota: \"off\" must be a size"),
+        ("--product app --quota 1KiB", "must be 64 KiB to 1 PiB"),
+        ("--cluster-default --device-retention 180", "--device-retention: \"180\" must be a duration"),
+        ("--cluster-default --attempt-retention 0s", "must be 1s to 100 years"),
+    ] {
+        let arguments: Vec<&str> = ["fleet", "limits"].into_iter().chain(flags.split(' ')).collect();
+        let (code, _, stderr) = run(&arguments);
+        assert!(code == Some(2) && stderr.contains(expected), "{flags}: {stderr}");
+    }
+}
+
+#[test]
 fn a_malformed_peer_address_is_a_usage_error() {
     for address in ["node-4", "https://node-4:7600", "node-4:7600/"] {
         let (code, _, stderr) = run(&["--endpoint", "127.0.0.1:1", "cluster", "join", address]);

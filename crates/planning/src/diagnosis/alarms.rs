@@ -13,6 +13,14 @@ pub fn diverged_pair(nodes: &[admin::NodeDigest]) -> Option<(u64, u64)> {
     })
 }
 
+/// Two nodes whose fleet digests differ at the same index of the event log.
+pub fn diverged_fleet_pair(nodes: &[admin::NodeDigest]) -> Option<(u64, u64)> {
+    let mut compared = nodes.iter().filter(|node| !node.fleet_digest.is_empty());
+    let one = compared.next()?;
+    let other = compared.find(|other| one.fleet_index == other.fleet_index && one.fleet_digest != other.fleet_digest)?;
+    Some((one.node, other.node))
+}
+
 /// Conditions in one node's status that need an operator, with their runbook pages.
 pub fn alarms(status: &admin::GetStatusResponse) -> Vec<String> {
     let node = status.node;
@@ -26,7 +34,10 @@ pub fn alarms(status: &admin::GetStatusResponse) -> Vec<String> {
     let clock = status
         .clock_ahead_ms
         .map(|ms| format!("the clock of node {node} is {ms} ms ahead of the others: docs/runbook/clock-wrong.md"));
-    let own = [diverged, poison, disk, clock].into_iter().flatten();
+    let fleet = Some(&status.fleet_state_unavailable)
+        .filter(|reason| !reason.is_empty())
+        .map(|reason| format!("node {node}: {reason}; docs/runbook/nodes-down.md"));
+    let own = [diverged, poison, fleet, disk, clock].into_iter().flatten();
     own.chain(status.members.iter().filter(|member| member.id != node).filter_map(member_alarm)).collect()
 }
 

@@ -1,5 +1,7 @@
 //! Arguments of `device`.
 
+use std::path::PathBuf;
+
 use clap::{Args, Subcommand};
 
 #[derive(Debug, Subcommand)]
@@ -46,6 +48,28 @@ pub enum Device {
         #[arg(long, value_name = "N", default_value_t = 50)]
         lines: u32,
     },
+    /// Erase devices: their records, their holds and overrides, and everything that they reported
+    Forget(Forget),
+}
+
+/// The devices to erase.
+#[derive(Debug, Args)]
+pub struct Forget {
+    /// Device keys
+    #[arg(value_name = "KEY", required_unless_present = "file")]
+    pub devices: Vec<String>,
+    /// Read keys from this file, one per line, or from standard input with -
+    #[arg(short = 'f', long, value_name = "FILE|-")]
+    pub file: Option<PathBuf>,
+    /// Product ID; optional if there is only one
+    #[arg(long, value_name = "PRODUCT")]
+    pub product: Option<String>,
+    /// Leave an empty, decommissioned record of each device, so that it cannot become known again
+    #[arg(long)]
+    pub decommission: bool,
+    /// Skip the confirmation; implied without a terminal
+    #[arg(short = 'y', long)]
+    pub yes: bool,
 }
 
 /// Device filters; all must match.

@@ -7,7 +7,7 @@ use tidegate_client::admin::v1::WebhookStatus;
 use tidegate_client::{Client, Consistency, Endpoint};
 use tidegate_manifest::print::Value;
 use tidegate_model::SettingsChange;
-use tidegate_planning::diagnosis::{alarms, away_since, diverged_pair};
+use tidegate_planning::diagnosis::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 use tidegate_proto::storage::v1::ParkedMessage;
 use tokio::time::Instant;
 
@@ -229,7 +229,8 @@ async fn verify(client: &Client, output: Output) -> Outcome {
     let mut throttle = progress::Throttle::new();
     let response = loop {
         let response = client.cluster_verify().await?;
-        if response.agree || diverged_pair(&response.nodes).is_some() || Instant::now() >= deadline {
+        let has_diverged = diverged_pair(&response.nodes).or_else(|| diverged_fleet_pair(&response.nodes)).is_some();
+        if response.agree || has_diverged || Instant::now() >= deadline {
             break response;
         }
         if throttle.is_due() {
@@ -246,12 +247,30 @@ async fn verify(client: &Client, output: Output) -> Outcome {
                 ("config_version", number(node.config_version)),
                 ("digest", text(&node.digest)),
                 ("error", text(&node.error)),
+                ("fleet_index", number((!node.fleet_digest.is_empty()).then_some(node.fleet_index))),
+                ("fleet_digest", text(&node.fleet_digest)),
+                ("fleet_state", text(fleet_state(node))),
             ])
         })
         .collect();
-    let columns = [("node", "node"), ("config version", "config_version"), ("digest", "digest"), ("error", "error")];
+    let columns = [
+        ("node", "node"),
+        ("config version", "config_version"),
+        ("digest", "digest"),
+        ("fleet state", "fleet_state"),
+        ("error", "error"),
+    ];
     print_documents(output, nodes, &columns);
     if response.agree { Ok(()) } else { Err(disagreement(&response.nodes)) }
+}
+
+/// The fleet digest with its log index, or why there is none.
+fn fleet_state(node: &admin::NodeDigest) -> String {
+    match (node.fleet_digest.as_str(), node.fleet_error.as_str()) {
+        ("", "") => "not compared: an older build ran the comparison".to_owned(),
+        ("", error) => format!("not compared: {error}"),
+        (digest, _) => format!("{digest} at {}", node.fleet_index),
+    }
 }
 
 /// Distinguishes divergence from an incomplete comparison, which is no reason to discard a node's data.
@@ -259,6 +278,12 @@ fn disagreement(nodes: &[admin::NodeDigest]) -> Failure {
     if let Some((one, other)) = diverged_pair(nodes) {
         return Failure::Refused(format!(
             "DIVERGED: nodes {one} and {other} have different digests at the same config version\n  see \
+             docs/runbook/divergence-alarm.md"
+        ));
+    }
+    if let Some((one, other)) = diverged_fleet_pair(nodes) {
+        return Failure::Refused(format!(
+            "DIVERGED: nodes {one} and {other} have different fleet state at the same index of the event log\n  see \
              docs/runbook/divergence-alarm.md"
         ));
     }
@@ -282,7 +307,14 @@ mod tests {
     use super::*;
 
     fn node(node: u64, config_version: u64, digest: &str, error: &str) -> admin::NodeDigest {
-        admin::NodeDigest { node, epoch: 1, config_version, digest: digest.to_owned(), error: error.to_owned() }
+        admin::NodeDigest {
+            node,
+            epoch: 1,
+            config_version,
+            digest: digest.to_owned(),
+            error: error.to_owned(),
+            ..Default::default()
+        }
     }
 
     #[test]
@@ -295,6 +327,14 @@ mod tests {
         let failure = disagreement(&[node(1, 7, "aa", ""), node(2, 7, "bb", ""), away]);
         assert!(matches!(failure, Failure::Refused(_)), "{failure}");
         assert!(failure.to_string().starts_with("DIVERGED: nodes 1 and 2 "), "{failure}");
+    }
+
+    #[test]
+    fn different_fleet_digests_are_divergence() {
+        let fleet =
+            |id, digest: &str| admin::NodeDigest { fleet_index: 9, fleet_digest: digest.to_owned(), ..node(id, 7, "aa", "") };
+        let failure = disagreement(&[fleet(1, ""), fleet(2, "cc"), fleet(3, "dd")]);
+        assert!(failure.to_string().starts_with("DIVERGED: nodes 2 and 3 have different fleet state"), "{failure}");
     }
 
     #[test]

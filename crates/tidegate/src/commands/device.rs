@@ -7,7 +7,7 @@ use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 
-use super::{objects, simulated_devices};
+use super::{forget, objects, simulated_devices};
 use crate::cli::device::{Condition, Device};
 use crate::cli::{self, Get, Global, Output};
 use crate::drawing::{bar, sparkline};
@@ -30,6 +30,7 @@ pub async fn device(global: &Global, client: &Client, command: &Device) -> Outco
         },
         Device::Get { id, product } => records(client, output, Some(id.clone()), product.clone()).await,
         Device::Versions { product, by, days } => versions(client, output, product.as_deref(), by.as_deref(), *days).await,
+        Device::Forget(arguments) => forget::forget(client, output, arguments).await,
         Device::Simulate(arguments) => simulated_devices::simulate(global, client, output, arguments).await,
         Device::History { device, product, lines } => history(client, output, device, product.as_deref(), *lines).await,
     }

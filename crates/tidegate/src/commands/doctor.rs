@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use tidegate_client::admin::v1::Member;
 use tidegate_client::{Client, Consistency, Endpoint, Options};
+use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
 use tidegate_model::{Hold, ObjectKind, Release, StoredBody as _};
 use tidegate_planning::diagnosis::{
-    Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_storage,
+    Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_storage,
 };
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
@@ -42,6 +43,9 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings.extend(freezes(client).await);
             findings.extend(held_rollouts(client).await);
+            if status.cluster_version >= FLEET_LIMITS {
+                findings.extend(quotas(client).await);
+            }
             true
         }
         Err(error) if matches!(error.code(), "UNAUTHENTICATED" | "FORBIDDEN") => {
@@ -112,6 +116,12 @@ async fn freezes(client: &Client) -> Vec<Finding> {
 async fn held_rollouts(client: &Client) -> Vec<Finding> {
     let releases = client.list(ObjectKind::Release, None, Consistency::Local).await.map(|read| read.value).unwrap_or_default();
     releases.iter().filter_map(Release::of).filter_map(|release| of_held(&release.body)).collect()
+}
+
+/// Reads from one node, like [`freezes`].
+async fn quotas(client: &Client) -> Vec<Finding> {
+    let products = client.fleet_usage(Consistency::Local).await.map(|response| response.products).unwrap_or_default();
+    products.iter().filter_map(of_quota).collect()
 }
 
 /// Probes a member at its advertised addresses.

@@ -18,6 +18,8 @@ pub mod edge;
 pub mod events;
 pub mod explain;
 pub mod export_events;
+pub mod fleet;
+mod forget;
 mod hosted;
 pub mod import;
 pub mod new_epoch;

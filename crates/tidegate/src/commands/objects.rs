@@ -51,6 +51,9 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
     if output == Output::Table {
         print(output, &gone, &[("object", "kind"), ("id", "id"), ("effect", "effect")]);
         note(format!("committed at config version {}", written.config_version));
+        if let ObjectRef::Device(product, _) = &reference {
+            note(format!("what the device reported is kept; to erase it: tidegate device forget KEY --product {product}"));
+        }
     } else {
         let config_version = number(written.config_version);
         print(output, &map([("objects", Value::List(vec![gone])), ("config_version", config_version)]), &[]);

@@ -156,3 +156,27 @@ tests:
               summary: "edge-1 cannot deliver its sightings and drops new ones: rollouts see fewer devices"
               action: tidegate doctor; on an edge, check the link to its upstreams
       - {eval_time: 20m, alertname: TidegateSightingsDropped}
+  - name: a filling quota warns, and shed reports are critical
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_fleet_bytes{instance="node-1", product="app"}', values: 80x12 90x5}
+      - {series: 'tidegate_fleet_quota_bytes{instance="node-1", product="app"}', values: 100x18}
+      - {series: 'tidegate_fleet_shedding_level{instance="node-1", product="app"}', values: 1x12 2x5}
+      - {series: 'tidegate_fleet_bytes{instance="node-1", product="os"}', values: 69x18}
+      - {series: 'tidegate_fleet_quota_bytes{instance="node-1", product="os"}', values: 100x18}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: TidegateFleetQuotaFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, product: app}
+            exp_annotations:
+              summary: Product app uses 80% of its quota of fleet state
+              action: tidegate fleet usage; tidegate explain fleet-quota
+      - {eval_time: 11m, alertname: TidegateFleetReportsShed}
+      - eval_time: 15m
+        alertname: TidegateFleetReportsShed
+        exp_alerts:
+          - exp_labels: {severity: critical, product: app}
+            exp_annotations:
+              summary: Product app refuses reports at its quota, and its gated rollouts are frozen
+              action: tidegate fleet usage; tidegate explain fleet-quota

@@ -132,7 +132,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Product {{ $labels.product }} refuses reports at its quota, and its rollouts are paused"
+          summary: "Product {{ $labels.product }} refuses reports at its quota, and its gated rollouts are frozen"
           action: "tidegate fleet usage; tidegate explain fleet-quota"
       # The other reasons count repeated checks, and checks that are not valid evidence.
       - alert: TidegateSightingsDropped

@@ -14,6 +14,7 @@ mod edges_tls;
 mod events;
 mod export;
 mod faults;
+mod fleet_state;
 mod freshness;
 mod guide;
 mod imports;

@@ -113,6 +113,7 @@ fn may_repeat(command: &str) -> bool {
         "check",
         "get",
         "audit",
+        "fleet",
         "cluster status",
         "cluster verify",
         "cluster join",
@@ -179,6 +180,11 @@ async fn restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn disk_full() {
     follow("disk-full.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fleet_quota() {
+    follow("fleet-quota.md").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

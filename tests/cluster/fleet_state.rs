@@ -1,0 +1,186 @@
+//! Quotas of fleet state, and the erasure of devices and products.
+
+use std::cell::Cell;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tidegate_harness::cluster::{Cluster, check_request};
+use tidegate_harness::{fleet, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Keeps `r1` active, and adds a second product that can be deleted.
+const MORE: &str = "
+- {kind: policy, release: r1, stages: [{name: all, gate: {bake: 1h}}]}
+- {kind: product, id: other, allow_unregistered: true}
+";
+
+/// One node that rolls out `r1` of the product `app`.
+struct Site {
+    cluster: Cluster,
+    event_ids: Cell<u64>,
+}
+
+impl Site {
+    async fn start() -> Self {
+        let cluster = Cluster::start(1).await;
+        cluster.apply(fleet::MANIFEST).await;
+        cluster.apply(MORE).await;
+        cluster.run(&["rollout", "publish", "r1", "--yes"]).await;
+        let site = Self { cluster, event_ids: Cell::new(0) };
+        site.wait_for_status("other", "installing", 202).await;
+        site
+    }
+
+    async fn try_run(&self, command: &str) -> (Option<i32>, String, String) {
+        self.cluster.try_run(&command.split(' ').collect::<Vec<_>>()).await
+    }
+
+    async fn json(&self, command: &str) -> Value {
+        let arguments: Vec<&str> = command.split(' ').chain(["-o", "json"]).collect();
+        serde_json::from_str(&self.cluster.run(&arguments).await).expect("the output is JSON")
+    }
+
+    async fn wait_for(&self, command: &str, pointer: &str, expected: impl Into<Value>) {
+        let expected = expected.into();
+        let matches = || async { (self.json(command).await.pointer(pointer) == Some(&expected)).then_some(()) };
+        wait::until(&format!("`{command}` has {expected} at {pointer}"), TIMEOUT, matches).await;
+    }
+
+    async fn bytes(&self, product: &str) -> u64 {
+        self.json(&format!("fleet usage --product {product}")).await[0]["bytes"].as_u64().expect("a number")
+    }
+
+    /// Reports `count` new events, and returns the status. Their release is unknown, so that they decide no gate.
+    async fn report(&self, product: &str, kind: &str, count: usize) -> u16 {
+        let event = |number| {
+            let id = self.event_ids.replace(self.event_ids.get() + 1).to_string();
+            json!({"event_id": id, "product": product, "device": format!("d{number}"), "release": "r9", "kind": kind})
+        };
+        let events: Value = (0..count).map(event).collect();
+        self.cluster.device(0).report(&events, TIMEOUT).await.expect("the node answers").status.as_u16()
+    }
+
+    async fn wait_for_status(&self, product: &str, kind: &str, status: u16) {
+        let matches = || async { (self.report(product, kind, 1).await == status).then_some(()) };
+        wait::until(&format!("{kind} of {product} gets {status}"), TIMEOUT, matches).await;
+    }
+
+    /// Sets the quota of `app` so that it uses `percent` of it, and waits for the level.
+    async fn use_percent(&self, percent: u64, shedding: &str) {
+        self.json(&format!("fleet limits --product app --quota {}", self.bytes("app").await * 100 / percent)).await;
+        self.wait_for("fleet usage --product app", "/0/shedding", shedding).await;
+    }
+
+    async fn check(&self, product: &str, device: &str) -> Value {
+        let answer =
+            self.cluster.device(0).check(&check_request(product, device, "r0"), TIMEOUT).await.expect("the node answers");
+        assert!(answer.status.is_success(), "{}", answer.body);
+        answer.body["reason"].clone()
+    }
+
+    async fn wait_for_reason(&self, reason: &str) {
+        let matches = || async { (self.check("app", "d0").await == reason).then_some(()) };
+        wait::until(&format!("a check gets {reason}"), TIMEOUT, matches).await;
+    }
+
+    async fn wait_for_metrics(&self, what: &str, matches: impl Fn(&str) -> bool) {
+        wait::until(what, TIMEOUT, || async {
+            let page = self.cluster.device(0).get("/metrics", TIMEOUT).await.ok()?.body;
+            matches(page.as_str()?).then_some(())
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_other() {
+    let site = Site::start().await;
+    wait::until("the usage is well above the smallest quota", TIMEOUT, || async {
+        assert_eq!(site.report("app", "installing", 500).await, 202);
+        (site.bytes("app").await > 128 << 10).then_some(())
+    })
+    .await;
+
+    site.use_percent(82, "heartbeats").await;
+    site.wait_for_status("app", "running", 429).await;
+    assert_eq!(site.report("app", "installing", 1).await, 202);
+    site.wait_for_reason("OFFER_LATEST").await;
+
+    site.use_percent(93, "reports").await;
+    site.wait_for_status("app", "installing", 429).await;
+    assert_eq!(site.report("app", "failed", 1).await, 202);
+    site.wait_for_reason("HOLD_FREEZE").await;
+    let (code, findings, _) = site.try_run("doctor").await;
+    assert!(code == Some(1) && findings.contains("tidegate fleet limits --product app --quota "), "{findings}");
+
+    site.use_percent(100, "failures").await;
+    site.wait_for_status("app", "failed", 429).await;
+    site.wait_for_reason("HOLD_FREEZE").await;
+    for kind in ["running", "installing", "failed"] {
+        assert_eq!(site.report("other", kind, 1).await, 202, "{kind}");
+    }
+    let levels = [r#"tidegate_fleet_shedding_level{product="app"} 3"#, r#"tidegate_fleet_shedding_level{product="other"} 0"#];
+    site.wait_for_metrics("the levels are exported", |page| levels.iter().all(|level| page.contains(level))).await;
+
+    assert_eq!(site.json("fleet limits --product app --quota default").await[0]["quota_bytes"], 8_u64 << 30);
+    site.wait_for_reason("OFFER_LATEST").await;
+    site.wait_for_status("app", "running", 202).await;
+    assert!(site.json("cluster verify").await[0]["fleet_digest"].is_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forgotten_device_leaves_every_query() {
+    let site = Site::start().await;
+    let objects = "
+- {kind: device, id: erase-me, product: app, attributes: {owner: ann}}
+- {kind: hold, id: repair, product: app, scope: {device: erase-me}, hold: repair}
+- {kind: override, id: lab, product: app, bundle: b1, devices: [erase-me, lab-1]}
+";
+    site.cluster.apply(objects).await;
+    site.check("app", "erase-me").await;
+    site.check("app", "stays").await;
+    site.wait_for("fleet usage --product app", "/0/devices", 2).await;
+    let event = json!([{"event_id": "e", "product": "app", "device": "erase-me", "release": "r1", "kind": "succeeded"}]);
+    assert_eq!(site.cluster.device(0).report(&event, TIMEOUT).await.expect("the node answers").status, 202);
+
+    let erased = json!([
+        {"key": "erase-me", "seen": true, "registered": true, "decommissioned": false, "holds": ["repair"], "overrides": ["lab"]}
+    ]);
+    assert_eq!(site.json("device forget erase-me --product app").await, erased);
+    for (command, kept) in [
+        ("device list --known --product app", "stays"),
+        ("events tail", "other"),
+        ("get overrides", "lab-1"),
+        ("get holds", "[]"),
+    ] {
+        let shown = site.json(command).await.to_string();
+        assert!(shown.contains(kept) && !shown.contains("erase-me"), "{command}: {shown}");
+    }
+    let (code, _, error) = site.try_run("device history erase-me --product app").await;
+    assert!(code == Some(1) && error.contains("NOT_FOUND"), "{error}");
+    assert!(site.json("audit tail").await.to_string().contains("forget devices of product app: erase-me"));
+
+    // A second run succeeds, here with the keys in a file.
+    let file = site.cluster.folder.path().join("keys.txt");
+    std::fs::write(&file, "erase-me\r\n\r\n").expect("the test's folder can be written");
+    let again = site.json(&format!("device forget -f {} --product app --decommission", file.display())).await;
+    assert_eq!([&again[0]["seen"], &again[0]["registered"]], [false, false]);
+    assert_eq!(site.check("app", "erase-me").await, "DEVICE_DECOMMISSIONED");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleting_a_product_frees_its_fleet_state_and_its_limits() {
+    let site = Site::start().await;
+    site.json("fleet limits --product other --quota 1MiB").await;
+    site.check("other", "d0").await;
+    site.wait_for("fleet usage --product other", "/0/devices", 1).await;
+    site.wait_for_metrics("the event id is counted", |page| !page.contains("\ntidegate_event_log_ids 0\n")).await;
+
+    site.json("delete product other").await;
+    let is_freed =
+        |page: &str| page.contains("\ntidegate_event_log_ids 0\n") && !page.contains(r#"tidegate_fleet_bytes{product="other"}"#);
+    site.wait_for_metrics("the product's state is freed", is_freed).await;
+    site.cluster.apply("{kind: product, id: other, allow_unregistered: true}").await;
+    let usage = &site.json("fleet usage --product other").await[0];
+    assert_eq!([&usage["devices"], &usage["bytes"], &usage["quota_bytes"]], [0, 0, 8_u64 << 30]);
+}

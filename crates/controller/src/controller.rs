@@ -9,9 +9,9 @@ use crate::due::{Idle, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::health::Health;
 use crate::ledgers::Ledgers;
-use crate::limits;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
+use crate::{limits, quota};
 
 /// Computes the commands that are due.
 ///
@@ -23,6 +23,8 @@ pub struct Controller {
     idle: Idle,
     backoffs: Backoffs,
     cluster_version: u32,
+    /// Whether the event log refuses all reports for lack of disk space.
+    pub is_log_full: bool,
 }
 
 impl Controller {
@@ -30,7 +32,8 @@ impl Controller {
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
     #[must_use]
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-        let mut commands = self.backoffs.due(state.catalog(), health, now);
+        let mut commands = quota::holds_due(state, health, self.is_log_full);
+        commands.extend(self.backoffs.due(state.catalog(), health, now));
         let (reports, idle) = self.update(state, health, now);
         commands.extend(due_by(state, &reports, idle, now));
         // Stopping a bad release must not wait for the steps of other rollouts.

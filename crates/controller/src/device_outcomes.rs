@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, DeviceKey, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::adaptive::{Offer, Standing, Timing};
 use crate::event::Ending;
 use crate::fleet::Loaded;
+use crate::health::tally::{Group, Phase, State, Tally};
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::known_devices::value_of;
+use crate::limits::TALLY_EXACT_DEVICES_MAX;
 use crate::rollout_view::RolloutView;
 use crate::silence::silent_after;
 
@@ -48,7 +50,7 @@ pub struct DeviceOutcomes {
     pub codes: Vec<(String, u64, bool)>,
 }
 
-/// Counts the devices of a release at `now`; `None` if there is no such release.
+/// Counts the devices of a release at `now`; `None` if there is no such release. With an `attribute`, this reads all devices.
 #[must_use]
 pub fn count_outcomes(
     catalog: &Catalog,
@@ -59,36 +61,16 @@ pub fn count_outcomes(
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
-    let (membership, silent_after) = (Membership::of(catalog, product), silent_after(product));
-    let is_silent = |seen: Option<&Seen>| seen.is_some_and(|seen| seen.at.plus(silent_after) <= now);
     let timing = Timing::of(&view, health);
-    let standing = |trial: Option<&Trial>, seen: Option<&Seen>| {
-        Some(timing?.standing(trial, Offer { at: seen.and_then(|seen| seen.offer_of(release)), has_slot: false }, now))
-    };
-    let mut counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts> = BTreeMap::new();
-    let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
-        let known = device.known();
-        let before = trial.map_or_else(|| known.seen?.runs.clone(), |trial| trial.before.clone());
-        let group = (trial.and_then(|trial| trial.first_in), value_of(&membership, &known, attribute).to_owned(), before);
-        *counter(counts.entry(group).or_default(), trial, standing(trial, known.seen), is_silent(known.seen)) += 1;
-    };
-    let mut attempts = health.attempts(release).peekable();
-    let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
-    let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.runs.as_ref() != Some(release);
-    // Both are in key order. An attempt has no device if it was reported at the limit of devices.
-    for device in Loaded::scan(catalog, health, &product.id, None) {
-        while let Some((key, trial)) = attempts.next_if(|(key, _)| *key < device.key) {
-            count(&find(&key), Some(&trial));
-        }
-        match attempts.next_if(|(key, _)| *key == device.key) {
-            Some((_, trial)) => count(&device, Some(&trial)),
-            None if device.known().seen.is_some_and(is_offered) => count(&device, None),
-            None => {}
-        }
+    let mut table = Table { catalog, health, product, release, timing, now, counts: BTreeMap::new() };
+    if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
+        table.add_counters();
+    } else {
+        table.add_devices(attribute);
     }
-    attempts.for_each(|(key, trial)| count(&find(&key), Some(&trial)));
+    table.add_evicted();
     let stage = |index: u32| Some(view.policy.stages.get(usize::try_from(index).ok()?)?.name.clone());
-    let named = counts.into_iter().map(|((index, value, before), counted)| OutcomeCounts {
+    let named = table.counts.into_iter().map(|((index, value, before), counted)| OutcomeCounts {
         stage: index.and_then(stage),
         value,
         before,
@@ -97,18 +79,103 @@ pub fn count_outcomes(
     Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })
 }
 
-/// An adaptive gate's `standing` takes precedence where it sees a failure that no outcome shows.
-fn counter<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, standing: Option<Standing>, is_silent: bool) -> &'c mut u64 {
-    match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
-        Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => &mut counts.failed,
-        Some(Ending::Succeeded) => &mut counts.succeeded,
-        Some(Ending::Failed) => &mut counts.failed,
-        Some(Ending::RolledBack) => &mut counts.rolled_back,
-        None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => &mut counts.silent,
-        None => match trial.filter(|trial| trial.reported_at.is_some()) {
-            None => &mut counts.offered,
-            Some(trial) if trial.is_downloading => &mut counts.downloading,
-            Some(_) => &mut counts.installing,
-        },
+/// The counts of one query, by stage, value and previous release.
+struct Table<'a> {
+    catalog: &'a Catalog,
+    health: &'a Health,
+    product: &'a Product,
+    release: &'a ReleaseId,
+    timing: Option<Timing>,
+    now: Timestamp,
+    counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts>,
+}
+
+impl Table<'_> {
+    fn add_counters(&mut self) {
+        let (health, trials) = (self.health, self.health.trials(self.release));
+        let tallies = trials.map(|trials| &trials.tally).into_iter().chain(health.offers(&self.product.id, self.release));
+        for (Group { first_in, before, state }, devices) in tallies.flat_map(Tally::iter) {
+            let column = match *state {
+                State::Ended(ending) => Column::Ended(ending),
+                State::Open { phase, since, seen_at } => self.column(Some(&Trial::like(phase, since)), None, Some(seen_at)),
+            };
+            self.add((*first_in, String::new(), before.clone()), column, devices);
+        }
+        for key in trials.into_iter().flat_map(|trials| &trials.crashing) {
+            self.add_device(health.device(&self.product.id, key).as_deref(), health.trial(self.release, key).as_deref(), "");
+        }
     }
+
+    fn add_devices(&mut self, attribute: Option<&str>) {
+        let Self { catalog, health, product, release, .. } = *self;
+        let membership = Membership::of(catalog, product);
+        let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
+            let known = device.known();
+            self.add_device(known.seen, trial, value_of(&membership, &known, attribute));
+        };
+        let mut attempts = health.attempts(release).peekable();
+        let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
+        let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.runs.as_ref() != Some(release);
+        // Both are in key order. Older builds stored attempts without a device once they had reached their limit of devices.
+        for device in Loaded::scan(catalog, health, &product.id, None) {
+            while let Some((key, trial)) = attempts.next_if(|(key, _)| *key < device.key) {
+                count(&find(&key), Some(&trial));
+            }
+            match attempts.next_if(|(key, _)| *key == device.key) {
+                Some((_, trial)) => count(&device, Some(&trial)),
+                None if device.known().seen.is_some_and(is_offered) => count(&device, None),
+                None => {}
+            }
+        }
+        attempts.for_each(|(key, trial)| count(&find(&key), Some(&trial)));
+    }
+
+    /// Of expired attempts and forgotten devices only the totals remain. Those without an outcome will not get one.
+    fn add_evicted(&mut self) {
+        for (stage, totals) in self.health.trials(self.release).into_iter().flat_map(|trials| trials.forgotten.iter()) {
+            let counts = self.counts.entry((stage, String::new(), None)).or_default();
+            counts.succeeded += totals.succeeded;
+            counts.failed += totals.failed.saturating_sub(totals.rolled_back);
+            counts.rolled_back += totals.rolled_back;
+            counts.silent += totals.running;
+        }
+    }
+
+    fn add_device(&mut self, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
+        let before = trial.map_or_else(|| seen?.runs.clone(), |trial| trial.before.clone());
+        let column = self.column(trial, seen.and_then(|seen| seen.offer_of(self.release)), seen.map(|seen| seen.at));
+        self.add((trial.and_then(|trial| trial.first_in), value.to_owned(), before), column, 1);
+    }
+
+    fn add(&mut self, row: (Option<u32>, String, Option<ReleaseId>), column: Column, devices: u64) {
+        let counts = self.counts.entry(row).or_default();
+        *match column {
+            Column::Ended(Ending::Succeeded) => &mut counts.succeeded,
+            Column::Ended(Ending::Failed) => &mut counts.failed,
+            Column::Ended(Ending::RolledBack) => &mut counts.rolled_back,
+            Column::Silent => &mut counts.silent,
+            Column::Open(Phase::Offered) => &mut counts.offered,
+            Column::Open(Phase::Downloading) => &mut counts.downloading,
+            Column::Open(Phase::Installing) => &mut counts.installing,
+        } += devices;
+    }
+
+    /// An adaptive gate takes precedence where it sees a failure that no outcome shows.
+    fn column(&self, trial: Option<&Trial>, offered_at: Option<Timestamp>, seen_at: Option<Timestamp>) -> Column {
+        let standing = self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, self.now));
+        let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
+        match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
+            Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
+            Some(ending) => Column::Ended(ending),
+            None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => Column::Silent,
+            None => Column::Open(trial.map_or(Phase::Offered, Trial::phase)),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Column {
+    Ended(Ending),
+    Silent,
+    Open(Phase),
 }

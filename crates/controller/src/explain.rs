@@ -113,7 +113,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         waits: Vec::new(),
         held: held::held(reports, &view, &counted).filter(|_| !round.freezes.stop(view.release(), now)),
         stages: stages(reports, &view),
-        crash_stats: health.crash_stats(release).cloned().unwrap_or_default(),
+        crash_stats: health.crash_stats(view.release(), now),
     };
     progress.waits = waits(&round, health, &view, &progress, &counted.stage);
     if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
@@ -159,7 +159,7 @@ fn cells(
 
 fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
     // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
-    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.devices > 0);
+    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.rows.attempts > 0);
     let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
     let outcomes = match ledger {
         Some(ledger) => ledger.summary().by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect(),
@@ -217,6 +217,8 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
     let mut waits = Vec::new();
     if tidegate_model::missing_files::is_held(round.catalog, &view.release().bundle) {
         waits.push("a missing file of its bundle: see `tidegate explain files-missing`".to_owned());
+    } else if let Some(hold) = round.catalog.holds().get(&crate::quota::hold_id(&view.release().id)) {
+        waits.push(format!("capacity: {}", hold.body.reason));
     } else if round.freezes.stop(view.release(), round.now) {
         waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
     }

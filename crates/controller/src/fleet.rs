@@ -8,7 +8,11 @@ use tidegate_eligibility::Membership;
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
 
+use crate::health::index::Term;
 use crate::health::{Health, Seen};
+
+/// A lookup costs about as much as scanning this many rows.
+const LOOKUP_COST_ROWS: u64 = 4;
 
 /// A device's record, and its last sighting as read from the evidence.
 pub(crate) struct Loaded<'a> {
@@ -31,8 +35,7 @@ impl<'a> Loaded<'a> {
         product: &'a ProductId,
         first: Option<DeviceKey>,
     ) -> impl Iterator<Item = Self> {
-        let records = catalog.devices().range((product.clone(), first.clone().unwrap_or_else(min_key))..);
-        let mut records = records.take_while(move |((of, _), _)| of == product).map(|(_, device)| &device.body).peekable();
+        let mut records = records(catalog, product, first.clone()).peekable();
         let mut seen = health.devices(product, first).peekable();
         std::iter::from_fn(move || {
             let order = match (records.peek(), seen.peek()) {
@@ -44,6 +47,24 @@ impl<'a> Loaded<'a> {
             let (key, seen) = if order.is_ge() { seen.next() } else { None }.unzip();
             Some(Self { key: key.or_else(|| Some(record?.key.clone()))?, record, seen })
         })
+    }
+
+    /// Like [`Self::scan`], but may leave out the unregistered devices that lack one of `terms`.
+    pub(crate) fn search(
+        catalog: &'a Catalog,
+        health: &'a Health,
+        product: &'a ProductId,
+        terms: impl Iterator<Item = Term> + 'a,
+        first: Option<DeviceKey>,
+    ) -> Box<dyn Iterator<Item = Self> + 'a> {
+        let indexed = health.devices_with(product, terms, first.clone()).filter(|_| has_few_records(catalog, health, product));
+        let Some(indexed) = indexed else { return Box::new(Self::scan(catalog, health, product, first)) };
+        let (mut indexed, mut registered) = (indexed.peekable(), records(catalog, product, first).peekable());
+        Box::new(std::iter::from_fn(move || {
+            let key = indexed.peek().into_iter().chain(registered.peek().map(|record| &record.key)).min()?.clone();
+            let _ = (indexed.next_if_eq(&key), registered.next_if(|record| record.key == key));
+            Some(Self::find(catalog, health, product, &key))
+        }))
     }
 
     pub(crate) fn known(&self) -> Known<'_> {
@@ -130,6 +151,22 @@ impl<'a> Fleet<'a> {
     pub(crate) fn devices(&self) -> impl Iterator<Item = Loaded<'a>> {
         Loaded::scan(self.catalog, self.health, &self.product.id, None)
     }
+}
+
+/// The records of a product in key order, from `first` on.
+pub(crate) fn records<'a>(
+    catalog: &'a Catalog,
+    product: &'a ProductId,
+    first: Option<DeviceKey>,
+) -> impl Iterator<Item = &'a Device> {
+    let records = catalog.devices().range((product.clone(), first.unwrap_or_else(min_key))..);
+    records.take_while(move |((of, _), _)| of == product).map(|(_, device)| &device.body)
+}
+
+/// Whether looking up each registered device of a product is cheaper than scanning all devices.
+pub(crate) fn has_few_records(catalog: &Catalog, health: &Health, product: &ProductId) -> bool {
+    let few = usize::try_from(health.usage(product).devices / LOOKUP_COST_ROWS).unwrap_or(usize::MAX);
+    records(catalog, product, None).nth(few).is_none()
 }
 
 /// The smallest valid key.

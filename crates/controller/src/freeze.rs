@@ -2,10 +2,11 @@
 
 use tidegate_model::{Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
 
+use crate::quota;
 use crate::rollout_view::RolloutView;
 
 /// True if this hold stops the rollouts of the release's cohort: a freeze of all of it, not of one bundle or of some devices.
-/// The hold on a bundle with missing files stops that bundle's rollouts too.
+/// The hold on a bundle with missing files stops that bundle's rollouts too, and so does the hold of a full fleet quota.
 fn stops(hold: &Hold, release: &Release) -> bool {
     let is_of_all = match &hold.scope {
         HoldScope::Product => true,
@@ -13,7 +14,9 @@ fn stops(hold: &Hold, release: &Release) -> bool {
         HoldScope::Device(_) | HoldScope::Selector(_) => false,
     };
     let lacks_files = hold.bundle.as_ref() == Some(&release.bundle) && hold.id == missing_files::hold_id(&release.bundle);
-    hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && (!hold.is_limited() || lacks_files)
+    let lacks_reports = hold.release.as_ref() == Some(&release.id) && hold.id == quota::hold_id(&release.id);
+    let is_of_rollout = !hold.is_limited() || lacks_files || lacks_reports;
+    hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && is_of_rollout
 }
 
 /// The freezes of a cluster.

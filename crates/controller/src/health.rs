@@ -6,32 +6,41 @@
 mod attribution;
 pub(crate) mod codes;
 mod crashes;
+mod digest;
 mod facts;
 mod ids;
+pub(crate) mod index;
 mod inference;
 mod layered;
 mod lookup;
+mod registers;
+mod removal;
 pub mod rows;
 mod running;
 mod seen;
 pub mod tables;
+pub(crate) mod tally;
 pub(crate) mod totals;
 pub(crate) mod trial;
+mod usage;
 mod version_counts;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, RolloutState,
-    Timestamp,
+    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, Timestamp,
 };
 
 pub use self::attribution::Attribution;
 pub use self::crashes::CrashStats;
+pub use self::registers::{Register, Written, register_owner};
+pub use self::removal::Finished;
 pub use self::running::ReportedRelease;
 pub(crate) use self::seen::Seen;
+pub use self::usage::Usage;
 pub use self::version_counts::VersionChange;
 
 use crate::event::{Event, EventKind, IngestResult, Sighting};
@@ -40,9 +49,12 @@ use crate::health::crashes::CrashComparison;
 use crate::health::facts::SeenFacts;
 use crate::health::ids::SeenIds;
 use crate::health::tables::{TableId, Tables};
-use crate::health::totals::{Counted, Totals};
+use crate::health::tally::Tally;
+use crate::health::totals::Totals;
 use crate::health::trial::{Baseline, Moment, Trial};
+use crate::health::usage::Sum;
 use crate::health::version_counts::VersionCounts;
+use crate::health::writes::ProductRows;
 use crate::limits;
 
 /// All attempts at one release.
@@ -51,30 +63,25 @@ pub(crate) struct Trials {
     product: ProductId,
     bundle: BundleId,
     pub(crate) table: TableId,
-    /// The number of rows in `table`.
-    pub(crate) devices: usize,
+    /// The size of `table`.
+    pub(crate) rows: Sum,
+    /// Its attempts by their progress, except those that are `crashing`.
+    pub(crate) tally: Tally,
+    pub(crate) crashing: OrdSet<DeviceKey>,
+    last_outcome_at: Option<Timestamp>,
     /// Codes of failures.
     codes: OrdMap<String, Reports>,
     /// Totals of `table`.
     totals: Totals,
     /// Totals of evicted attempts.
-    forgotten: Totals,
+    pub(crate) forgotten: Totals,
 }
 
 impl Trials {
     fn new(product: ProductId, bundle: BundleId, table: TableId) -> Self {
-        let (totals, forgotten) = (Totals::default(), Totals::default());
-        Self { product, bundle, table, devices: 0, codes: OrdMap::new(), totals, forgotten }
+        let (rows, tally, crashing, last_outcome_at, codes, totals, forgotten) = Default::default();
+        Self { product, bundle, table, rows, tally, crashing, last_outcome_at, codes, totals, forgotten }
     }
-}
-
-/// A release whose attempts no gate watches any more.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finished {
-    /// Its id.
-    pub release: ReleaseId,
-    /// Whether the release was deleted.
-    pub is_deleted: bool,
 }
 
 type LocalRollback = (ProductId, BundleId, DeviceKey);
@@ -84,12 +91,12 @@ type LocalRollback = (ProductId, BundleId, DeviceKey);
 pub struct Health {
     ids: SeenIds,
     tables: Tables,
-    device_tables: OrdMap<ProductId, TableId>,
-    seen_total: usize,
+    products: OrdMap<ProductId, ProductRows>,
+    /// The size of the shared registers.
+    shared: Sum,
     versions: VersionCounts,
     crashes: CrashComparison,
     trials: OrdMap<ReleaseId, Trials>,
-    trials_total: usize,
     pub(crate) roll_backs: OrdSet<LocalRollback>,
     /// Number of ingested events.
     arrivals: u64,
@@ -112,7 +119,7 @@ impl Health {
     pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
         let Sighting { product, device, runs, offered, .. } = sighting;
         let facts = SeenFacts::of(sighting);
-        let Some(mut seen) = self.touch(product, device, at, || facts.clone()) else { return };
+        let (old, mut seen) = self.touch(product, device, at, || facts.clone());
         if seen.facts != facts {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
             self.crashes.count(product, &facts, seen.runs.as_ref(), true);
@@ -122,7 +129,7 @@ impl Health {
         if offered.is_some() && *offered != seen.offered {
             (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
         }
-        self.put_device(product, device, seen);
+        self.put_device(product, device, old.as_deref(), Some(seen));
     }
 
     /// Whether a sighting is worth recording: the device is new, has changed, or was not seen for `interval_ms`.
@@ -145,9 +152,8 @@ impl Health {
             match change {
                 CatalogChange::Put(Object::Device(device)) => {
                     let (product, key) = (&device.body.product, &device.body.key);
-                    if let Some(seen) = self.touch(product, key, at, SeenFacts::default) {
-                        self.put_device(product, key, seen);
-                    }
+                    let (old, seen) = self.touch(product, key, at, SeenFacts::default);
+                    self.put_device(product, key, old.as_deref(), Some(seen));
                 }
                 CatalogChange::Put(Object::Release(release)) => self.record_gate(&release.body),
                 CatalogChange::Remove(ObjectRef::Release(release)) => {
@@ -181,48 +187,42 @@ impl Health {
 
     /// Ingests an event for the stage that is open at `at`. Its cell is determined later, from the device's current attributes.
     pub fn ingest(&mut self, catalog: &Catalog, event: &Event, at: Timestamp) -> IngestResult {
-        if self.is_full() {
-            let finished = self.finished(catalog);
-            self.forget(&finished);
-        }
         self.record(event, self.attribute(catalog, event, at).as_ref(), at)
     }
 
     /// Ingests an event that is already attributed.
     pub fn record(&mut self, event: &Event, about: Option<&Attribution>, at: Timestamp) -> IngestResult {
-        if !self.ids.note(&event.product, &event.event_id, at) {
+        let table = self.product_mut(&event.product).table;
+        if !self.ids.note(table, &event.product, &event.event_id, at) {
             return IngestResult::Duplicate;
         }
         self.arrivals += 1;
         // A device without a sighting is assumed to be in its release's cohort.
         let presumed = || SeenFacts::new(about.map(|about| ("cohort", about.cohort.as_str())).into_iter(), []);
-        let mut seen = self.touch(&event.product, &event.device, at, presumed);
-        let is_counted = self.record_attempt(event, about, seen.as_ref().and_then(|seen| seen.runs.as_ref()), at);
-        if let Some(seen) = &mut seen {
-            self.record_stability(event, seen, about, at);
-            if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
-                self.record_running(&event.product, seen, about.map(|about| &about.release), at);
-            }
+        let (old, mut seen) = self.touch(&event.product, &event.device, at, presumed);
+        let is_counted = self.record_attempt(event, about, &mut seen, at);
+        self.record_stability(event, &mut seen, about, at);
+        if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
+            self.record_running(&event.product, &mut seen, about.map(|about| &about.release), at);
         }
-        seen.into_iter().for_each(|seen| self.put_device(&event.product, &event.device, seen));
+        self.put_device(&event.product, &event.device, old.as_deref(), Some(seen));
         if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed }
     }
 
-    /// Updates the device's attempt, and returns whether the event counts for a stage. `runs` is the release before the event.
-    fn record_attempt(&mut self, event: &Event, about: Option<&Attribution>, runs: Option<&ReleaseId>, at: Timestamp) -> bool {
-        if event.kind.is_crash_or_restart() {
-            if let (None, Some(runs)) = (about, runs) {
-                self.record_unattributed_crash(event, runs, at);
-            }
-            return about.is_some_and(|about| about.stage.is_some() && self.record_trial(about, event, runs, at));
-        }
+    /// Updates the device's attempt, and returns whether the event counts for a stage. `seen` is its row before the event.
+    fn record_attempt(&mut self, event: &Event, about: Option<&Attribution>, seen: &mut Seen, at: Timestamp) -> bool {
         let bundle = about.map(|about| &about.bundle).or(event.bundle.as_ref());
         if let Some(bundle) = bundle.filter(|_| event.kind == EventKind::RolledBackLocally)
             && self.roll_backs.len() < limits::ROLL_BACKS_MAX
         {
             self.roll_backs.insert((event.product.clone(), bundle.clone(), event.device.clone()));
         }
-        about.is_some_and(|about| self.record_trial(about, event, runs, at) && about.stage.is_some())
+        match (about, event.kind.is_crash_or_restart()) {
+            (Some(about), is_crash) if !is_crash || about.stage.is_some() => self.record_trial(about, event, seen, at),
+            (None, true) => self.record_unattributed_crash(event, seen, at),
+            (Some(_) | None, _) => {}
+        }
+        about.is_some_and(|about| about.stage.is_some())
     }
 
     /// Number of ingested events.
@@ -236,12 +236,6 @@ impl Health {
         self.ids.advance(at);
     }
 
-    /// Number of event ids retained for deduplication.
-    #[must_use]
-    pub fn ids_remembered(&self) -> usize {
-        self.ids.len()
-    }
-
     /// An operator cleared the device's failures and local roll-back of the bundle: it may try again.
     pub fn clear(&mut self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) {
         self.roll_backs.remove(&(product.clone(), bundle.clone(), device.clone()));
@@ -252,18 +246,21 @@ impl Health {
             .map(|(release, _)| release.clone())
             .collect();
         for release in about {
-            if let Some((trial, trials)) = self.trial(&release, device).zip(self.trials.get_mut(&release)) {
+            if let Some(trial) = self.trial(&release, device) {
                 let mut cleared = Trial::clone(&trial);
                 cleared.clear_failures();
-                trials.totals.note(Counted::of(&trial), Counted::of(&cleared));
-                self.tables.put_attempt(trials.table, device, cleared);
+                self.put_attempt_and_device(product, (&release, device), Some(&trial), cleared);
             }
-            self.failed_trials.remove(&(release, device.clone()));
         }
     }
 
     pub(crate) fn device_table(&self, product: &ProductId) -> Option<TableId> {
-        self.device_tables.get(product).copied()
+        self.products.get(product).map(|rows| rows.table)
+    }
+
+    /// The devices that were offered a release and have not tried it.
+    pub(crate) fn offers(&self, product: &ProductId, release: &ReleaseId) -> Option<&Tally> {
+        self.products.get(product)?.offers.get(release)
     }
 
     pub(crate) fn device(&self, product: &ProductId, device: &DeviceKey) -> Option<Arc<Seen>> {
@@ -292,32 +289,20 @@ impl Health {
         self.trials.get(release).map(|trials| self.tables.attempts.range(trials.table, None)).into_iter().flatten()
     }
 
-    /// The device's row as of a contact at `at`, which the caller must put back. A new device gets the `presumed` facts, or `None` at
-    /// the limit of devices.
+    /// The device's row, and a copy as of a contact at `at`, which the caller must put. A new device gets the `presumed` facts.
     fn touch(
         &mut self,
         product: &ProductId,
         device: &DeviceKey,
         at: Timestamp,
         presumed: impl FnOnce() -> SeenFacts,
-    ) -> Option<Seen> {
-        if let Some(seen) = self.device(product, device) {
-            return Some(Seen { at: seen.at.max(at), ..Arc::unwrap_or_clone(seen) });
-        }
-        (self.seen_total < limits::SIGHTINGS_MAX).then(|| {
-            self.seen_total += 1;
+    ) -> (Option<Arc<Seen>>, Seen) {
+        let Some(old) = self.device(product, device) else {
             self.versions.note(product, None, None, at);
-            Seen { at, facts: presumed(), runs: None, offered: None, offered_at: None, crashed_at: None }
-        })
-    }
-
-    fn put_device(&mut self, product: &ProductId, device: &DeviceKey, seen: Seen) {
-        let table = self.ensure_device_table(product);
-        self.tables.put_device(table, device, seen);
-    }
-
-    fn ensure_device_table(&mut self, product: &ProductId) -> TableId {
-        self.device_table(product).unwrap_or_else(|| *self.device_tables.entry(product.clone()).or_insert(self.tables.create()))
+            return (None, Seen::new(at, presumed()));
+        };
+        let seen = Seen { at: old.at.max(at), ..Seen::clone(&old) };
+        (Some(old), seen)
     }
 
     /// Records crashes, restarts and uptime.
@@ -335,18 +320,21 @@ impl Health {
     }
 
     /// A crash that names no release belongs to the one that the device runs.
-    fn record_unattributed_crash(&mut self, event: &Event, runs: &ReleaseId, at: Timestamp) {
-        if let Some((trial, trials)) = self.trial(runs, &event.device).zip(self.trials.get(runs)) {
-            let mut trial = Arc::unwrap_or_clone(trial);
+    fn record_unattributed_crash(&mut self, event: &Event, seen: &mut Seen, at: Timestamp) {
+        let Some(runs) = seen.runs.clone() else { return };
+        if let Some(old) = self.trial(&runs, &event.device) {
+            let mut trial = Trial::clone(&old);
             trial.ingest((event.kind, &event.code), event.at, Moment { at, arrival: self.arrivals }, None);
-            self.tables.put_attempt(trials.table, &event.device, trial);
+            self.put_attempt((&runs, &event.device), Some(&old), Some(trial), Some(seen));
         }
     }
 
-    /// Reported crashes, restarts and uptime of a release.
-    #[must_use]
-    pub fn crash_stats(&self, release: &ReleaseId) -> Option<&CrashStats> {
-        self.crashes.stats.get(release)
+    /// Reported crashes and restarts of a release. If devices report no uptime, the time since they installed it is used.
+    pub(crate) fn crash_stats(&self, release: &Release, now: Timestamp) -> CrashStats {
+        let stats = self.crashes.stats.get(&release.id).cloned().unwrap_or_default();
+        let installed_minutes = self.versions.device_minutes(&release.product, &release.id, now);
+        let is_reported = stats.run_minutes > 0 || stats.crashes + stats.restarts == 0;
+        CrashStats { run_minutes: if is_reported { stats.run_minutes } else { installed_minutes }, ..stats }
     }
 
     /// True if, after `since`, devices on the release crashed and restarted more than similar devices.
@@ -363,52 +351,20 @@ impl Health {
         }
     }
 
-    /// Adds an event to its attempt; false if that is new and the limit of attempts is reached.
-    fn record_trial(&mut self, about: &Attribution, event: &Event, runs: Option<&ReleaseId>, at: Timestamp) -> bool {
-        let known = self.trial(&about.release, &event.device);
-        let is_known = known.is_some();
-        if !is_known && self.is_full() {
-            return false;
-        }
-        let new = || Trial::new(about.stage, runs.filter(|runs| **runs != about.release).cloned());
-        let mut trial = known.map_or_else(new, Arc::unwrap_or_clone);
+    /// Adds an event to its attempt.
+    fn record_trial(&mut self, about: &Attribution, event: &Event, seen: &mut Seen, at: Timestamp) {
+        let old = self.trial(&about.release, &event.device);
+        let new = || Trial::new(about.stage, seen.runs.clone().filter(|runs| *runs != about.release));
+        let mut trial = old.as_deref().cloned().unwrap_or_else(new);
         let new = || Trials::new(event.product.clone(), about.bundle.clone(), self.tables.create());
         let trials = self.trials.entry(about.release.clone()).or_insert_with(new);
         let moment = Moment { at, arrival: self.arrivals };
-        let before = Counted::of(&trial);
         trial.ingest((event.kind, &event.code), event.at, moment, about.stage);
-        trials.totals.note(before, Counted::of(&trial));
-        if !is_known {
-            trials.devices += 1;
-            self.trials_total += 1;
+        let has_code = event.kind.ending().is_some_and(crate::event::Ending::is_failure) && !event.code.is_empty();
+        if has_code && (trials.codes.contains_key(&event.code) || trials.codes.len() < limits::CODES_MAX) {
+            trials.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment)).ingest(&event.device, about.stage);
         }
-        if let Some(last) = trial.last_failure().filter(|_| event.kind.ending().is_some_and(crate::event::Ending::is_failure)) {
-            self.failed_trials.insert((about.release.clone(), event.device.clone()), last);
-            if !event.code.is_empty() && (trials.codes.contains_key(&event.code) || trials.codes.len() < limits::CODES_MAX) {
-                let reports = trials.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment));
-                reports.ingest(&event.device, about.stage);
-            }
-        }
-        self.tables.put_attempt(trials.table, &event.device, trial);
-        true
-    }
-
-    /// Whether the limit of attempts is reached.
-    #[must_use]
-    pub fn is_full(&self) -> bool {
-        self.trials_total >= limits::TRIALS_MAX
-    }
-
-    /// Releases whose attempts no gate watches any more.
-    #[must_use]
-    pub fn finished(&self, catalog: &Catalog) -> Vec<Finished> {
-        let finished = |(release, trials): (&ReleaseId, &Trials)| {
-            let state = catalog.releases().get(release).map(|release| release.body.rollout.state);
-            let is_watched = matches!(state, Some(RolloutState::Active | RolloutState::Paused));
-            let is_deleted = state.is_none();
-            (is_deleted || !is_watched && trials.devices > 0).then(|| Finished { release: release.clone(), is_deleted })
-        };
-        self.trials.iter().filter_map(finished).collect()
+        self.put_attempt((&about.release, &event.device), old.as_deref(), Some(trial), Some(seen));
     }
 
     /// Outcomes by the stage in which each device started; `None` if no stage was open.
@@ -419,26 +375,6 @@ impl Health {
             counted.iter().for_each(|(stage, counted)| all.add(stage, counted));
         }
         all.iter().map(|(stage, counted)| (stage, *counted)).collect()
-    }
-
-    /// Evicts the attempts at these releases. Totals and failure codes are retained while the release exists, so that its codes
-    /// are not new problems of the next release.
-    pub fn forget(&mut self, finished: &[Finished]) {
-        for Finished { release, is_deleted } in finished {
-            let Some(mut trials) = self.trials.remove(release) else { continue };
-            self.trials_total -= trials.devices;
-            self.tables.attempts.retain(trials.table, |_| false);
-            if *is_deleted {
-                self.crashes.stats.remove(release);
-            } else {
-                (trials.table, trials.devices) = (self.tables.create(), 0);
-                let totals = std::mem::take(&mut trials.totals);
-                totals.iter().for_each(|(stage, counted)| trials.forgotten.add(stage, counted));
-                self.trials.insert(release.clone(), trials);
-            }
-            self.failed_trials =
-                self.failed_trials.iter().filter(|((of, _), _)| of != release).map(|(key, last)| (key.clone(), *last)).collect();
-        }
     }
 
     /// New problems of a release, in the order of their codes.

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::fleet::{Known, Loaded};
+use crate::fleet::{Known, Loaded, has_few_records, records};
 use crate::health::Health;
+use crate::health::index::Term;
 
 /// A registered device, or one that was seen.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +40,12 @@ pub struct DeviceFilter {
 }
 
 impl DeviceFilter {
+    /// What an unregistered device must have reported. Its cohort may also come from a rule.
+    fn terms(&self) -> impl Iterator<Item = Term> {
+        let attributes = self.attributes.iter().filter(|(name, _)| *name != "cohort");
+        attributes.map(|(name, value)| Term::attribute(name, value)).chain(self.tags.iter().map(|tag| Term::tag(tag)))
+    }
+
     fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>) -> bool {
         let has = |(name, value): (&String, &String)| match name.as_str() {
             "cohort" => cohort.is_some_and(|cohort| cohort.as_str() == value),
@@ -69,7 +76,7 @@ pub fn known_devices<'a>(
     filter: &'a DeviceFilter,
 ) -> impl Iterator<Item = Scanned> + 'a {
     let membership = Membership::of(catalog, product);
-    let devices = Loaded::scan(catalog, health, &product.id, last.cloned());
+    let devices = Loaded::search(catalog, health, &product.id, filter.terms(), last.cloned());
     devices.skip_while(move |device| Some(&device.key) == last).map(move |loaded| {
         let known = loaded.known();
         let cohort = membership.cohort(known.record, &known);
@@ -95,8 +102,15 @@ pub fn count_versions(
     product: &Product,
     attribute: Option<&str>,
 ) -> BTreeMap<(Option<ReleaseId>, String), u64> {
-    let membership = Membership::of(catalog, product);
     let mut counts = BTreeMap::new();
+    if attribute.is_none() && has_few_records(catalog, health, &product.id) {
+        counts.extend(health.current_versions(&product.id).map(|(runs, devices)| ((runs.cloned(), String::new()), devices)));
+        for _ in records(catalog, &product.id, None).filter(|record| health.device(&product.id, &record.key).is_none()) {
+            *counts.entry((None, String::new())).or_default() += 1;
+        }
+        return counts;
+    }
+    let membership = Membership::of(catalog, product);
     for loaded in Loaded::scan(catalog, health, &product.id, None) {
         let known = loaded.known();
         let runs = known.seen.and_then(|seen| seen.runs.clone());

@@ -4,6 +4,7 @@
 //! A ledger is rebuilt when its rules change, such as when a stage opens. All rebuilds of a product share one scan of its devices.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
 
@@ -11,6 +12,7 @@ use crate::diff::{changed_keys, changed_members};
 use crate::fleet::{Fleet, Loaded};
 use crate::health::Health;
 use crate::health::tables::{Changes, TableId};
+use crate::health::trial::Trial;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
@@ -58,6 +60,7 @@ impl Ledgers {
             let Some(new) = Fleet::of(catalog, health, product) else { continue };
             let old = Fleet::of(&previous.catalog, &previous.health, product)
                 .filter(|old| old.has_same_cohorts(&new))
+                .filter(|old| old.health.device_table(product).is_none_or(|table| Some(table) == health.device_table(product)))
                 .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
@@ -95,13 +98,20 @@ impl Ledgers {
 }
 
 impl Tracked {
-    /// Adds or removes the device as `fleet` has it. `cohort` is its cohort there.
-    fn apply(&mut self, fleet: &Fleet<'_>, release: &Release, device: &Loaded<'_>, cohort: Option<&CohortId>, change: Change) {
-        let (known, trial) = (device.known(), fleet.health.trial(&release.id, &device.key));
+    /// Adds or removes a device, with its cohort and its attempt.
+    fn apply(
+        &mut self,
+        release: &Release,
+        device: &Loaded<'_>,
+        cohort: Option<&CohortId>,
+        trial: Option<&Trial>,
+        change: Change,
+    ) {
+        let known = device.known();
         let row = DeviceRow {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
-            trial: trial.as_deref(),
+            trial,
             is_on_roster: release.rollout.admitted.contains(known.key),
             is_dismissed: release.rollout.dismissed.contains(known.key),
         };
@@ -121,25 +131,30 @@ fn build(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<'_>) -> u64 {
         return 0;
     }
     let mut rows = 0;
-    let mut by_cohort: BTreeMap<&CohortId, Vec<(&Release, &mut Tracked)>> = BTreeMap::new();
+    let mut by_cohort: BTreeMap<&CohortId, Vec<_>> = BTreeMap::new();
     for (id, tracked) in ledgers {
         let release = fleet.release(id);
-        for (key, _) in fleet.health.attempts(id) {
-            let device = fleet.find(&key);
-            let cohort = fleet.cohort_of(&device.known());
-            if cohort != Some(&release.cohort) {
-                tracked.apply(fleet, release, &device, cohort, Change::Add);
-            }
-            rows += 1;
-        }
-        by_cohort.entry(&release.cohort).or_default().push((release, tracked));
+        by_cohort.entry(&release.cohort).or_default().push((release, tracked, fleet.health.attempts(id).peekable()));
     }
+    let add_outsider = |release, tracked: &mut Tracked, (key, trial): (DeviceKey, Arc<Trial>)| {
+        let device = fleet.find(&key);
+        tracked.apply(release, &device, fleet.cohort_of(&device.known()), Some(&trial), Change::Add);
+    };
+    // Devices and attempts are both in key order, so only the devices outside a release's cohort need a lookup.
     for device in fleet.devices() {
         let cohort = fleet.cohort_of(&device.known());
-        for (release, tracked) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
-            tracked.apply(fleet, release, &device, cohort, Change::Add);
+        for (release, tracked, attempts) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
+            while let Some(attempt) = attempts.next_if(|(key, _)| *key < device.key) {
+                add_outsider(*release, tracked, attempt);
+            }
+            let trial = attempts.next_if(|(key, _)| *key == device.key).map(|(_, trial)| trial);
+            tracked.apply(release, &device, cohort, trial.as_deref(), Change::Add);
         }
         rows += 1;
+    }
+    for (release, tracked, attempts) in by_cohort.into_values().flatten() {
+        attempts.for_each(|attempt| add_outsider(release, tracked, attempt));
+        rows += tracked.outsiders.len() as u64;
     }
     rows
 }
@@ -188,7 +203,7 @@ fn apply_changes<'a>(
         for index in indexes {
             let (id, tracked) = &mut ledgers[index];
             for (fleet, cohort, device, change) in &versions {
-                tracked.apply(fleet, fleet.release(id), device, *cohort, *change);
+                tracked.apply(fleet.release(id), device, *cohort, fleet.health.trial(id, key).as_deref(), *change);
             }
         }
     }

@@ -6,12 +6,8 @@ use tidegate_model::Span;
 pub const EVENT_ID_DAYS: u16 = 30;
 /// Keys of changed devices and attempts that are retained. A controller that falls further behind reads all devices again.
 pub const ROW_CHANGES_MAX: usize = 1 << 19;
-/// Seen devices over all products. At the limit, new devices are not recorded and cannot join a roster.
-pub const SIGHTINGS_MAX: usize = 4_000_000;
 /// Attributes, and tags, stored per sighting; the rest is ignored.
 pub const SIGHTED_FACTS_MAX: usize = 64;
-/// Stored attempts. At the limit, those of finished releases are evicted; if there are none, new attempts are not counted.
-pub const TRIALS_MAX: usize = 6_000_000;
 /// A device's timestamp that is further ahead is replaced by the ingestion time.
 pub const CLOCK_AHEAD_MAX: Span = Span::from_days(1);
 /// A device's timestamp that is further behind is replaced by the ingestion time.
@@ -106,3 +102,23 @@ pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
 pub const STALL_RATES: (f64, f64) = (0.05, 0.2);
 /// Probability that stalled devices at the tolerated rate keep a stage from growing and passing.
 pub const STALL_FALSE_ALARMS: f64 = 0.05;
+/// Bytes of a register with its key. A larger one is not written. This is a part of the event log's format.
+pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
+/// The percentage of its quota from which a product's heartbeats are refused, and the attempts at its finished releases are evicted.
+pub const QUOTA_HEARTBEATS_PERCENT: u64 = 80;
+/// The percentage of its quota below which a product's rollouts continue.
+pub const QUOTA_RESUME_PERCENT: u64 = 85;
+/// The percentage of its quota from which a product takes only outcomes, and its rollouts are held.
+pub const QUOTA_REPORTS_PERCENT: u64 = 90;
+/// A product with at most this many devices has its outcomes counted by a scan, with exact times.
+pub const TALLY_EXACT_DEVICES_MAX: u64 = 10_000;
+/// In a larger one, a device that misses its deadline is reported as silent up to this much later.
+pub const TALLY_PROGRESS_BUCKET: Span = Span::from_secs(60);
+/// In a larger one, a device that stops checking is reported as silent up to this much later.
+pub const TALLY_SEEN_BUCKET: Span = Span::from_secs(15 * 60);
+/// Devices with an attribute value or a tag from which it is no longer indexed.
+pub const INDEX_COMMON_DEVICES: u32 = 4_096;
+/// Attribute names of a product whose values are counted. Those of others are always indexed.
+pub const INDEX_NAMES_MAX: usize = 64;
+/// Values of one attribute that are counted. Others are always indexed.
+pub const INDEX_VALUES_MAX: usize = 1_024;

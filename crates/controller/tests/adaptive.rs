@@ -12,7 +12,7 @@ use crate::support::{ADVANCE, HOUR, Runner, START, domains, event, percent, rele
 const BAKE: Span = Span::from_secs(HOUR);
 const PAUSED: &str = "Paused canary - GATE_FAILED";
 
-fn gate() -> Gate {
+pub fn gate() -> Gate {
     let sequential_test = Some(SequentialTest { tolerate: share(1), stop: share(10) });
     Gate { bake: BAKE, deadline: Some(BAKE), sequential_test, adaptive: true, ..Gate::default() }
 }

@@ -13,7 +13,7 @@ fn rows(health: &Health) -> Vec<HealthRow> {
     health.rows().collect()
 }
 
-fn restored(health: &Health) -> Health {
+pub fn restored(health: &Health) -> Health {
     let mut restored = Health::new();
     rows(health).into_iter().for_each(|row| restored.restore(row).unwrap());
     restored
@@ -54,16 +54,20 @@ proptest! {
                 match action {
                     0 => health.forget(&[Finished { release: release_id("r1"), is_deleted: what.5 }]),
                     1 => health.clear(&os(), &key(&format!("d{}", what.1)), &runner.release("r1").bundle),
+                    2 | 3 => health.remove_devices(&os(), &[key(&format!("d{}", what.0 % 8))], None, after(day * 86_400)),
+                    4 if what.0 < 10 => health.remove_product(&os()),
                     _ => {}
                 }
             }
             if action % 3 == 0 {
                 store.compact(&stored);
                 store.flush(&mut stored);
-                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(_) | HealthRow::Seen(_) | HealthRow::Trial(..));
+                let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(..) | HealthRow::Seen(_) | HealthRow::Trial(..));
                 prop_assert_eq!((stored.unstored_bytes(), store.compact(&stored)), (0, rows(&plain).iter().filter(is_large).count()));
             }
             prop_assert_eq!(stored.ids_remembered(), plain.ids_remembered());
+            let derived = |health: &Health| (health.usage(&os()), health.digest());
+            prop_assert_eq!(derived(&stored), derived(&restored(&plain)));
             snapshots.push((stored.clone(), rows(&plain)));
         }
         for (snapshot, expected) in snapshots {
@@ -179,8 +183,9 @@ fn totals_survive_the_eviction_of_attempts() {
     assert_eq!((sum(|of| of.attempted), sum(|of| of.succeeded), sum(|of| of.running)), (6, 4, 1));
     assert_eq!((sum(|of| of.failed), sum(|of| of.rolled_back)), (1, 1));
     runner.act("r1", WITHDRAW);
-    let finished = runner.health.finished(runner.state.catalog());
-    runner.health.forget(&finished);
+    runner.health.remove_devices(&os(), &[key("d3")], None, runner.now);
+    assert_eq!(runner.health.outcomes(&release_id("r1")), outcomes);
+    runner.health.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
     assert_eq!(runner.health.outcomes(&release_id("r1")), outcomes);
     assert_eq!(restored(&runner.health).outcomes(&release_id("r1")), outcomes);
 }

@@ -14,6 +14,8 @@ mod life;
 mod missing_files;
 mod outcomes;
 mod problems;
+mod queries;
+mod quotas;
 mod rosters;
 mod support;
 mod verdicts;

@@ -3,6 +3,8 @@
 //! A problem is new if its code was reported for this release before any other release of the product. It stays new if another
 //! release reports it later, so the result does not depend on the time of the query.
 
+use std::collections::BTreeSet;
+
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::DeviceKey;
 
@@ -34,7 +36,15 @@ impl Reports {
         }
     }
 
-    /// Empty exactly if the code was not reported while this stage was open.
+    /// The same count, without the names of these devices.
+    pub(super) fn without(&self, devices: &BTreeSet<&DeviceKey>) -> Self {
+        let others = |reporters: &OrdSet<DeviceKey>| reporters.iter().filter(|key| !devices.contains(key)).cloned().collect();
+        let reporters =
+            self.reporters.iter().map(|(stage, reporters)| -> (u32, OrdSet<DeviceKey>) { (*stage, others(reporters)) });
+        Self { reporters: reporters.collect(), ..*self }
+    }
+
+    /// Empty if no device that is still known reported the code while this stage was open.
     pub(crate) fn reporters_in(&self, stage: u32) -> impl Iterator<Item = &DeviceKey> {
         self.reporters.get(&stage).into_iter().flatten()
     }

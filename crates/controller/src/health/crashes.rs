@@ -66,6 +66,10 @@ impl CrashComparison {
         }
     }
 
+    pub(super) fn remove_product(&mut self, product: &ProductId) {
+        self.running = std::mem::take(&mut self.running).into_iter().filter(|((of, _), _)| of != product).collect();
+    }
+
     /// Adds a report to the release's totals.
     pub(super) fn add_totals(&mut self, runs: &ReleaseId, kind: EventKind, run_minutes: u32) {
         let stats = self.stats.entry(runs.clone()).or_default();

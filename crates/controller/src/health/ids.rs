@@ -1,8 +1,10 @@
 //! Event ids, retained for deduplication.
 //!
 //! An entry is a 14-byte hash of product and id, plus the day. Among 10^8 ids, the probability of a collision is 10^-18.
+//!
+//! Each product has a table. Snapshots of format 1 do not name the product, so their ids are in the shared table until they expire.
 
-use imbl::OrdMap;
+use imbl::{OrdMap, OrdSet};
 use tidegate_model::{Digest, ProductId, Timestamp};
 
 use super::layered::{Layered, TableId};
@@ -10,9 +12,6 @@ use crate::limits::EVENT_ID_DAYS;
 
 const HASH_BYTES: usize = 14;
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
-
-/// All ids are in one table.
-const TABLE: TableId = TableId(0);
 
 /// The hash of a product and an event id.
 pub type IdHash = [u8; HASH_BYTES];
@@ -22,8 +21,10 @@ pub type IdHash = [u8; HASH_BYTES];
 pub(super) struct SeenIds {
     /// It may contain expired ids.
     pub(super) days: Layered<IdHash, u16>,
-    /// The number of ids of each day.
-    counts: OrdMap<u16, usize>,
+    /// The number of ids of each table and day that have not expired.
+    counts: OrdMap<TableId, OrdMap<u16, u64>>,
+    /// Deleted products, whose ids in the shared table no longer count. Another node may have had them in the product's table.
+    pub(super) deleted: OrdSet<ProductId>,
     today: u16,
 }
 
@@ -39,9 +40,9 @@ fn hash(product: &ProductId, event_id: &str) -> IdHash {
 }
 
 impl SeenIds {
-    /// The number of ids that have not expired.
-    pub(super) fn len(&self) -> usize {
-        self.counts.range(self.first_live_day()..).map(|(_, count)| count).sum()
+    /// The number of a table's ids that have not expired.
+    pub(super) fn count(&self, table: TableId) -> u64 {
+        self.counts.get(&table).map_or(0, |days| days.values().sum())
     }
 
     pub(super) fn first_live_day(&self) -> u16 {
@@ -49,34 +50,57 @@ impl SeenIds {
     }
 
     /// Records an id; false if it is a duplicate within the retention period.
-    pub(super) fn note(&mut self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
+    pub(super) fn note(&mut self, table: TableId, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
         self.advance(at);
         let hash = hash(product, event_id);
-        let is_new = self.days.get(TABLE, &hash).is_none_or(|day| day < self.first_live_day());
-        if is_new {
-            self.insert(hash, self.today);
+        let is_in = |table| {
+            self.counts.contains_key(&table) && self.days.get(table, &hash).is_some_and(|day| day >= self.first_live_day())
+        };
+        let is_duplicate = is_in(table) || (is_in(TableId::SHARED) && !self.deleted.contains(product));
+        if !is_duplicate {
+            self.insert(table, hash, self.today);
         }
-        is_new
+        !is_duplicate
     }
 
     /// Expires the ids that are too old at `at`.
     pub(super) fn advance(&mut self, at: Timestamp) {
-        self.today = self.today.max(day_of(at));
+        if day_of(at) <= self.today {
+            return;
+        }
+        self.today = day_of(at);
         let first = self.first_live_day();
-        if self.counts.get_min().is_some_and(|(oldest, _)| *oldest < first) {
-            self.counts = self.counts.range(first..).map(|(day, count)| (*day, *count)).collect();
-            self.days.retain(TABLE, |day| *day >= first);
+        for (table, days) in std::mem::take(&mut self.counts) {
+            let live: OrdMap<u16, u64> = days.range(first..).map(|(day, count)| (*day, *count)).collect();
+            if live.len() < days.len() {
+                self.days.retain(table, |day| day.is_some_and(|day| *day >= first));
+            }
+            self.counts.extend((!live.is_empty()).then_some((table, live)));
+        }
+        if !self.counts.contains_key(&TableId::SHARED) {
+            self.deleted.clear();
         }
     }
 
-    fn insert(&mut self, hash: IdHash, day: u16) {
-        self.days.insert(TABLE, hash, day);
-        *self.counts.entry(day).or_default() += 1;
+    /// Forgets the ids of a product.
+    pub(super) fn remove(&mut self, table: Option<TableId>, product: &ProductId) {
+        if let Some(table) = table {
+            self.counts.remove(&table);
+            self.days.retain(table, |_| false);
+        }
+        if self.counts.contains_key(&TableId::SHARED) {
+            self.deleted.insert(product.clone());
+        }
     }
 
-    /// Those that have not expired, as 16 bytes each: hash and day.
-    pub(super) fn rows(&self) -> impl Iterator<Item = [u8; HASH_BYTES + 2]> {
-        self.days.range(TABLE, None).filter(|(_, day)| *day >= self.first_live_day()).map(|(hash, day)| {
+    fn insert(&mut self, table: TableId, hash: IdHash, day: u16) {
+        self.days.put(table, hash, Some(day));
+        *self.counts.entry(table).or_default().entry(day).or_default() += 1;
+    }
+
+    /// Those of a table that have not expired, as 16 bytes each: hash and day.
+    pub(super) fn rows(&self, table: TableId) -> impl Iterator<Item = [u8; HASH_BYTES + 2]> {
+        self.days.range(table, None).filter(|(_, day)| *day >= self.first_live_day()).map(|(hash, day)| {
             let mut row = [0; HASH_BYTES + 2];
             row[..HASH_BYTES].copy_from_slice(&hash);
             row[HASH_BYTES..].copy_from_slice(&day.to_be_bytes());
@@ -84,11 +108,11 @@ impl SeenIds {
         })
     }
 
-    pub(super) fn restore(&mut self, row: &[u8; HASH_BYTES + 2]) {
+    pub(super) fn restore(&mut self, table: TableId, row: &[u8; HASH_BYTES + 2]) {
         let (hash, day) = row.split_first_chunk::<HASH_BYTES>().expect("a row is longer");
         let day = u16::from_be_bytes(day.first_chunk().copied().expect("two bytes are left"));
         self.today = self.today.max(day);
-        self.insert(*hash, day);
+        self.insert(table, *hash, day);
     }
 }
 
@@ -96,6 +120,8 @@ impl SeenIds {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    const OS: TableId = TableId(1);
 
     fn on_day(day: i64) -> Timestamp {
         Timestamp::from_millis(day * DAY_MS + 7)
@@ -105,22 +131,34 @@ mod tests {
     fn an_id_counts_once_in_thirty_days_and_within_its_product() {
         let (os, app) = (ProductId::new("os").unwrap(), ProductId::new("app").unwrap());
         let mut ids = SeenIds::default();
-        assert!(ids.note(&os, "e1", on_day(20_000)));
-        assert!(ids.note(&app, "e1", on_day(20_000)));
-        assert!(!ids.note(&os, "e1", on_day(20_030)));
-        assert!(ids.note(&os, "e1", on_day(20_031)), "whoever repeats it later counts again");
-        assert!(!ids.note(&os, "e1", on_day(20_032)), "and once from then on");
+        assert!(ids.note(OS, &os, "e1", on_day(20_000)));
+        assert!(ids.note(TableId(2), &app, "e1", on_day(20_000)));
+        assert!(!ids.note(OS, &os, "e1", on_day(20_030)));
+        assert!(ids.note(OS, &os, "e1", on_day(20_031)), "whoever repeats it later counts again");
+        assert!(!ids.note(OS, &os, "e1", on_day(20_032)), "and once from then on");
     }
 
     #[test]
     fn expired_ids_are_not_counted_or_listed_and_take_no_memory() {
         let os = ProductId::new("os").unwrap();
         let mut ids = SeenIds::default();
-        (0..1_000).for_each(|number| assert!(ids.note(&os, &format!("e{number}"), on_day(20_000 + number / 750))));
+        (0..1_000).for_each(|number| assert!(ids.note(OS, &os, &format!("e{number}"), on_day(20_000 + number / 750))));
         let all_bytes = ids.days.unstored_bytes();
         for (day, left) in [(20_030, 1_000), (20_031, 250), (20_032, 0)] {
             ids.advance(on_day(day));
-            assert_eq!((ids.len(), ids.rows().count(), ids.days.unstored_bytes()), (left, left, all_bytes * left / 1_000));
+            assert_eq!((ids.count(OS), ids.rows(OS).count()), (left as u64, left));
+            assert_eq!(ids.days.unstored_bytes(), all_bytes * left / 1_000);
         }
+    }
+
+    #[test]
+    fn ids_without_a_product_are_duplicates_until_their_product_is_deleted() {
+        let os = ProductId::new("os").unwrap();
+        let (mut old, mut ids) = (SeenIds::default(), SeenIds::default());
+        old.note(OS, &os, "e1", on_day(20_000));
+        old.rows(OS).for_each(|row| ids.restore(TableId::SHARED, &row));
+        assert!(!ids.note(OS, &os, "e1", on_day(20_001)));
+        ids.remove(Some(OS), &os);
+        assert!(ids.note(TableId(2), &os, "e1", on_day(20_001)));
     }
 }

@@ -10,6 +10,11 @@ use imbl::OrdMap;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TableId(pub u64);
 
+impl TableId {
+    /// The rows that belong to no product. It is never dropped.
+    pub(super) const SHARED: Self = Self(0);
+}
+
 /// An immutable view of stored tables. A read that fails returns no rows, and clears [`Self::is_intact`].
 pub trait StoredTables<K, V>: Send + Sync {
     /// One row.
@@ -30,7 +35,8 @@ pub(super) trait Weight {
 /// A clone is a cheap snapshot.
 #[derive(Clone)]
 pub(super) struct Layered<K, V> {
-    unstored: OrdMap<TableId, OrdMap<K, V>>,
+    /// `None` marks a deleted row.
+    unstored: OrdMap<TableId, OrdMap<K, Option<V>>>,
     unstored_bytes: usize,
     stored: Option<Arc<dyn StoredTables<K, V>>>,
 }
@@ -38,14 +44,15 @@ pub(super) struct Layered<K, V> {
 impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
     pub(super) fn get(&self, table: TableId, key: &K) -> Option<V> {
         let unstored = self.unstored.get(&table).and_then(|rows| rows.get(key));
-        unstored.cloned().or_else(|| self.stored.as_ref()?.get(table, key))
+        unstored.cloned().unwrap_or_else(|| self.stored.as_ref()?.get(table, key))
     }
 
-    pub(super) fn insert(&mut self, table: TableId, key: K, value: V) {
+    /// Writes a row, or deletes it.
+    pub(super) fn put(&mut self, table: TableId, key: K, value: Option<V>) {
         let key_bytes = key.bytes();
-        self.unstored_bytes += key_bytes + value.bytes();
+        self.unstored_bytes += key_bytes + bytes_of(value.as_ref());
         let replaced = self.unstored.entry(table).or_default().insert(key, value);
-        self.unstored_bytes -= replaced.map_or(0, |value| key_bytes + value.bytes());
+        self.unstored_bytes -= replaced.map_or(0, |value| key_bytes + bytes_of(value.as_ref()));
     }
 
     /// The rows from `first` on, or all of them, in key order.
@@ -53,29 +60,31 @@ impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
         let mut stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref())).into_iter().flatten().peekable();
         let bounds = (first.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Included), std::ops::Bound::Unbounded);
         let mut unstored = self.unstored.get(&table).map(|rows| rows.range(bounds)).into_iter().flatten().peekable();
-        std::iter::from_fn(move || {
+        let merged = std::iter::from_fn(move || {
             let order = match (unstored.peek(), stored.peek()) {
                 (Some((new, _)), Some((old, _))) => (*new).cmp(old),
                 (Some(_), None) => Ordering::Less,
                 (None, _) => Ordering::Greater,
             };
             let old = if order.is_ge() { stored.next() } else { None };
-            if order.is_le() { unstored.next().map(|(key, value)| (key.clone(), value.clone())) } else { old }
-        })
+            let new = if order.is_le() { unstored.next() } else { None };
+            new.map(|(key, value)| value.clone().map(|value| (key.clone(), value))).or(old.map(Some))
+        });
+        merged.flatten()
     }
 
     /// Frees the memory of the rows that are not `is_live`. Readers must ignore such rows, because stored ones remain.
-    pub(super) fn retain(&mut self, table: TableId, is_live: impl Fn(&V) -> bool) {
+    pub(super) fn retain(&mut self, table: TableId, is_live: impl Fn(Option<&V>) -> bool) {
         for (key, value) in self.unstored.remove(&table).into_iter().flatten() {
-            self.unstored_bytes -= key.bytes() + value.bytes();
-            if is_live(&value) {
-                self.insert(table, key, value);
+            self.unstored_bytes -= key.bytes() + bytes_of(value.as_ref());
+            if is_live(value.as_ref()) {
+                self.put(table, key, value);
             }
         }
     }
 
-    pub(super) fn unstored(&self) -> impl Iterator<Item = (TableId, &K, &V)> {
-        self.unstored.iter().flat_map(|(table, rows)| rows.iter().map(|(key, value)| (*table, key, value)))
+    pub(super) fn unstored(&self) -> impl Iterator<Item = (TableId, &K, Option<&V>)> {
+        self.unstored.iter().flat_map(|(table, rows)| rows.iter().map(|(key, value)| (*table, key, value.as_ref())))
     }
 
     pub(super) fn unstored_bytes(&self) -> usize {
@@ -90,6 +99,10 @@ impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
     pub(super) fn on(stored: Arc<dyn StoredTables<K, V>>) -> Self {
         Self { stored: Some(stored), ..Self::default() }
     }
+}
+
+fn bytes_of(value: Option<&impl Weight>) -> usize {
+    value.map_or(0, Weight::bytes)
 }
 
 impl<K, V> Default for Layered<K, V> {

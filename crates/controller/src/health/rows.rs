@@ -6,17 +6,21 @@ use std::sync::Arc;
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 
 pub use super::codes::Reports;
-use super::totals::Counted;
+use super::layered::TableId;
 pub use super::trial::{Moment, Outcome, Trial};
-use super::{CrashStats, Health, Seen, SeenFacts, Trials, VersionChange};
+use super::{CrashStats, Health, Register, Seen, SeenFacts, Trials, VersionChange};
 
-/// One row. A [`Release`](Self::Release) comes before its codes and trials; otherwise the order does not matter.
+/// One row. A [`Release`](Self::Release) comes before its codes and attempts, and a device before its attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HealthRow {
     /// Number of ingested events.
     Arrivals(u64),
-    /// A hashed event id with its day of ingestion.
-    Id([u8; 16]),
+    /// A hashed event id with its day of ingestion, and its product if that is known.
+    Id(Option<ProductId>, [u8; 16]),
+    /// A product that was deleted, so that ids without a product are not its own.
+    DeletedIds(ProductId),
+    /// A register.
+    Register(String, Register),
     /// A device that was seen.
     Seen(SeenRow),
     /// A local rollback.
@@ -61,9 +65,12 @@ pub struct SeenRow {
 impl Health {
     /// All evidence, except the gate state derived from catalog changes.
     pub fn rows(&self) -> impl Iterator<Item = HealthRow> + '_ {
-        let seen = self.device_tables.keys().flat_map(|product| {
+        let owners = || self.products.iter().map(|(product, rows)| (Some(product), rows.table)).chain([(None, TableId::SHARED)]);
+        let ids = owners().flat_map(|(owner, table)| self.ids.rows(table).map(move |id| HealthRow::Id(owner.cloned(), id)));
+        let registers = owners().flat_map(|(_, table)| self.tables.registers.range(table, None));
+        let seen = self.products.keys().flat_map(|product| {
             self.devices(product, None).map(|(device, seen)| {
-                let Seen { at, facts, runs, offered, offered_at, crashed_at } = Arc::unwrap_or_clone(seen);
+                let Seen { at, facts, runs, offered, offered_at, crashed_at, .. } = Arc::unwrap_or_clone(seen);
                 let attributes = facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
                 let (product, tags) = (product.clone(), facts.tags().map(str::to_owned).collect());
                 HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at })
@@ -82,7 +89,9 @@ impl Health {
             std::iter::once(own).chain(codes).chain(devices).chain(forgotten)
         });
         std::iter::once(HealthRow::Arrivals(self.arrivals))
-            .chain(self.ids.rows().map(HealthRow::Id))
+            .chain(ids)
+            .chain(self.ids.deleted.iter().cloned().map(HealthRow::DeletedIds))
+            .chain(registers.map(|(key, register)| HealthRow::Register(key, register)))
             .chain(seen)
             .chain(roll_backs.map(|(product, bundle, device)| HealthRow::RollBack(product, bundle, device)))
             .chain(releases)
@@ -100,22 +109,19 @@ impl Health {
             HealthRow::Troubles(release, stats) => drop(self.crashes.stats.insert(release, stats)),
             HealthRow::Forgotten(release, stage, counted) => self.restored(&release)?.forgotten.add(stage, &counted),
             HealthRow::Arrivals(arrivals) => self.arrivals = arrivals,
-            HealthRow::Id(id) => self.ids.restore(&id),
+            HealthRow::Id(product, id) => {
+                let table = product.map_or(TableId::SHARED, |product| self.product_mut(&product).table);
+                self.ids.restore(table, &id);
+            }
+            HealthRow::DeletedIds(product) => drop(self.ids.deleted.insert(product)),
+            HealthRow::Register(key, register) => self.put_register(key, None, Some(register)),
             HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at }) => {
                 self.versions.restore_device(&product, runs.as_ref());
                 let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-                let seen = Seen {
-                    at,
-                    facts: SeenFacts::new(attributes, tags.iter().map(String::as_str)),
-                    runs,
-                    offered,
-                    offered_at,
-                    crashed_at,
-                };
+                let facts = SeenFacts::new(attributes, tags.iter().map(String::as_str));
+                let seen = Seen { runs, offered, offered_at, crashed_at, ..Seen::new(at, facts) };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
-                let table = self.ensure_device_table(&product);
-                self.tables.devices.insert(table, device, Arc::new(seen));
-                self.seen_total += 1;
+                self.put_device(&product, &device, None, Some(seen));
             }
             HealthRow::RollBack(product, bundle, device) => {
                 self.roll_backs.insert((product, bundle, device));
@@ -127,16 +133,8 @@ impl Health {
                 self.restored(&release)?.codes.insert(code, reports);
             }
             HealthRow::Trial(release, device, trial) => {
-                let last_failure = trial.last_failure();
-                let trials = self.restored(&release)?;
-                trials.totals.note(None, Counted::of(&trial));
-                trials.devices += 1;
-                let table = trials.table;
-                self.tables.attempts.insert(table, device.clone(), Arc::new(trial));
-                self.trials_total += 1;
-                if let Some(last) = last_failure {
-                    self.failed_trials.insert((release, device), last);
-                }
+                let product = self.restored(&release)?.product.clone();
+                self.put_attempt_and_device(&product, (&release, &device), None, trial);
             }
         }
         Ok(())

@@ -39,6 +39,11 @@ fn has_version(catalog: &Catalog, release: &Release, version: &str) -> bool {
 }
 
 impl Health {
+    /// How many seen devices run each release; `None` for those that have not reported one.
+    pub(crate) fn current_versions<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = (Option<&'a ReleaseId>, u64)> {
+        self.versions.current(product)
+    }
+
     /// Devices per release: the counts at `since`, and each hourly change after it.
     #[must_use]
     pub fn past_versions(&self, product: &ProductId, since: Timestamp) -> Vec<VersionChange> {

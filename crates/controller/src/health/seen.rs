@@ -3,6 +3,7 @@
 use tidegate_model::{ReleaseId, Timestamp};
 
 use super::facts::SeenFacts;
+use super::tally::OpenAttempt;
 
 /// The latest sighting of a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,9 +20,20 @@ pub struct Seen {
     pub offered_at: Option<Timestamp>,
     /// Its last crash that counted in the comparison between releases.
     pub crashed_at: Option<Timestamp>,
+    /// Derived from its attempts: those without an outcome.
+    pub open_attempts: Vec<OpenAttempt>,
+    /// Derived from its attempts: it does not run the offered release, and has no attempt at it.
+    pub is_offer_open: bool,
 }
 
 impl Seen {
+    /// A device that has reported nothing but `facts`.
+    #[must_use]
+    pub const fn new(at: Timestamp, facts: SeenFacts) -> Self {
+        let open_attempts = Vec::new();
+        Self { at, facts, runs: None, offered: None, offered_at: None, crashed_at: None, open_attempts, is_offer_open: false }
+    }
+
     /// When it was first offered the release, if that was its last offer.
     pub(crate) fn offer_of(&self, release: &ReleaseId) -> Option<Timestamp> {
         (self.offered.as_ref() == Some(release)).then(|| self.offered_at.unwrap_or(self.at))

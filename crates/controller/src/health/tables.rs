@@ -1,4 +1,4 @@
-//! The part of the evidence that grows with the fleet: devices, attempts and event ids.
+//! The part of the evidence that grows with the fleet: devices, attempts, event ids, registers and the index of attributes.
 //!
 //! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::unstored`],
 //! [`Health::set_stored`]). No result depends on whether or when it does.
@@ -12,24 +12,42 @@ use tidegate_model::DeviceKey;
 use super::Health;
 pub use super::facts::SeenFacts;
 pub use super::ids::IdHash;
+pub use super::index::IndexKey;
 use super::layered::{Layered, Weight};
 pub use super::layered::{StoredTables, TableId};
+pub use super::registers::Register;
 pub use super::seen::Seen;
+pub use super::tally::{OpenAttempt, Phase};
 use super::trial::Trial;
 use crate::limits::ROW_CHANGES_MAX;
 
 /// What the allocator and a half-full tree node add to a row or a string.
 const OVERHEAD_BYTES: usize = 48;
 
-/// A row that is only in memory.
+/// A row that is only in memory. Without a value it was deleted.
 #[derive(Clone, Copy, Debug)]
 pub enum UnstoredRow<'a> {
     /// An event id, with its day of ingestion.
-    Id(TableId, &'a IdHash, u16),
+    Id(TableId, &'a IdHash, Option<&'a u16>),
     /// A device, in the table of its product.
-    Device(TableId, &'a DeviceKey, &'a Seen),
+    Device(TableId, &'a DeviceKey, Option<&'a Arc<Seen>>),
     /// An attempt, in the table of its release.
-    Attempt(TableId, &'a DeviceKey, &'a Trial),
+    Attempt(TableId, &'a DeviceKey, Option<&'a Arc<Trial>>),
+    /// A register.
+    Register(TableId, &'a String, Option<&'a Register>),
+    /// A device that has an attribute value or a tag.
+    Index(TableId, &'a IndexKey, Option<&'a ()>),
+}
+
+/// A view of all kinds of stored rows.
+pub trait Stored:
+    StoredTables<IdHash, u16>
+    + StoredTables<DeviceKey, Arc<Seen>>
+    + StoredTables<DeviceKey, Arc<Trial>>
+    + StoredTables<String, Register>
+    + StoredTables<IndexKey, ()>
+    + 'static
+{
 }
 
 /// Tells which stored rows neither this version of the evidence nor a later one reads.
@@ -42,10 +60,10 @@ pub struct Garbage {
 }
 
 impl Garbage {
-    /// Whether a table of devices or attempts was dropped.
+    /// Whether a table was dropped.
     #[must_use]
     pub fn has_table(&self, table: TableId) -> bool {
-        table <= self.last && !self.live.contains(&table)
+        table != TableId::SHARED && table <= self.last && !self.live.contains(&table)
     }
 
     /// Whether the event ids of this day have expired.
@@ -58,11 +76,13 @@ impl Garbage {
 /// The keys of changed rows, by table.
 pub(crate) type Changes<'a> = BTreeMap<TableId, BTreeSet<&'a DeviceKey>>;
 
-/// Devices and attempts, and a log of the keys that were written last.
+/// The tables, and a log of the devices and attempts that were written last.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tables {
     pub(super) devices: Layered<DeviceKey, Arc<Seen>>,
     pub(super) attempts: Layered<DeviceKey, Arc<Trial>>,
+    pub(super) registers: Layered<String, Register>,
+    pub(super) index: Layered<IndexKey, ()>,
     last: TableId,
     changes: Vector<(TableId, DeviceKey)>,
     /// The number of changes so far, including those that have left the log.
@@ -77,14 +97,22 @@ impl Tables {
         self.last
     }
 
-    pub(super) fn put_device(&mut self, table: TableId, key: &DeviceKey, seen: Seen) {
-        self.devices.insert(table, key.clone(), Arc::new(seen));
+    pub(super) fn put_device(&mut self, table: TableId, key: &DeviceKey, seen: Option<Seen>) {
+        self.devices.put(table, key.clone(), seen.map(Arc::new));
         self.log_change(table, key);
     }
 
-    pub(super) fn put_attempt(&mut self, table: TableId, key: &DeviceKey, trial: Trial) {
-        self.attempts.insert(table, key.clone(), Arc::new(trial));
+    pub(super) fn put_attempt(&mut self, table: TableId, key: &DeviceKey, trial: Option<Trial>) {
+        self.attempts.put(table, key.clone(), trial.map(Arc::new));
         self.log_change(table, key);
+    }
+
+    /// Frees the memory of a table that is no longer referred to.
+    pub(super) fn drop_table(&mut self, table: TableId) {
+        self.devices.retain(table, |_| false);
+        self.attempts.retain(table, |_| false);
+        self.registers.retain(table, |_| false);
+        self.index.retain(table, |_| false);
     }
 
     fn log_change(&mut self, table: TableId, key: &DeviceKey) {
@@ -100,37 +128,42 @@ impl Health {
     /// The approximate memory of the rows that [`Self::unstored`] returns.
     #[must_use]
     pub fn unstored_bytes(&self) -> usize {
-        self.ids.days.unstored_bytes() + self.tables.devices.unstored_bytes() + self.tables.attempts.unstored_bytes()
+        let Tables { devices, attempts, registers, index, .. } = &self.tables;
+        let others = devices.unstored_bytes() + attempts.unstored_bytes() + registers.unstored_bytes() + index.unstored_bytes();
+        self.ids.days.unstored_bytes() + others
     }
 
     /// The rows written since [`Self::set_stored`], ordered by variant, table and key.
     pub fn unstored(&self) -> impl Iterator<Item = UnstoredRow<'_>> {
-        let ids = self.ids.days.unstored().map(|(table, id, day)| UnstoredRow::Id(table, id, *day));
+        let ids = self.ids.days.unstored().map(|(table, id, day)| UnstoredRow::Id(table, id, day));
         let devices = self.tables.devices.unstored().map(|(table, key, seen)| UnstoredRow::Device(table, key, seen));
         let attempts = self.tables.attempts.unstored().map(|(table, key, trial)| UnstoredRow::Attempt(table, key, trial));
-        ids.chain(devices).chain(attempts)
+        let registers = self.tables.registers.unstored().map(|(table, key, value)| UnstoredRow::Register(table, key, value));
+        let index = self.tables.index.unstored().map(|(table, key, value)| UnstoredRow::Index(table, key, value));
+        ids.chain(devices).chain(attempts).chain(registers).chain(index)
     }
 
     /// Reads all rows from `stored` from now on. It must contain the previous store's rows, updated with [`Self::unstored`].
-    pub fn set_stored<S>(&mut self, stored: Arc<S>)
-    where
-        S: StoredTables<IdHash, u16> + StoredTables<DeviceKey, Arc<Seen>> + StoredTables<DeviceKey, Arc<Trial>> + 'static,
-    {
+    pub fn set_stored(&mut self, stored: Arc<impl Stored>) {
         self.ids.days = Layered::on(stored.clone());
         self.tables.devices = Layered::on(stored.clone());
-        self.tables.attempts = Layered::on(stored);
+        self.tables.attempts = Layered::on(stored.clone());
+        self.tables.registers = Layered::on(stored.clone());
+        self.tables.index = Layered::on(stored);
     }
 
     /// False once a read from the store has failed. Nothing that was computed from the evidence may then be used.
     #[must_use]
     pub fn is_intact(&self) -> bool {
-        self.ids.days.is_intact() && self.tables.devices.is_intact() && self.tables.attempts.is_intact()
+        // All tables share one store.
+        self.tables.devices.is_intact()
     }
 
     /// The stored rows that may be deleted.
     #[must_use]
     pub fn garbage(&self) -> Garbage {
-        let live = self.device_tables.values().copied().chain(self.trials.values().map(|trials| trials.table)).collect();
+        let products = self.products.values().map(|product| product.table);
+        let live = products.chain(self.trials.values().map(|trials| trials.table)).collect();
         Garbage { live, last: self.tables.last, first_live_day: self.ids.first_live_day() }
     }
 
@@ -156,7 +189,7 @@ impl Weight for DeviceKey {
 
 impl Weight for Arc<Seen> {
     fn bytes(&self) -> usize {
-        size_of::<Seen>() + 3 * OVERHEAD_BYTES + self.facts.as_bytes().len()
+        size_of::<Seen>() + 3 * OVERHEAD_BYTES + self.facts.as_bytes().len() + size_of_val(&self.open_attempts[..])
     }
 }
 
@@ -175,5 +208,29 @@ impl Weight for IdHash {
 impl Weight for u16 {
     fn bytes(&self) -> usize {
         2 * size_of::<Self>()
+    }
+}
+
+impl Weight for String {
+    fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + self.len()
+    }
+}
+
+impl Weight for Register {
+    fn bytes(&self) -> usize {
+        2 * OVERHEAD_BYTES + self.value.len()
+    }
+}
+
+impl Weight for IndexKey {
+    fn bytes(&self) -> usize {
+        2 * size_of::<Self>()
+    }
+}
+
+impl Weight for () {
+    fn bytes(&self) -> usize {
+        0
     }
 }

@@ -24,7 +24,7 @@ impl Counted {
 
 /// The totals of one release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Totals(BTreeMap<Option<u32>, Outcomes>);
+pub(crate) struct Totals(BTreeMap<Option<u32>, Outcomes>);
 
 impl Totals {
     /// Moves a device between counters.
@@ -49,7 +49,7 @@ impl Totals {
     }
 
     /// By stage; none: devices that began when no stage was open.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (Option<u32>, &Outcomes)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<u32>, &Outcomes)> {
         self.0.iter().map(|(stage, outcomes)| (*stage, outcomes))
     }
 }

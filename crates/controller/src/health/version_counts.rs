@@ -1,5 +1,7 @@
 //! How many devices run each release: now, and at the end of each hour of the last ninety days.
 
+use std::collections::BTreeSet;
+
 use imbl::OrdMap;
 use tidegate_model::{ProductId, ReleaseId, Timestamp};
 
@@ -51,6 +53,37 @@ impl VersionCounts {
             self.swept = hour / 24;
             self.sweep((self.swept * 24).saturating_sub(VERSION_DAYS * 24));
         }
+    }
+
+    /// Removes a device.
+    pub(super) fn remove(&mut self, product: &ProductId, runs: Option<&ReleaseId>, at: Timestamp) {
+        self.add(product, runs, false, hour(at));
+    }
+
+    /// Removes the counts of a product, and returns the releases that it had.
+    pub(super) fn remove_product(&mut self, product: &ProductId) -> BTreeSet<ReleaseId> {
+        let releases = self.changes().filter(|change| change.product == *product).filter_map(|change| change.runs).collect();
+        self.now = std::mem::take(&mut self.now).into_iter().filter(|((of, _), _)| of != product).collect();
+        self.past = std::mem::take(&mut self.past).into_iter().filter(|(((of, _), _), _)| of != product).collect();
+        releases
+    }
+
+    /// For how many minutes devices have had a release installed, counted in whole hours.
+    pub(super) fn device_minutes(&self, product: &ProductId, release: &ReleaseId, now: Timestamp) -> u64 {
+        let (running, end) = ((product.clone(), Some(release.clone())), hour(now));
+        let (mut hours, mut since, mut count) = (0, 0, 0);
+        for ((_, changed), devices) in self.past.range((running.clone(), 0)..=(running, u32::MAX)) {
+            let from = changed.saturating_add(1).min(end);
+            hours += u64::from(from - since) * count;
+            (since, count) = (from, *devices);
+        }
+        60 * (hours + u64::from(end - since) * count)
+    }
+
+    /// How many devices of a product run each release.
+    pub(super) fn current<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = (Option<&'a ReleaseId>, u64)> {
+        let own = self.now.range((product.clone(), None)..).take_while(move |((of, _), _)| of == product);
+        own.map(|((_, runs), devices)| (runs.as_ref(), *devices))
     }
 
     fn add(&mut self, product: &ProductId, runs: Option<&ReleaseId>, is_more: bool, hour: u32) {
@@ -125,6 +158,7 @@ mod tests {
         };
         let row = |release: &str, hour, devices| (release.to_owned(), hour, devices);
         assert_eq!(seen(&counts), [row("r1", 1, 3), row("r1", 2, 1), row("r2", 2, 2)]);
+        assert_eq!([&old, &new].map(|release| counts.device_minutes(&product, release, at(5)) / 60), [3 + 2, 2 * 2]);
         let later = i64::from(VERSION_DAYS) * 24 + 100;
         counts.note(&product, Some(Some(&old)), Some(&new), at(later));
         let later = u32::try_from(later).unwrap();

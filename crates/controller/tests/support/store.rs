@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use tidegate_controller::Health;
 use tidegate_controller::health::rows::Trial;
-use tidegate_controller::health::tables::{IdHash, Seen, StoredTables, TableId, UnstoredRow};
+use tidegate_controller::health::tables::{IdHash, IndexKey, Register, Seen, Stored, StoredTables, TableId, UnstoredRow};
 use tidegate_model::DeviceKey;
 
 #[derive(Clone, Default)]
@@ -13,6 +13,17 @@ pub struct Store {
     ids: OrdMap<(TableId, IdHash), u16>,
     devices: OrdMap<(TableId, DeviceKey), Arc<Seen>>,
     attempts: OrdMap<(TableId, DeviceKey), Arc<Trial>>,
+    registers: OrdMap<(TableId, String), Register>,
+    index: OrdMap<(TableId, IndexKey), ()>,
+}
+
+impl Stored for Store {}
+
+fn put<K: Ord + Clone, V: Clone>(rows: &mut OrdMap<(TableId, K), V>, table: TableId, key: &K, value: Option<&V>) {
+    match value {
+        Some(value) => rows.insert((table, key.clone()), value.clone()),
+        None => rows.remove(&(table, key.clone())),
+    };
 }
 
 impl Store {
@@ -20,20 +31,25 @@ impl Store {
     pub fn flush(&mut self, health: &mut Health) {
         for row in health.unstored() {
             match row {
-                UnstoredRow::Id(table, id, day) => drop(self.ids.insert((table, *id), day)),
-                UnstoredRow::Device(table, key, seen) => drop(self.devices.insert((table, key.clone()), Arc::new(seen.clone()))),
-                UnstoredRow::Attempt(table, key, trial) => {
-                    drop(self.attempts.insert((table, key.clone()), Arc::new(trial.clone())))
-                }
+                UnstoredRow::Id(table, id, day) => put(&mut self.ids, table, id, day),
+                UnstoredRow::Device(table, key, seen) => put(&mut self.devices, table, key, seen),
+                UnstoredRow::Attempt(table, key, trial) => put(&mut self.attempts, table, key, trial),
+                UnstoredRow::Register(table, key, register) => put(&mut self.registers, table, key, register),
+                UnstoredRow::Index(table, key, value) => put(&mut self.index, table, key, value),
             }
         }
         health.set_stored(Arc::new(self.clone()));
     }
 
-    /// Deletes what `health` calls garbage, and returns the number of rows left. The next flush makes it visible.
+    /// Deletes what `health` calls garbage, and returns the number of ids, devices and attempts left. The next flush makes it visible.
     pub fn compact(&mut self, health: &Health) -> usize {
         let garbage = health.garbage();
-        self.ids = self.ids.clone().into_iter().filter(|(_, day)| !garbage.has_day(*day)).collect();
+        self.ids = self
+            .ids
+            .clone()
+            .into_iter()
+            .filter(|((table, _), day)| !garbage.has_table(*table) && !garbage.has_day(*day))
+            .collect();
         self.devices = self.devices.clone().into_iter().filter(|((table, _), _)| !garbage.has_table(*table)).collect();
         self.attempts = self.attempts.clone().into_iter().filter(|((table, _), _)| !garbage.has_table(*table)).collect();
         self.ids.len() + self.devices.len() + self.attempts.len()
@@ -63,3 +79,5 @@ macro_rules! stored_tables {
 stored_tables!(ids, IdHash, u16);
 stored_tables!(devices, DeviceKey, Arc<Seen>);
 stored_tables!(attempts, DeviceKey, Arc<Trial>);
+stored_tables!(registers, String, Register);
+stored_tables!(index, IndexKey, ());

@@ -1,0 +1,121 @@
+//! Removes devices, attempts and products from the evidence. The totals of a release remain as long as it does.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, RolloutState, Timestamp};
+
+use super::registers::device_register;
+use super::totals::Counted;
+use super::usage::Sum;
+use super::{Health, Trials};
+
+/// A release whose attempts no gate watches any more.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finished {
+    /// Its id.
+    pub release: ReleaseId,
+    /// Whether the release was deleted.
+    pub is_deleted: bool,
+}
+
+impl Health {
+    /// Releases whose attempts no gate watches any more, each with its product and the time of its last outcome.
+    pub(crate) fn finished<'a>(
+        &'a self,
+        catalog: &'a Catalog,
+    ) -> impl Iterator<Item = (Finished, &'a ProductId, Option<Timestamp>)> {
+        self.trials.iter().filter_map(|(release, trials)| {
+            let state = catalog.releases().get(release).map(|release| release.body.rollout.state);
+            let is_watched = matches!(state, Some(RolloutState::Active | RolloutState::Paused));
+            let is_deleted = state.is_none();
+            let finished = || (Finished { release: release.clone(), is_deleted }, &trials.product, trials.last_outcome_at);
+            (is_deleted || !is_watched && trials.rows.attempts > 0).then(finished)
+        })
+    }
+
+    /// Evicts the attempts at these releases. Totals and failure codes are retained while the release exists, so that its codes
+    /// are not new problems of the next release.
+    pub fn forget(&mut self, finished: &[Finished]) {
+        for Finished { release, is_deleted } in finished {
+            let Some(Trials { product, bundle, table, rows, codes, totals, mut forgotten, .. }) = self.trials.remove(release)
+            else {
+                continue;
+            };
+            self.product_mut(&product).totals.replace(rows, Sum::default());
+            self.tables.drop_table(table);
+            if *is_deleted {
+                self.crashes.stats.remove(release);
+            } else {
+                totals.iter().for_each(|(stage, counted)| forgotten.add(stage, counted));
+                self.trials
+                    .insert(release.clone(), Trials { codes, forgotten, ..Trials::new(product, bundle, self.tables.create()) });
+            }
+            self.failed_trials =
+                self.failed_trials.iter().filter(|((of, _), _)| of != release).map(|(key, last)| (key.clone(), *last)).collect();
+        }
+    }
+
+    /// Removes all that these devices have reported. With `seen_before`, it keeps the devices that were seen since.
+    pub fn remove_devices(&mut self, product: &ProductId, devices: &[DeviceKey], seen_before: Option<Timestamp>, at: Timestamp) {
+        let (releases, mut removed) = (self.releases_of(product), BTreeSet::new());
+        for key in devices {
+            let seen = self.device(product, key);
+            if seen.as_ref().zip(seen_before).is_some_and(|(seen, cutoff)| seen.at >= cutoff) {
+                continue;
+            }
+            if let Some(seen) = &seen {
+                self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
+                self.versions.remove(product, seen.runs.as_ref(), at);
+                self.put_device(product, key, Some(seen), None);
+            }
+            releases.iter().for_each(|release| self.remove_attempt(release, key));
+            let register = device_register(product, key);
+            if let Some(old) = self.register(&register) {
+                self.put_register(register, Some(&old), None);
+            }
+            removed.insert(key);
+        }
+        self.remove_roll_backs(product, |key| removed.contains(key));
+        for release in &releases {
+            let trials = self.trials.get_mut(release).expect("no release was removed");
+            trials.codes = trials.codes.iter().map(|(code, reports)| (code.clone(), reports.without(&removed))).collect();
+        }
+    }
+
+    fn remove_attempt(&mut self, release: &ReleaseId, key: &DeviceKey) {
+        if let Some((trial, trials)) = self.trial(release, key).zip(self.trials.get_mut(release)) {
+            trials.forgotten.note(None, Counted::of(&trial));
+            self.put_attempt((release, key), Some(&trial), None, None);
+        }
+    }
+
+    /// Whether anything is stored about a product.
+    #[must_use]
+    pub fn has_product(&self, product: &ProductId) -> bool {
+        self.products.contains_key(product)
+    }
+
+    /// Removes all evidence of a product, including its totals.
+    pub fn remove_product(&mut self, product: &ProductId) {
+        let deleted = |release| Finished { release, is_deleted: true };
+        self.forget(&self.releases_of(product).into_iter().map(deleted).collect::<Vec<_>>());
+        let table = self.products.remove(product).map(|rows| rows.table);
+        table.into_iter().for_each(|table| self.tables.drop_table(table));
+        self.ids.remove(table, product);
+        self.remove_roll_backs(product, |_| true);
+        self.crashes.remove_product(product);
+        for release in self.versions.remove_product(product) {
+            self.crashes.stats.remove(&release);
+        }
+    }
+
+    fn remove_roll_backs(&mut self, product: &ProductId, is_removed: impl Fn(&DeviceKey) -> bool) {
+        for roll_back in self.roll_backs.clone().iter().filter(|(of, _, key)| of == product && is_removed(key)) {
+            self.roll_backs.remove(roll_back);
+        }
+    }
+
+    fn releases_of(&self, product: &ProductId) -> Vec<ReleaseId> {
+        self.trials.iter().filter(|(_, trials)| trials.product == *product).map(|(release, _)| release.clone()).collect()
+    }
+}

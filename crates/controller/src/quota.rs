@@ -1,0 +1,125 @@
+//! What a product may still store as it approaches its quota, and the holds that stop its rollouts while their gates would be blind.
+
+use tidegate_machine::State;
+use tidegate_model::{
+    Catalog, Command, Delete, Digest, Document, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, ProductId, Release, ReleaseId,
+    RolloutState, Spec, Timestamp,
+};
+
+use crate::event::{Event, EventKind};
+use crate::health::{Attribution, Health};
+use crate::limits::{HOLDS_MAX, QUOTA_HEARTBEATS_PERCENT, QUOTA_REPORTS_PERCENT, QUOTA_RESUME_PERCENT};
+use crate::rollout_view::RolloutView;
+
+const HOLD_PREFIX: &str = "fleet-full";
+
+tidegate_model::named_enum! {
+    /// What a product refuses. Each level includes the previous ones.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Shedding {
+        /// It takes everything.
+        Nothing = "nothing",
+        /// `running` events.
+        Heartbeats = "heartbeats",
+        /// All that makes it grow, except failure reports and the outcomes of recorded attempts.
+        Reports = "reports",
+        /// All events.
+        Failures = "failures",
+    }
+}
+
+/// How much of its quota a product uses, rounded down.
+#[must_use]
+pub fn quota_percent(state: &State, health: &Health, product: &ProductId) -> u64 {
+    percent(health.usage(product).bytes, state.fleet_limits(product).quota_bytes)
+}
+
+fn percent(bytes: u64, quota_bytes: u64) -> u64 {
+    bytes.saturating_mul(100) / quota_bytes.max(1)
+}
+
+impl Shedding {
+    /// The level of a product.
+    #[must_use]
+    pub fn of(state: &State, health: &Health, product: &ProductId) -> Self {
+        Self::at(health.usage(product).bytes, state.fleet_limits(product).quota_bytes)
+    }
+
+    /// The level at which `bytes` of a quota are used.
+    #[must_use]
+    pub fn at(bytes: u64, quota_bytes: u64) -> Self {
+        match percent(bytes, quota_bytes) {
+            ..QUOTA_HEARTBEATS_PERCENT => Self::Nothing,
+            QUOTA_HEARTBEATS_PERCENT..QUOTA_REPORTS_PERCENT => Self::Heartbeats,
+            QUOTA_REPORTS_PERCENT..100 => Self::Reports,
+            100.. => Self::Failures,
+        }
+    }
+
+    /// Whether an event is a success that ends a recorded attempt, and is taken. It ranks as a failure does: otherwise a gate would
+    /// count only the failures of the devices that were already installing, and take the others for silent.
+    #[must_use]
+    pub fn admits_success(self, catalog: &Catalog, health: &Health, event: &Event, at: Timestamp) -> bool {
+        let trial = || health.trial(&Attribution::of(catalog, event, at)?.release, &event.device);
+        self < Self::Failures
+            && event.kind == EventKind::Succeeded
+            && trial().is_some_and(|trial| trial.healthy_since().is_none())
+    }
+
+    /// Whether a register of the product is written. An existing one may be recording an outcome.
+    #[must_use]
+    pub fn admits_register(self, health: &Health, key: &str, value: &[u8]) -> bool {
+        let fits = || health.register(key).is_some_and(|old| self < Self::Failures || value.len() <= old.value.len());
+        self < Self::Reports || value.is_empty() || fits()
+    }
+}
+
+/// The id of a release's hold. It is derived from a hash, because a release id may already have the maximum length.
+pub(crate) fn hold_id(release: &ReleaseId) -> HoldId {
+    let hash = Digest::of(HOLD_PREFIX, release.as_str().as_bytes()).to_string();
+    HoldId::new(&format!("{HOLD_PREFIX}-{}", &hash[..24])).expect("letters, digits and dashes, 35 of them")
+}
+
+/// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is
+/// limited to the release, so every released node, edge and SDK obeys it. A rollout without a gate, such as an urgent fix, continues.
+pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Vec<Command> {
+    let catalog = state.catalog();
+    let is_above = |product: &ProductId, percent| is_log_full || quota_percent(state, health, product) >= percent;
+    let needs_hold = |id: &ReleaseId, percent| {
+        catalog.releases().get(id).is_some_and(|stored| {
+            matches!(stored.body.rollout.state, RolloutState::Active | RolloutState::Paused)
+                && is_above(&stored.body.product, percent)
+                && RolloutView::of(catalog, stored).policy.stages.iter().any(|stage| stage.gate.is_some())
+        })
+    };
+    let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
+    let own = catalog.holds().range(first..).take_while(|(id, _)| id.as_str().starts_with(HOLD_PREFIX));
+    let ended = own.filter(|(id, hold)| {
+        hold.body.release.as_ref().is_some_and(|release| hold_id(release) == **id && !needs_hold(release, QUOTA_RESUME_PERCENT))
+    });
+    let mut commands: Vec<Command> =
+        ended.map(|(id, _)| Command::Delete(Delete { object: ObjectRef::Hold(id.clone()), expected_version: None })).collect();
+    if catalog.products().keys().any(|product| is_above(product, QUOTA_REPORTS_PERCENT)) {
+        let is_due = |id: &ReleaseId| needs_hold(id, QUOTA_REPORTS_PERCENT) && catalog.holds().get(&hold_id(id)).is_none();
+        let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
+        let documents: Vec<Document> = due.map(|(_, stored)| hold(&stored.body, is_log_full)).collect();
+        commands.extend(documents.chunks(HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())));
+    }
+    commands
+}
+
+fn hold(release: &Release, is_log_full: bool) -> Document {
+    let cause = if is_log_full {
+        "the disk of the event log is full".to_owned()
+    } else {
+        format!("product {} has nearly used its fleet quota", release.product)
+    };
+    let spec = HoldSpec {
+        release: Some(release.id.clone()),
+        // In force at once, also on a node whose clock is behind.
+        from: Some(Timestamp::from_millis(0)),
+        reason: format!("device reports are refused, because {cause}: see `tidegate doctor`"),
+        ..HoldSpec::new(hold_id(&release.id), release.product.clone(), HoldScope::Product, HoldKind::Freeze)
+    };
+    Document { spec: Spec::Hold(spec), expected_version: None }
+}

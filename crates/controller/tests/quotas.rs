@@ -1,0 +1,103 @@
+//! A product near its quota holds its gated rollouts, and loses its oldest attempts.
+
+use tidegate_controller::EventKind::{Failed, Installing, Succeeded};
+use tidegate_controller::{Finished, Shedding, expired_attempts, inactive_devices};
+use tidegate_model::{Command, FleetLimitOverrides, FleetLimitsChange, Gate, Retention, SettingsChange, Span};
+
+use crate::support::{HOUR, PUBLISH, Runner, WITHDRAW, after, canary, event, os, release_id};
+
+fn set_limits(runner: &mut Runner, overrides: FleetLimitOverrides) {
+    let fleet_limits = Some(FleetLimitsChange { product: Some(os()), overrides });
+    runner.propose("ops", Command::Settings(SettingsChange { fleet_limits, ..SettingsChange::default() })).unwrap();
+    runner.settle();
+}
+
+/// Sets the quota so that the product uses this much of it.
+fn fill(runner: &mut Runner, percent: u64) -> Shedding {
+    let quota_bytes = Some(runner.health.usage(&os()).bytes * 100 / percent);
+    set_limits(runner, FleetLimitOverrides { quota_bytes, ..FleetLimitOverrides::default() });
+    Shedding::of(&runner.state, &runner.health, &os())
+}
+
+fn rollout(gate: Gate) -> Runner {
+    let mut runner = Runner::with(canary("r1", gate));
+    runner.sees(0..100, &[("note", &"x".repeat(1_000))]);
+    runner
+}
+
+#[test]
+fn a_rollout_admits_nobody_while_reports_are_refused() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    for (percent, level, offers) in [
+        (79, Shedding::Nothing, 5),
+        (89, Shedding::Heartbeats, 5),
+        (90, Shedding::Reports, 0),
+        (100, Shedding::Failures, 0),
+        (85, Shedding::Heartbeats, 0),
+        (84, Shedding::Heartbeats, 5),
+    ] {
+        assert_eq!((fill(&mut runner, percent), runner.offered(5, "r1").len()), (level, offers), "{percent}%");
+        assert_eq!(format!("{:?}", runner.explain("r1")).contains("fleet quota"), offers == 0);
+    }
+}
+
+#[test]
+fn a_stage_does_not_bake_while_the_log_is_full() {
+    let mut runner = rollout(Gate { bake: Span::from_secs(HOUR), ..Gate::default() });
+    let mut set_full = |is_full, at| {
+        runner.at(at).controller.is_log_full = is_full;
+        for command in runner.controller.due(&runner.state, &runner.health, runner.now) {
+            runner.propose("controller", command).unwrap();
+        }
+        runner.settle();
+        runner.offered(5, "r1").len()
+    };
+    assert_eq!([set_full(true, 0), set_full(false, 10 * HOUR)], [0, 5]);
+    assert_eq!(runner.at(11 * HOUR - 1).release("r1").rollout.stage_index, 0);
+    assert_eq!(runner.at(11 * HOUR).release("r1").rollout.stage_index, 1);
+}
+
+#[test]
+fn a_rollout_without_a_gate_continues() {
+    let mut runner = Runner::new();
+    runner.act("r1", PUBLISH).sees(0..100, &[("note", &"x".repeat(1_000))]);
+    assert_eq!((fill(&mut runner, 100), runner.offered(5, "r1").len()), (Shedding::Failures, 5));
+}
+
+#[test]
+fn only_a_success_that_ends_an_attempt_is_taken_with_failures() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    runner.reported(0..2, "r1", Installing).reported(1..2, "r1", Succeeded);
+    let is_taken = |level: Shedding, device| {
+        level.admits_success(runner.state.catalog(), &runner.health, &event("e", device, "r1", Succeeded, runner.now), runner.now)
+    };
+    assert_eq!(["d0", "d1", "d2"].map(|device| is_taken(Shedding::Reports, device)), [true, false, false]);
+    assert!(!is_taken(Shedding::Failures, "d0"));
+}
+
+#[test]
+fn attempts_expire_only_when_finished_and_by_a_setting_or_the_quota() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    runner.reported(0..2, "r1", Failed);
+    let expired = |runner: &Runner, secs| expired_attempts(&runner.state, &runner.health, after(secs));
+    fill(&mut runner, 80);
+    assert_eq!(expired(&runner, 0), []);
+    let finished = [Finished { release: release_id("r1"), is_deleted: false }];
+    assert_eq!(expired(runner.act("r1", WITHDRAW), 0), finished);
+    fill(&mut runner, 79);
+    assert_eq!(expired(&runner, 100_000 * HOUR), []);
+    let attempt_retention = Some(Retention::For(Span::from_secs(HOUR)));
+    set_limits(&mut runner, FleetLimitOverrides { attempt_retention, ..FleetLimitOverrides::default() });
+    assert_eq!((expired(&runner, HOUR - 1), expired(&runner, HOUR)), (Vec::new(), finished.to_vec()));
+}
+
+#[test]
+fn an_inactive_device_expires_unless_it_returns_first() {
+    let mut runner = Runner::new();
+    runner.sees(0..3, &[]).at(HOUR).sees(2..3, &[]);
+    let (product, cutoff) = (os(), after(HOUR));
+    let scanned = inactive_devices(runner.state.catalog(), &runner.health, &product, None, cutoff);
+    let inactive: Vec<_> = scanned.filter_map(|(key, is_inactive)| is_inactive.then_some(key)).collect();
+    runner.sees(1..2, &[]).health.remove_devices(&product, &inactive, Some(cutoff), cutoff);
+    assert_eq!((inactive.len(), runner.health.usage(&product).devices), (2, 2));
+}

@@ -36,7 +36,7 @@ impl Admin {
             let scanned = known_devices(published.state.catalog(), &health, &product, last.as_ref(), &filter);
             page(scanned, size)
         };
-        node.replica.blocking("known devices", page).await
+        node.query("known devices", page).await
     }
 
     /// Reads one registered or seen device.
@@ -49,6 +49,7 @@ impl Admin {
         let (published, product) = node.product(&request.product, request.consistency).await?;
         let key = id("key", &request.key, DeviceKey::new)?;
         let device = known_device(published.state.catalog(), &node.events.evidence(), &product, &key);
+        node.events.require_loaded()?;
         let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.id, key)))?;
         Ok(admin::GetKnownDeviceResponse { device: Some(device_out(device)) })
     }
@@ -81,7 +82,7 @@ impl Admin {
                 as_of_ms,
             }
         };
-        node.replica.blocking("versions", count).await
+        node.query("versions", count).await
     }
 
     /// Counts a release's install outcomes.
@@ -96,7 +97,7 @@ impl Admin {
         let (health, now) = (node.events.evidence(), node.replica.now());
         let of = release.clone();
         let count = move || count_outcomes(published.state.catalog(), &health, &of, request.attribute.as_deref(), now);
-        let counted = node.replica.blocking("outcomes", count).await?;
+        let counted = node.query("outcomes", count).await?;
         let counted = counted.ok_or_else(|| RequestError::not_found(&ObjectRef::Release(release)))?;
         Ok(admin::CountOutcomesResponse {
             outcomes: counted.counts.into_iter().map(outcomes_out).collect(),
@@ -106,6 +107,12 @@ impl Admin {
 }
 
 impl Backends {
+    /// Reads the evidence on the blocking pool. If the fleet store fails meanwhile, the partial result is discarded.
+    async fn query<T: Send + 'static>(&self, name: &'static str, read: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+        let result = self.replica.blocking(name, read).await?;
+        self.events.require_loaded().map(|()| result)
+    }
+
     /// Waits until both the catalog and the evidence have the requested consistency.
     pub(crate) async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
         let published = self.replica.read(consistency).await?;

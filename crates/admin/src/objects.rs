@@ -1,6 +1,6 @@
 //! Commands and single objects: what the operations of all kinds are built on.
 
-use tidegate_model::{Command, Object, ObjectRef, RequestId};
+use tidegate_model::{Command, Delete, Object, ObjectRef, ProductId, RequestId};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, Write, codec};
 
@@ -13,7 +13,13 @@ impl Admin {
     pub async fn execute(&self, caller: &Caller, request_id: &str, command: Command) -> Result<types::Outcome> {
         let (node, write) = self.prepare(caller, request_id, command)?;
         node.events.clear_evidence(&write).await?;
-        node.replica.write(write).await
+        let deleted = deleted_products(&write.command);
+        let result = node.replica.write(write).await;
+        // Also if the product was not found, so that a repeated deletion completes an interrupted one.
+        if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
+            node.events.forget_products(&deleted).await?;
+        }
+        result
     }
 
     /// Executes a command, or with `is_dry_run` only returns the result that it would have now.
@@ -54,5 +60,16 @@ impl Admin {
             id("request_id", request_id, RequestId::new)?
         };
         Ok((node, Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command }))
+    }
+}
+
+fn deleted_products(command: &Command) -> Vec<ProductId> {
+    if let Command::Batch(commands) = command {
+        return commands.iter().flat_map(deleted_products).collect();
+    }
+    if let Command::Delete(Delete { object: ObjectRef::Product(product), .. }) = command {
+        vec![product.clone()]
+    } else {
+        Vec::new()
     }
 }

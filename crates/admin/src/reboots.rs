@@ -52,9 +52,9 @@ impl Backends {
     /// All groups that were ever used, by name.
     async fn reboots(&self) -> Result<Vec<admin::RebootGroup>> {
         self.events.sync_registers().await?;
-        let registers = self.events.records.registers();
-        let groups = registers.with_prefix(KEY_PREFIX).filter_map(|(key, value)| {
-            let group = RebootGroup::decode(value.clone()).ok()?;
+        let registers: Vec<_> = self.events.records.with_registers(|registers| registers.with_prefix(KEY_PREFIX).collect());
+        let groups = registers.into_iter().filter_map(|(key, value)| {
+            let group = RebootGroup::decode(value).ok()?;
             let slots = u32::try_from(fleet_lock::slots(&group)).unwrap_or(u32::MAX);
             let reboots = group.holders.into_iter().map(|holder| admin::Reboot { id: holder.id, since_ms: holder.since_ms });
             Some(admin::RebootGroup { name: key[KEY_PREFIX.len()..].to_owned(), slots, reboots: reboots.collect() })

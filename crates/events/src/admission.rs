@@ -17,6 +17,7 @@ use tidegate_replica::{RequestError, Result};
 use crate::convert;
 use crate::events::Events;
 use crate::limits::SIGHTING_BYTES_MAX;
+use crate::shedding::check_events;
 
 impl Events {
     /// Records events from the device port of this node or an edge. `token_of` returns the token of the event at an index.
@@ -50,11 +51,13 @@ impl Events {
             let catalog = published.state.catalog();
             for (index, (event, parsed)) in events.into_iter().zip(parsed).enumerate() {
                 match admit(catalog, &event.product, &event.device, sender_of(index)) {
-                    Ok(()) => admitted.push(event),
+                    Ok(()) => admitted.push((event, parsed)),
                     Err(reason) => discarded.push((event, Attribution::of(catalog, &parsed, now), reason)),
                 }
             }
+            self.records.with_replicated(|health| check_events(&published.state, health, &admitted, now, &self.shed))?;
         }
+        let admitted: Vec<InstallEvent> = admitted.into_iter().map(|(event, _)| event).collect();
         let wire::TakenIn { accepted, duplicates, unattributed, .. } =
             if admitted.is_empty() { wire::TakenIn::default() } else { self.replicate_events(admitted, now).await? };
         // Counted only now: after an error the sender repeats the whole request.

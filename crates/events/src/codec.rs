@@ -5,6 +5,7 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
+use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
 use tidegate_controller::{Attribution, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Timestamp};
@@ -14,11 +15,12 @@ use tidegate_proto::storage::v1::event_state_record::Kind;
 
 use crate::convert::read_event;
 use crate::limits::IDS_PER_RECORD;
-use crate::records::WebhookStates;
-use crate::registers::Registers;
+use crate::records::LogState;
 
-/// The format that this build writes, and the newest that it reads.
-const FORMAT: u32 = 1;
+/// The newest format that this build reads.
+const FORMAT: u32 = 2;
+/// The format of entries without removals. Its readers can also read a state without erasures.
+const FIRST_FORMAT: u32 = 1;
 
 /// A decoded entry.
 pub(crate) struct Entry {
@@ -29,16 +31,39 @@ pub(crate) struct Entry {
     pub(crate) finished: Vec<Finished>,
     pub(crate) webhooks: Vec<storage::WebhookState>,
     pub(crate) registers: Vec<storage::RegisterWrite>,
+    pub(crate) removals: Vec<Removal>,
 }
 
-/// An empty entry in the current format.
+pub(crate) enum Removal {
+    Expired { product: ProductId, devices: Vec<DeviceKey>, seen_before: Timestamp },
+    Devices { product: ProductId, devices: Vec<DeviceKey> },
+    Product(ProductId),
+}
+
+/// An empty entry.
 pub(crate) fn new_entry(at: Timestamp) -> storage::EventLogEntry {
     storage::EventLogEntry {
-        format: FORMAT,
-        min_reader: FORMAT,
+        format: FIRST_FORMAT,
+        min_reader: FIRST_FORMAT,
         proposed_at_ms: at.as_millis(),
         ..storage::EventLogEntry::default()
     }
+}
+
+/// Adds a removal, which older builds must not skip.
+pub(crate) fn add_removal(entry: &mut storage::EventLogEntry, removal: storage::Removal) {
+    (entry.format, entry.min_reader) = (FORMAT, FORMAT);
+    entry.removals.push(removal);
+}
+
+fn removal_in(removal: &storage::Removal) -> Result<Removal, String> {
+    let product = ProductId::new(&removal.product).map_err(describe)?;
+    let devices = removal.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
+    Ok(match removal.seen_before_ms.map(Timestamp::from_millis) {
+        _ if removal.is_whole_product => Removal::Product(product),
+        Some(seen_before) => Removal::Expired { product, devices, seen_before },
+        None => Removal::Devices { product, devices },
+    })
 }
 
 fn check_format(format: u32, min_reader: u32) -> Result<(), String> {
@@ -73,6 +98,7 @@ pub(crate) fn decode_entry(payload: &[u8]) -> Result<Entry, String> {
         finished: entry.finished.iter().map(finished_in).collect::<Result<_, String>>()?,
         webhooks: entry.webhooks,
         registers: entry.registers,
+        removals: entry.removals.iter().map(removal_in).collect::<Result<_, String>>()?,
     })
 }
 
@@ -127,10 +153,7 @@ fn finished_in(finished: &storage::FinishedRelease) -> Result<Finished, String> 
 
 /// The state of the event log at one index. It shares its memory with the live state.
 pub(crate) struct FrozenEvents {
-    pub(crate) health: Health,
-    pub(crate) webhooks: WebhookStates,
-    pub(crate) registers: Registers,
-    pub(crate) log_time: Timestamp,
+    pub(crate) state: LogState,
     pub(crate) cluster_id: u128,
     pub(crate) epoch: u64,
 }
@@ -138,35 +161,48 @@ pub(crate) struct FrozenEvents {
 impl Frozen for FrozenEvents {
     fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
         let mut write = |kind: Kind| sink(&storage::EventStateRecord { kind: Some(kind) }.encode_to_vec());
-        let mut ids = Vec::new();
-        for row in self.health.rows() {
-            if let HealthRow::Id(id) = row {
-                ids.extend_from_slice(&id);
-                if ids.len() >= IDS_PER_RECORD * id.len() {
-                    write(Kind::Ids(storage::EventIds { ids: std::mem::take(&mut ids).into() }))?;
-                }
+        let LogState { health, webhooks, erasures, .. } = &self.state;
+        let mut rows = health.rows().peekable();
+        while let Some(row) = rows.next() {
+            let HealthRow::Id(product, first) = row else {
+                write(self.row_out(row))?;
                 continue;
+            };
+            let mut ids = first.to_vec();
+            while ids.len() < IDS_PER_RECORD * first.len()
+                && let Some(HealthRow::Id(_, id)) = rows.next_if(|row| matches!(row, HealthRow::Id(of, _) if *of == product))
+            {
+                ids.extend_from_slice(&id);
             }
-            write(self.row_out(row))?;
+            write(ids_out(product.as_ref(), ids, false))?;
         }
-        if !self.health.is_intact() {
+        if !health.is_intact() {
             return Err(io::Error::other("cannot read the fleet store"));
         }
-        self.webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone())))?;
-        self.registers.rows().try_for_each(|register| write(Kind::Register(register)))?;
-        if ids.is_empty() { Ok(()) } else { write(Kind::Ids(storage::EventIds { ids: ids.into() })) }
+        webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone())))?;
+        erasures.rows().try_for_each(|erasure| write(Kind::Erasure(erasure)))
     }
+}
+
+fn ids_out(product: Option<&ProductId>, ids: Vec<u8>, was_deleted: bool) -> Kind {
+    Kind::Ids(storage::EventIds { ids: ids.into(), product: product.map(ProductId::to_string).unwrap_or_default(), was_deleted })
 }
 
 impl FrozenEvents {
     fn row_out(&self, row: HealthRow) -> Kind {
         match row {
             HealthRow::Arrivals(arrivals) => Kind::Meta(storage::EventStateMeta {
-                log_time_ms: self.log_time.as_millis(),
+                log_time_ms: self.state.log_time.as_millis(),
                 arrivals,
+                erasures: self.state.erasures.generation,
+                min_reader: if self.state.erasures.generation > 0 { FORMAT } else { FIRST_FORMAT },
                 ..new_meta(self.cluster_id, self.epoch)
             }),
-            HealthRow::Id(id) => Kind::Ids(storage::EventIds { ids: Bytes::copy_from_slice(&id) }),
+            HealthRow::Id(product, id) => ids_out(product.as_ref(), id.to_vec(), false),
+            HealthRow::DeletedIds(product) => ids_out(Some(&product), Vec::new(), true),
+            HealthRow::Register(key, Register { revision, value }) => {
+                Kind::Register(storage::Register { key, revision, value: Bytes::from_owner(value) })
+            }
             HealthRow::Seen(seen) => Kind::Seen(seen_out(seen)),
             HealthRow::RollBack(product, bundle, device) => Kind::RollBack(storage::RollBack {
                 product: product.to_string(),
@@ -218,29 +254,29 @@ pub(crate) fn decode_snapshot(
     cluster_id: u128,
     flush: &mut dyn FnMut(&mut Health),
 ) -> Result<FrozenEvents, InstallError> {
-    let (mut health, mut webhooks, mut header) = (Health::new(), WebhookStates::new(), None);
-    let mut registers = Registers::default();
+    let (mut state, mut epoch) = (LogState::default(), None);
     for (number, record) in (0_u64..).zip(records) {
         let record = record.map_err(InstallError::Read)?;
         let invalid = |reason: String| InstallError::Record { number, reason };
         let record = storage::EventStateRecord::decode(&record[..]).map_err(|error| invalid(error.to_string()))?;
         let kind = record.kind.ok_or_else(|| invalid("record of a kind that this build does not know".to_owned()))?;
         if let Kind::Meta(meta) = &kind {
-            header = Some((meta_in(meta, cluster_id).map_err(invalid)?, meta.epoch));
-        } else if header.is_none() {
+            state.log_time = meta_in(meta, cluster_id).map_err(invalid)?;
+            (state.erasures.generation, epoch) = (meta.erasures, Some(meta.epoch));
+        } else if epoch.is_none() {
             return Err(invalid("no meta record came before it".to_owned()));
         }
         match kind {
-            Kind::Webhook(state) => drop(webhooks.insert(state.id.clone(), state)),
-            Kind::Register(register) => registers.restore(register),
-            evidence => {
-                rows_in(evidence).and_then(|rows| rows.into_iter().try_for_each(|row| health.restore(row))).map_err(invalid)?
-            }
+            Kind::Webhook(webhook) => drop(state.webhooks.insert(webhook.id.clone(), webhook)),
+            Kind::Erasure(erasure) => state.erasures.restore(&erasure).map_err(invalid)?,
+            evidence => rows_in(evidence)
+                .and_then(|rows| rows.into_iter().try_for_each(|row| state.health.restore(row)))
+                .map_err(invalid)?,
         }
-        flush(&mut health);
+        flush(&mut state.health);
     }
-    let (log_time, epoch) = header.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
-    Ok(FrozenEvents { health, webhooks, registers, log_time, cluster_id, epoch })
+    let epoch = epoch.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
+    Ok(FrozenEvents { state, cluster_id, epoch })
 }
 
 /// Decodes the first record of a state. Rejects other clusters and newer formats.
@@ -259,7 +295,7 @@ pub(crate) fn encode_meta(meta: storage::EventStateMeta) -> Vec<u8> {
 /// The meta record of an empty state.
 pub(crate) fn new_meta(cluster_id: u128, epoch: u64) -> storage::EventStateMeta {
     let cluster_id = Bytes::copy_from_slice(&cluster_id.to_be_bytes());
-    storage::EventStateMeta { format: FORMAT, min_reader: FORMAT, cluster_id, epoch, ..storage::EventStateMeta::default() }
+    storage::EventStateMeta { format: FORMAT, min_reader: FIRST_FORMAT, cluster_id, epoch, ..storage::EventStateMeta::default() }
 }
 
 fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp, String> {
@@ -273,14 +309,18 @@ fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp
 fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
     Ok(vec![match kind {
         // These are not part of the evidence.
-        Kind::Webhook(_) | Kind::Register(_) => return Ok(Vec::new()),
+        Kind::Webhook(_) | Kind::Erasure(_) => return Ok(Vec::new()),
+        Kind::Register(row) => HealthRow::Register(row.key, Register { revision: row.revision, value: row.value[..].into() }),
+        Kind::Ids(ids) if ids.was_deleted => HealthRow::DeletedIds(ProductId::new(&ids.product).map_err(describe)?),
         Kind::Meta(meta) => HealthRow::Arrivals(meta.arrivals),
         Kind::Ids(ids) => {
             let (chunks, rest) = ids.ids.as_chunks::<16>();
             if !rest.is_empty() {
                 return Err(format!("ids of {} bytes must have 16 bytes each", ids.ids.len()));
             }
-            return Ok(chunks.iter().map(|id| HealthRow::Id(*id)).collect());
+            let product =
+                Some(&ids.product[..]).filter(|name| !name.is_empty()).map(ProductId::new).transpose().map_err(describe)?;
+            return Ok(chunks.iter().map(|id| HealthRow::Id(product.clone(), *id)).collect());
         }
         Kind::Seen(seen) => HealthRow::Seen(seen_in(seen)?),
         Kind::RollBack(row) => {

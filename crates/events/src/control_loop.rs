@@ -141,7 +141,9 @@ impl Events {
 
     async fn evaluate(self: &Arc<Self>) -> Result<Round> {
         let clock = Arc::clone(&self.replica.platform.clock);
+        let is_log_full = self.log.status().is_disk_low;
         let round = self.with_controller("controller pass", move |controller, state, health, now| {
+            controller.is_log_full = is_log_full;
             let began_at = clock.boot();
             let due = controller.due(state, health, now);
             let next = if due.is_empty() { controller.next_due(state, health, now) } else { None };

@@ -7,8 +7,9 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use tidegate_model::{Catalog, Release};
+use tidegate_model::{Catalog, ProductId, Release};
 use tidegate_proto::storage::v1::{DiscardedReports, RegisterWrite};
+use tidegate_replica::Result;
 
 use crate::discard_counter::{KEY_PREFIX, key, sum};
 use crate::events::Events;
@@ -27,8 +28,21 @@ impl Events {
     }
 
     fn all_discards(&self) -> Vec<DiscardedReports> {
-        let registers = self.records.registers();
-        registers.with_prefix(KEY_PREFIX).filter_map(|(_, value)| DiscardedReports::decode(value.clone()).ok()).collect()
+        let decode = |(_, value): (String, bytes::Bytes)| DiscardedReports::decode(value).ok();
+        self.records.with_registers(|registers| registers.with_prefix(KEY_PREFIX).filter_map(decode).collect())
+    }
+
+    /// Removes the names of these devices from the totals.
+    pub(crate) async fn forget_discards(&self, product: &ProductId, devices: &[String]) -> Result<()> {
+        self.sync_registers().await?;
+        let is_named = |total: &DiscardedReports| total.product == product.as_str() && devices.contains(&total.last_device);
+        for key in self.all_discards().into_iter().filter(is_named).map(|total| key(&total.product, &total.release)) {
+            let (expected_revision, stored) = self.stored_discards(&key);
+            let value = DiscardedReports { last_device: String::new(), ..stored }.encode_to_vec().into();
+            // After a conflict, the register names the sender of a newer report.
+            self.write_register(RegisterWrite { key, expected_revision, value }).await?;
+        }
+        Ok(())
     }
 
     /// Revision and content of a register.

@@ -25,6 +25,7 @@ use crate::limits::REGISTER_STALENESS_MAX;
 use crate::records::Records;
 use crate::registers;
 use crate::shared_controller::SharedController;
+use crate::shedding::{ShedCounter, check_register};
 
 /// Records and reads install events, sightings and registers, from any node.
 pub struct Events {
@@ -40,6 +41,7 @@ pub struct Events {
     pub(crate) fleet_usage: DiskUsage,
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
+    pub(crate) shed: ShedCounter,
     pub(crate) controller: SharedController,
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,
@@ -136,9 +138,11 @@ impl Events {
         self.replica.blocking(name, run).await?
     }
 
-    /// Registers the metrics of discarded reports and of sightings.
+    /// Registers the metrics of erasure, discarded reports and sightings.
     pub fn register_metrics(&self, registry: &mut Registry) {
+        self.archive.register_metrics(registry);
         self.discards.register(registry);
+        self.shed.register(registry);
         self.sightings.register_metrics(registry);
     }
 
@@ -161,6 +165,8 @@ impl Events {
     pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
         self.replica.require_version(PROTOCOLS)?;
         self.ensure_loaded().await?;
+        self.records
+            .with_replicated(|health| check_register(&self.replica.snapshots.load().state, health, &write, &self.shed))?;
         let response = self.ingest(Evidence { registers: vec![write], ..Evidence::default() }).await?;
         match response.answers.last() {
             Some(&registers::status::WRITTEN) => Ok(true),

@@ -110,10 +110,17 @@ impl FleetStore {
         self.usage.clone()
     }
 
+    /// Writes the unstored rows now, and returns the files. `None` if there are none yet: then they have no row to purge.
+    pub(crate) fn flush_now(&mut self, health: &mut Health) -> io::Result<Option<Arc<Scratch>>> {
+        if self.scratch.is_some() {
+            self.write(health)?;
+        }
+        Ok(self.scratch.clone())
+    }
+
     fn write(&mut self, health: &mut Health) -> io::Result<()> {
         let scratch = self.scratch.clone().map_or_else(|| self.create(), Ok)?;
-        let garbage = health.garbage();
-        let is_garbage: IsGarbage = Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value));
+        let is_garbage = garbage_of(health);
         while scratch.is_backlogged() && scratch.compact(&is_garbage)? {}
         let view = scratch.write(health.unstored().map(stored_rows::encode))?;
         health.set_stored(Arc::new(StoredRows { view, fault: Arc::clone(&self.fault) }));
@@ -144,6 +151,11 @@ impl FleetStore {
         };
         self.platform.spawner.spawn_blocking("fleet store compaction", Box::new(run));
     }
+}
+
+pub(crate) fn garbage_of(health: &Health) -> IsGarbage {
+    let garbage = health.garbage();
+    Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value))
 }
 
 fn write_buffer_bytes(cache_bytes: u64) -> usize {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_consensus::{RpcError, RpcRejection, Target};
+use tidegate_gateway::event_rules::EventPriority;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::peer::v1::{Evidence, Sighting, TakenIn, answer, question};
 use tidegate_replica::codec::{decode_response, encode_request};
@@ -34,6 +35,7 @@ pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Outgoing
 impl Events {
     /// Commits evidence to the event log. Fails if no leader accepts it in time, or a queue is full.
     pub(crate) async fn ingest(&self, evidence: Evidence) -> Result<TakenIn> {
+        self.ensure_loaded().await?;
         let (reply, response) = oneshot::channel();
         let deadline = Instant::now() + LEADER_TIMEOUT;
         self.outgoing.try_send(Outgoing { evidence, deadline, reply }).map_err(|_| RequestError::Busy)?;
@@ -75,13 +77,18 @@ impl Events {
             all.sightings.extend(evidence.sightings);
             all.clearances.extend(evidence.clearances);
             all.registers.extend(evidence.registers);
+            all.removals.extend(evidence.removals);
         }
         let event_count = all.events.len();
         waiters.respond(&self.send_to_leader(all, deadline).await.map(|response| response.answers), event_count);
     }
 
-    /// Ingests any number of events, one chunk after the other.
+    /// Ingests any number of events, one chunk after the other. The end of the queue is reserved for failure reports.
     pub(crate) async fn ingest_events(&self, events: Vec<InstallEvent>) -> Result<TakenIn> {
+        let queued = self.outgoing.max_capacity() - self.outgoing.capacity();
+        if queued as u64 >= EventPriority::of(&events).share_of(self.outgoing.max_capacity() as u64) {
+            return Err(RequestError::Busy);
+        }
         let mut total = TakenIn::default();
         for events in chunks(events) {
             let part = self.ingest(Evidence { events, ..Evidence::default() }).await?;

@@ -6,7 +6,8 @@
 //! Any node admits an event (`admission`) and forwards it in a batch (`forward`). The leader attributes it to a rollout and proposes it
 //! (`propose`). Every node applies it to its evidence (`state`), most of which is on disk (`fleet_store`), and appends it to its `archive`. On the leader of the configuration,
 //! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
-//! keep evidence in memory only (`replicate`). Start with [`Events`].
+//! keep evidence in memory only (`replicate`). The log loads in the background (`loader`), and its state is refused until then
+//! (`availability`). Start with [`Events`].
 
 mod admission;
 mod archive;
@@ -22,10 +23,14 @@ mod control_loop;
 mod convert;
 mod discard_counter;
 mod discards;
+mod erasures;
 mod events;
+mod expiry;
 mod fleet_store;
+mod forget;
 mod forward;
 mod handover;
+mod indexing;
 mod json;
 pub mod limits;
 mod loader;
@@ -35,18 +40,23 @@ pub mod offline;
 mod peer_requests;
 mod progress;
 mod propose;
+mod purge;
 mod read;
 mod records;
 mod registers;
 mod replicate;
 mod retention;
+mod scrub;
 mod service;
 mod shared_controller;
+mod shedding;
 mod state;
 mod stored_rows;
 #[cfg(test)]
 mod tests;
+mod usage;
 
+pub use erasures::Erasures;
 pub use events::Events;
 pub use json::write_event_json;
 pub use loader::{Loader, Run};
@@ -54,3 +64,5 @@ pub use read::{Page, check_filter};
 pub use records::Records;
 pub use service::{DATA_DIR, EventsBuilder, EventsConfig};
 pub use state::EventState;
+pub use tidegate_controller::Shedding;
+pub use usage::ProductUsage;

@@ -44,12 +44,30 @@ pub const ENTRY_BYTES: usize = 128 * 1024;
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum staleness of the registers behind a response to a device. Devices poll again within seconds.
 pub const REGISTER_STALENESS_MAX: Duration = Duration::from_millis(250);
-/// Bytes of a register with its key. A larger one is not written.
-pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
-/// Bytes of all registers, enough for a million DDI devices. Beyond it, writes that grow the total are rejected.
-pub const REGISTERS_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// Event ids retained for deduplication. At the limit, events are rejected as `BUSY` until old ids expire.
-pub const IDS_MAX: usize = 16_000_000;
+/// Bytes of the registers that belong to no product. Beyond it, no reboot group is created.
+pub const SHARED_REGISTERS_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// The percentage of a product's quota from which the leader refuses its events, even if the receiving node has admitted them.
+pub const QUOTA_OVERRUN_PERCENT: u64 = 200;
+/// Digests that a node retains, one per entry. Nodes that are further apart are not compared.
+pub const DIGESTS_MAX: usize = 512;
+/// Devices in one removal.
+pub const REMOVAL_DEVICES_MAX: usize = 1_000;
+/// Erasures that have not expired. Further ones are refused.
+pub const ERASURES_MAX: usize = 1_000_000;
+/// How long an erasure is remembered for the nodes that have not yet deleted its events.
+pub const ERASURE_LIFETIME: Span = Span::from_days(90);
+/// How often a purge of the fleet store looks whether the readers of older versions have finished.
+pub const PURGE_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How long a purge waits for them. Then it fails, and is repeated.
+pub const PURGE_TIMEOUT: Duration = Duration::from_secs(3_600);
+/// Interval between checks for expired attempts.
+pub const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
+/// A product's devices are scanned for inactive ones this many times per retention period.
+pub const EXPIRY_SCANS_PER_RETENTION: u64 = 100;
+/// The pause between two such scans is at least this multiple of the time that one takes.
+pub const EXPIRY_IDLE_FACTOR: u32 = 20;
+/// The longest pause between them.
+pub const EXPIRY_SCAN_INTERVAL_MAX: Duration = Duration::from_secs(6 * 3_600);
 /// Ids of events in one record of a snapshot.
 pub const IDS_PER_RECORD: usize = 4_096;
 /// Concurrent requests from a node to the leader. Reports that arrive meanwhile are batched into the next one.
@@ -80,10 +98,26 @@ pub const RETENTION_INTERVAL: Duration = Duration::from_secs(1);
 pub const ARCHIVE_TRIM_TICKS: u64 = 60;
 /// Bytes of events per disk read. The last block may exceed this.
 pub const READ_BYTES: usize = 512 * 1024;
+/// Events decoded per disk read; a blank one takes two bytes on disk, but as much memory as others. The last block may exceed this.
+pub const READ_EVENTS: u64 = 10_000;
 /// Bytes of events per page. The last event may exceed this.
 pub const PAGE_BYTES: usize = 1024 * 1024;
 /// Events scanned for one page. With a filter, the page may contain few of them or none.
 pub const PAGE_SCAN_MAX: u64 = 20_000;
+/// A search of the device index counts as at least this many scanned events, which bounds the files consulted for one page.
+pub const SEARCH_COST_MIN: u64 = 1_000;
+/// Interval between checks for archive files without a device index.
+pub const INDEXING_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay after an index could not be built. Queries scan that file meanwhile.
+pub const INDEXING_RETRY_DELAY: Duration = Duration::from_secs(60);
+/// Interval between checks for new erasures, and between updates of their age.
+pub const SCRUB_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between progress messages of a scrub.
+pub const SCRUB_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// Initial backoff after a failed scrub.
+pub const SCRUB_BACKOFF_MIN: Duration = Duration::from_secs(2);
+/// Maximum backoff after a failed scrub. It is retried until it succeeds.
+pub const SCRUB_BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 /// Default number of events per page.
 pub const PAGE_SIZE_DEFAULT: usize = 500;
 /// Delay between backfill attempts while no peer responds.

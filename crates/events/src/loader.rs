@@ -11,7 +11,7 @@ use crate::archive::ArchiveWriter;
 use crate::availability::{Availability, RunFault};
 use crate::fleet_store::FleetStore;
 use crate::limits::CATCH_UP_QUORUM_TIMEOUT;
-use crate::records::Records;
+use crate::records::{LogState, Records};
 use crate::state::{EventState, Growth};
 
 /// What the runs of the event log share.
@@ -52,7 +52,7 @@ impl Run {
     #[must_use]
     pub fn reset(&self) -> EventState {
         let Loader { settings, records, snapshots, growth, archive, fleet, .. } = &*self.loader;
-        records.install(Records::default().freeze(settings.cluster_id, settings.epoch));
+        records.install(LogState::default(), None);
         growth.reset();
         let fleet = fleet.for_run(Arc::clone(&self.fault));
         EventState::new(settings, Arc::clone(records), Arc::clone(snapshots), Arc::clone(growth), archive.clone(), fleet)

@@ -107,7 +107,7 @@ impl Application for Replay {
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        self.records.install(codec::decode_snapshot(records, self.cluster_id, &mut |_| {})?);
+        self.records.install(codec::decode_snapshot(records, self.cluster_id, &mut |_| {})?.state, None);
         Ok(())
     }
 }

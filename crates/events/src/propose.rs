@@ -5,6 +5,7 @@ use std::sync::Arc;
 use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
 use tidegate_controller::{Attribution, Event, EventKind, Health};
+use tidegate_machine::State;
 use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -16,8 +17,9 @@ use crate::batch::{Incoming, Waiters, drain_batch};
 use crate::codec;
 use crate::convert::{TimedSighting, read_event, sightings_in, write_event};
 use crate::events::Events;
-use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, INFERRED_PER_ENTRY_MAX, SUCCESS_INFERENCE_DELAY};
+use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, INFERRED_PER_ENTRY_MAX, SUCCESS_INFERENCE_DELAY};
 use crate::news::{News, NewsFilter};
+use crate::shedding::{ShedCounter, SightingBudget, is_far_over_quota};
 
 pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
@@ -51,10 +53,7 @@ struct Draft<'a> {
 
 impl<'a> Draft<'a> {
     fn new(at: Timestamp, catalog: &'a Catalog, health: &'a Health) -> Self {
-        let mut entry = codec::new_entry(at);
-        if health.is_full() {
-            entry.finished = health.finished(catalog).iter().map(codec::finished_out).collect();
-        }
+        let entry = codec::new_entry(at);
         let news = NewsFilter::new(catalog, health, at);
         Self {
             entry,
@@ -70,7 +69,12 @@ impl<'a> Draft<'a> {
     }
 
     /// Adds one request. The forwarding node has validated its events. Checks that imply a success also go to `unreported`.
-    fn add(&mut self, Incoming { evidence, reply }: Incoming, unreported: &mut Vec<TimedSighting>) {
+    fn add(
+        &mut self,
+        Incoming { evidence, reply }: Incoming,
+        budget: &mut SightingBudget<'_>,
+        unreported: &mut Vec<TimedSighting>,
+    ) {
         self.waiters.push(&evidence, reply);
         self.bytes += evidence.encoded_len();
         for event in evidence.events {
@@ -81,7 +85,10 @@ impl<'a> Draft<'a> {
         }
         for mut timed in sightings_in(evidence.sightings, self.catalog, self.at) {
             let Some(News { inferred }) = self.news.assess(&mut timed) else { continue };
-            let TimedSighting { sighting, checked_at } = timed;
+            let TimedSighting { mut sighting, checked_at } = timed;
+            if !budget.admit(&mut sighting) {
+                continue;
+            }
             match inferred {
                 Some(event) if event.kind == EventKind::Succeeded => {
                     unreported.push(TimedSighting { sighting: sighting.clone(), checked_at })
@@ -92,6 +99,7 @@ impl<'a> Draft<'a> {
         }
         self.entry.clearances.extend(evidence.clearances);
         self.entry.registers.extend(evidence.registers);
+        evidence.removals.into_iter().for_each(|removal| codec::add_removal(&mut self.entry, removal));
     }
 
     /// Completes the entry. Inferred events come last, because no caller waits for their status.
@@ -119,15 +127,22 @@ impl<'a> Draft<'a> {
 
 type Proposal = (storage::EventLogEntry, Waiters<RpcRejection>);
 
-/// Builds entries of bounded size, all before the first is proposed: holding `health` while they are applied would force copies.
-fn build_entries(batch: Vec<Incoming>, at: Timestamp, catalog: &Catalog, health: &Health) -> (Vec<Proposal>, Vec<TimedSighting>) {
+/// Builds entries of bounded size.
+fn build_entries(
+    batch: Vec<Incoming>,
+    at: Timestamp,
+    state: &State,
+    health: &Health,
+    shed: &ShedCounter,
+) -> (Vec<Proposal>, Vec<TimedSighting>) {
+    let (catalog, mut budget) = (state.catalog(), SightingBudget::new(state, health, shed));
     let (mut entries, mut unreported) = (Vec::new(), Vec::new());
     let mut draft = Draft::new(at, catalog, health);
     for request in batch {
         if draft.bytes >= ENTRY_BYTES {
             entries.push(std::mem::replace(&mut draft, Draft::new(at, catalog, health)).finish());
         }
-        draft.add(request, &mut unreported);
+        draft.add(request, &mut budget, &mut unreported);
     }
     entries.push(draft.finish());
     (entries, unreported)
@@ -142,21 +157,17 @@ impl Events {
             return Vec::new();
         };
         let at = self.replica.decision_time();
-        if self.records.replicated().ids_remembered() >= IDS_MAX {
-            let with_events = batch.extract_if(.., |request| !request.evidence.events.is_empty());
-            let refused = with_events.map(|request| drop(request.reply.send(Err(RpcRejection::Busy)))).count();
-            if refused > 0 {
-                tracing::warn!(max = IDS_MAX, "rejected events: the deduplication window is full");
-                // An entry without events expires old ids, which frees capacity.
-                drop(self.propose(&codec::new_entry(at)).await);
-            }
-        }
-        let (entries, unreported) = build_entries(batch, at, published.state.catalog(), &self.records.replicated());
+        let (entries, unreported) = self.records.with_replicated(|health| {
+            let refused = batch.extract_if(.., |request| is_far_over_quota(&published.state, health, &request.evidence.events));
+            refused.for_each(|request| drop(request.reply.send(Err(RpcRejection::Busy))));
+            build_entries(batch, at, &published.state, health, &self.shed)
+        });
         for (entry, waiters) in entries {
             let is_empty = entry.events.is_empty()
                 && entry.sightings.is_empty()
                 && entry.clearances.is_empty()
-                && entry.registers.is_empty();
+                && entry.registers.is_empty()
+                && entry.removals.is_empty();
             let result = if is_empty { Ok(bytes::Bytes::new()) } else { self.propose(&entry).await };
             waiters.respond(&result, entry.events.len());
         }
@@ -194,7 +205,7 @@ impl Events {
     }
 
     /// An unknown outcome is returned as a refusal: the caller retries, and events are deduplicated.
-    async fn propose(&self, entry: &storage::EventLogEntry) -> Result<bytes::Bytes, RpcRejection> {
+    pub(crate) async fn propose(&self, entry: &storage::EventLogEntry) -> Result<bytes::Bytes, RpcRejection> {
         let deadline = Instant::now() + PEER_TIMEOUT;
         let proposed = self.log.propose(entry.encode_to_vec().into(), Priority::Ordinary, deadline).await;
         proposed.map(|proposed| proposed.response).map_err(|error| match error {

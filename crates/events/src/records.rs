@@ -1,6 +1,7 @@
 //! This node's evidence, shared by ingestion, readers and the controller loop.
 
-use std::sync::{Mutex, MutexGuard};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tidegate_controller::{Event, Health, IngestResult};
 use tidegate_model::{BundleId, Catalog, CatalogChange, DeviceKey, ProductId, Timestamp};
@@ -9,22 +10,34 @@ use tidegate_proto::storage::v1::WebhookState;
 use tokio::sync::Notify;
 
 use crate::convert::TimedSighting;
+use crate::erasures::Erasures;
+use crate::fleet_store::FleetStore;
+use crate::limits::DIGESTS_MAX;
 use crate::registers::Registers;
 
 /// The delivery state of each webhook, by its id.
 pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
 
-/// Evidence, registers and webhook states.
+/// The state of the event log at one index. A clone is cheap.
+#[derive(Clone, Default)]
+pub(crate) struct LogState {
+    pub(crate) health: Health,
+    pub(crate) webhooks: WebhookStates,
+    pub(crate) erasures: Erasures,
+    /// The greatest time at which an applied entry was proposed.
+    pub(crate) log_time: Timestamp,
+}
+
+/// Evidence, registers and webhook states. Readers never wait for an entry to be applied.
 #[derive(Default)]
 pub struct Records {
     /// In-memory evidence, used until the cluster has an event log.
     in_memory: Mutex<Health>,
-    /// The evidence of the event log. It is copy-on-write, so holding a clone makes applying slower.
-    replicated: Mutex<Health>,
-    registers: Mutex<Registers>,
-    webhooks: Mutex<WebhookStates>,
-    /// The greatest time at which an applied entry was proposed.
-    log_time_ms: Mutex<i64>,
+    current: Mutex<Arc<LogState>>,
+    /// The store of `current`. It is locked while the next state is computed.
+    store: Mutex<Option<FleetStore>>,
+    /// The digests at the latest indexes, oldest first.
+    digests: Mutex<VecDeque<(u64, u64)>>,
     changed: Notify,
 }
 
@@ -32,16 +45,13 @@ impl Records {
     /// How far a webhook's messages were delivered.
     #[must_use]
     pub fn webhook_state(&self, id: &str) -> Option<WebhookState> {
-        self.webhooks().get(id).cloned()
+        self.current().webhooks.get(id).cloned()
     }
 
-    pub(crate) fn webhooks(&self) -> MutexGuard<'_, WebhookStates> {
-        lock(&self.webhooks)
-    }
-
-    /// Hold this lock while changing or copying the event log's state, so that a copy never has half of an entry.
-    pub(crate) fn log_time_ms(&self) -> MutexGuard<'_, i64> {
-        lock(&self.log_time_ms)
+    /// The recent erasures.
+    #[must_use]
+    pub fn erasures(&self) -> Erasures {
+        self.current().erasures.clone()
     }
 
     /// A cheap clone of the in-memory evidence.
@@ -53,32 +63,70 @@ impl Records {
     /// A cheap clone of the event log's evidence.
     #[must_use]
     pub fn replicated(&self) -> Health {
-        lock(&self.replicated).clone()
+        self.current().health.clone()
     }
 
-    /// Changes the event log's evidence, atomically for readers.
-    pub(crate) fn change_replicated<T>(&self, change: impl FnOnce(&mut Health) -> T) -> T {
-        change(&mut lock(&self.replicated))
-    }
-
-    /// A cheap clone of the registers.
-    #[must_use]
-    pub fn registers(&self) -> Registers {
-        lock(&self.registers).clone()
-    }
-
-    /// Reads the event log's evidence under its lock, without a clone.
+    /// Reads the event log's evidence, without a clone.
     pub fn with_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
-        read(&lock(&self.replicated))
+        read(&self.current().health)
     }
 
-    /// Reads the registers under their lock.
-    pub fn with_registers<T>(&self, read: impl FnOnce(&Registers) -> T) -> T {
-        read(&lock(&self.registers))
+    /// Reads the registers.
+    pub fn with_registers<T>(&self, read: impl FnOnce(Registers<'_>) -> T) -> T {
+        read(Registers(&self.current().health))
     }
 
-    pub(crate) fn change_registers(&self, change: impl FnOnce(&mut Registers)) {
-        change(&mut lock(&self.registers));
+    pub(crate) fn current(&self) -> Arc<LogState> {
+        Arc::clone(&lock(&self.current))
+    }
+
+    /// Changes a copy of the state, and then publishes it, unless a read of the fleet store has failed.
+    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut LogState) -> T) -> T {
+        self.change_with_store(|state, _| change(state))
+    }
+
+    /// Like [`Self::change`], with the fleet store. Without one, all rows stay in memory.
+    pub(crate) fn change_with_store<T>(&self, change: impl FnOnce(&mut LogState, &mut Option<FleetStore>) -> T) -> T {
+        let mut store = lock(&self.store);
+        // Kept until the end, so that it is not freed under the readers' lock.
+        let before = self.current();
+        let mut state = LogState::clone(&before);
+        let result = change(&mut state, &mut store);
+        if state.health.is_intact() {
+            *lock(&self.current) = Arc::new(state);
+        }
+        result
+    }
+
+    pub(crate) fn is_flush_due(&self) -> bool {
+        lock(&self.store).as_ref().is_some_and(|store| self.with_replicated(|health| store.is_flush_due(health)))
+    }
+
+    /// Moves the changed rows to the fleet store, if that is due. Blocks.
+    pub(crate) fn flush(&self) {
+        self.change_with_store(|state, store| store.iter_mut().for_each(|store| store.flush(&mut state.health)));
+    }
+
+    /// Replaces the state, and the store that has its rows.
+    pub(crate) fn install(&self, new: LogState, new_store: Option<FleetStore>) {
+        self.change_with_store(|state, store| (*state, *store) = (new, new_store));
+        lock(&self.digests).clear();
+    }
+
+    /// Remembers the digest of the current state, which is that of `index`.
+    pub(crate) fn note_digest(&self, index: u64) {
+        let (digest, mut digests) = (self.with_replicated(Health::digest), lock(&self.digests));
+        while digests.back().is_some_and(|(last, _)| *last >= index) {
+            digests.pop_back();
+        }
+        digests.push_back((index, digest));
+        if digests.len() > DIGESTS_MAX {
+            digests.pop_front();
+        }
+    }
+
+    pub(crate) fn digests(&self) -> Vec<(u64, u64)> {
+        lock(&self.digests).iter().copied().collect()
     }
 
     /// Wakes the controller loop.

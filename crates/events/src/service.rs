@@ -1,6 +1,7 @@
 //! Starts the service: its state, its Raft settings, its peer handlers and its background tasks.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidegate_consensus::{Handle, Retention, Settings, Slot, Timing};
 use tidegate_platform::spawn::Task;
@@ -20,8 +21,8 @@ use crate::loader::Loader;
 use crate::records::Records;
 use crate::state::Growth;
 use crate::{
-    admission, archive, backfill, compaction, control_loop, discards, forward, handover, members, peer_requests, propose,
-    retention,
+    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members,
+    peer_requests, propose, retention, scrub,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -32,6 +33,8 @@ pub const DATA_DIR: &str = "events";
 pub struct EventsConfig {
     /// How many past events each node retains.
     pub archive: ArchiveBounds,
+    /// How long after an erasure the node begins to remove its data from disk.
+    pub erasure_delay: Duration,
     /// Approximate memory for devices, attempts and event ids. The rest is on disk.
     pub fleet_cache_bytes: u64,
     /// Writes the archive while applying, instead of on a thread. The simulation has no threads.
@@ -45,6 +48,7 @@ pub struct EventsBuilder {
     replica: Arc<Replica>,
     records: Arc<Records>,
     archive: Arc<EventArchive>,
+    erasure_delay: Duration,
     growth: Arc<Growth>,
     fleet_usage: DiskUsage,
 }
@@ -79,13 +83,14 @@ impl EventsBuilder {
             archive: writer,
             fleet,
         };
-        (Self { log, availability, replica, records, archive, growth, fleet_usage }, loader)
+        let erasure_delay = config.erasure_delay;
+        (Self { log, availability, replica, records, archive, erasure_delay, growth, fleet_usage }, loader)
     }
 
     /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
     #[must_use]
     pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { log, availability, replica, records, archive, growth, fleet_usage } = self;
+        let Self { log, availability, replica, records, archive, erasure_delay, growth, fleet_usage } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
@@ -98,6 +103,7 @@ impl EventsBuilder {
             sightings,
             replica,
             discards,
+            shed: Default::default(),
             controller,
             outgoing,
             incoming,
@@ -112,6 +118,9 @@ impl EventsBuilder {
         tasks.spawn("leader handover", handover::run(handle()));
         tasks.spawn("event backfill", restart_with_fleet_state(handle(), backfill::run));
         tasks.spawn("event retention", retention::run(handle()));
+        tasks.spawn("event indexing", indexing::run(handle()));
+        tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
+        tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));
         tasks.spawn("controller", restart_with_fleet_state(handle(), run_controller));

@@ -7,15 +7,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_controller::IngestResult;
-use tidegate_model::Timestamp;
+use tidegate_controller::health::{Register, Written};
+use tidegate_model::{DeviceKey, Span, Timestamp};
+use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::{Result, SnapshotStore};
 
 use crate::archive::ArchiveWriter;
 use crate::batch::status;
-use crate::codec::{self, Entry, FrozenEvents};
+use crate::codec::{self, Entry, FrozenEvents, Removal};
 use crate::fleet_store::FleetStore;
 use crate::limits::WEBHOOK_STATES_MAX;
-use crate::records::Records;
+use crate::records::{LogState, Records};
+use crate::registers;
 
 /// Bytes of entries since the last snapshot.
 #[derive(Debug, Default)]
@@ -40,6 +43,7 @@ pub struct EventState {
     snapshots: Arc<SnapshotStore>,
     growth: Arc<Growth>,
     archive: ArchiveWriter,
+    /// Stays empty: `records` gets its successors.
     fleet: FleetStore,
     /// Breaks deduplication, for tests that prove they would notice.
     #[cfg(feature = "testing")]
@@ -55,6 +59,7 @@ impl EventState {
         archive: ArchiveWriter,
         fleet: FleetStore,
     ) -> Self {
+        records.install(LogState::default(), Some(fleet.successor()));
         Self {
             cluster_id: settings.cluster_id,
             epoch: settings.epoch,
@@ -88,6 +93,7 @@ impl Application for EventState {
                 if self.fleet.has_failed() || self.snapshots.poison_reason().is_some() {
                     return Bytes::new();
                 }
+                self.records.note_digest(index);
                 if after > before {
                     self.archive.write(before, at, payload, &statuses);
                 }
@@ -101,34 +107,31 @@ impl Application for EventState {
         }
     }
 
-    fn publish(&mut self, _applied_index: u64) {
+    fn publish(&mut self, applied_index: u64) {
+        self.records.note_digest(applied_index);
         self.records.notify_changed();
         if self.is_publish_slow() {
-            // Readers keep their access meanwhile. Only this task changes the evidence.
-            let mut health = self.records.replicated();
-            self.fleet.flush(&mut health);
-            drop(self.records.change_replicated(|replicated| std::mem::replace(replicated, health)));
+            self.records.flush();
         }
     }
 
     fn is_publish_slow(&self) -> bool {
-        self.records.with_replicated(|health| self.fleet.is_flush_due(health))
+        self.records.is_flush_due()
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
         self.growth.reset();
         let frozen = self.records.freeze(self.cluster_id, self.epoch);
-        let arrivals = frozen.health.arrivals();
+        let arrivals = frozen.state.health.arrivals();
         Box::new(self.archive.archived(frozen, arrivals))
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
         let mut fleet = self.fleet.successor();
         let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
-        self.fleet = fleet;
         self.growth.reset();
-        self.archive.reached(frozen.health.arrivals());
-        self.records.install(frozen);
+        self.archive.reached(frozen.state.health.arrivals());
+        self.records.install(frozen.state, Some(fleet));
         Ok(())
     }
 }
@@ -148,59 +151,73 @@ pub(crate) struct Executed {
 impl Records {
     /// Applies an entry.
     pub(crate) fn execute(&self, index: u64, entry: Entry) -> Executed {
-        let mut log_time_ms = self.log_time_ms();
-        // Log time is monotonic across leaders.
-        *log_time_ms = entry.at.as_millis().max(*log_time_ms);
-        let at = Timestamp::from_millis(*log_time_ms);
-        for state in entry.webhooks {
-            let mut webhooks = self.webhooks();
-            if webhooks.len() < WEBHOOK_STATES_MAX || webhooks.contains_key(&state.id) {
-                webhooks.insert(state.id.clone(), state);
-            }
-        }
-        let Entry { events, sightings, clearances, finished, registers, .. } = entry;
-        let (mut statuses, before, after) = self.change_replicated(|health| {
-            let before = health.arrivals();
-            for (product, device, bundle) in &clearances {
-                health.clear(product, device, bundle);
-            }
-            health.forget(&finished);
-            if events.is_empty() {
-                health.expire_ids(at);
-            }
-            for sighting in &sightings {
-                health.record_sighting(sighting, at);
-            }
-            let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
-                IngestResult::Counted => status::COUNTED,
-                IngestResult::Duplicate => status::DUPLICATE,
-                IngestResult::NotAttributed => status::NOT_ATTRIBUTED,
-            });
-            (statuses.collect::<Vec<u8>>(), before, health.arrivals())
-        });
-        if !registers.is_empty() {
-            self.change_registers(|all| statuses.extend(registers.into_iter().map(|write| all.write(index, write))));
-        }
-        Executed { statuses: statuses.into(), at, before, after }
+        self.change(|state| state.execute(index, entry))
     }
 
     /// A cheap copy of the state between two entries.
     pub(crate) fn freeze(&self, cluster_id: u128, epoch: u64) -> FrozenEvents {
-        let log_time_ms = self.log_time_ms();
-        let (health, webhooks, registers) = (self.replicated(), self.webhooks().clone(), self.registers());
-        FrozenEvents { health, webhooks, registers, log_time: Timestamp::from_millis(*log_time_ms), cluster_id, epoch }
+        FrozenEvents { state: LogState::clone(&self.current()), cluster_id, epoch }
+    }
+}
+
+impl LogState {
+    /// No limit is checked here: the nodes that admit and propose a report have done that.
+    fn execute(&mut self, index: u64, entry: Entry) -> Executed {
+        let Entry { at, events, sightings, clearances, finished, webhooks, registers, removals } = entry;
+        // Log time is monotonic across leaders.
+        self.log_time = self.log_time.max(at);
+        let (at, health) = (self.log_time, &mut self.health);
+        for state in webhooks {
+            if self.webhooks.len() < WEBHOOK_STATES_MAX || self.webhooks.contains_key(&state.id) {
+                self.webhooks.insert(state.id.clone(), state);
+            }
+        }
+        let before = health.arrivals();
+        for (product, device, bundle) in &clearances {
+            health.clear(product, device, bundle);
+        }
+        health.forget(&finished);
+        health.expire_ids(at);
+        for sighting in &sightings {
+            health.record_sighting(sighting, at);
+        }
+        let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
+            IngestResult::Counted => status::COUNTED,
+            IngestResult::Duplicate => status::DUPLICATE,
+            IngestResult::NotAttributed => status::NOT_ATTRIBUTED,
+        });
+        let mut statuses: Vec<u8> = statuses.collect();
+        for RegisterWrite { key, expected_revision, value } in registers {
+            // The index is the revision, so revisions are never reused.
+            statuses.push(
+                match health.write_register(key, expected_revision, Register { revision: index, value: value[..].into() }) {
+                    Written::Yes => registers::status::WRITTEN,
+                    Written::Conflict => registers::status::CONFLICT,
+                    Written::TooLarge => registers::status::FULL,
+                },
+            );
+        }
+        let after = health.arrivals();
+        removals.iter().for_each(|removal| self.remove(removal, at));
+        Executed { statuses: statuses.into(), at, before, after }
     }
 
-    /// Replaces the state.
-    pub(crate) fn install(&self, frozen: FrozenEvents) {
-        let FrozenEvents { health, webhooks, registers, log_time, .. } = frozen;
-        let mut log_time_ms = self.log_time_ms();
-        (*self.webhooks(), *log_time_ms) = (webhooks, log_time.as_millis());
-        self.change_registers(|all| *all = registers);
-        let before = self.change_replicated(|replicated| std::mem::replace(replicated, health));
-        drop(log_time_ms);
-        // Freed without the locks.
-        drop(before);
+    fn remove(&mut self, removal: &Removal, at: Timestamp) {
+        match removal {
+            Removal::Expired { product, devices, seen_before } => {
+                return self.health.remove_devices(product, devices, Some(*seen_before), at);
+            }
+            Removal::Devices { product, devices } => {
+                self.health.remove_devices(product, devices, None, at);
+                self.erasures.add(product.as_str(), devices.iter().map(DeviceKey::as_str), at);
+            }
+            Removal::Product(product) => {
+                self.health.remove_product(product);
+                self.erasures.add(product.as_str(), [""], at);
+            }
+        }
+        // The erasure must not cover the events of the next entry.
+        self.log_time = at.plus(Span::from_millis(1));
     }
 }
 

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_consensus::Frozen as _;
+use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, SeenRow, Trial};
 use tidegate_controller::{Attribution, Ending, Event, EventKind, Health, Sighting};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Timestamp};
@@ -17,6 +18,7 @@ use tidegate_proto::storage::v1 as storage;
 
 use super::blocks;
 use super::codec::{self, FrozenEvents};
+use super::records::{LogState, Records};
 use super::registers::Registers;
 
 const CLUSTER: u128 = 7;
@@ -66,13 +68,13 @@ fn evidence(events: u32) -> Health {
 }
 
 fn records(health: &Health) -> Vec<Vec<u8>> {
-    records_with(health, Registers::default())
-}
-
-fn records_with(health: &Health, registers: Registers) -> Vec<Vec<u8>> {
     let stored = storage::WebhookState { id: "ops".to_owned(), config_version: 7, ..storage::WebhookState::default() };
     let webhooks = [(stored.id.clone(), stored)].into_iter().collect();
-    let frozen = FrozenEvents { health: health.clone(), webhooks, registers, log_time: at(5), cluster_id: CLUSTER, epoch: 1 };
+    records_of(LogState { health: health.clone(), webhooks, log_time: at(5), ..LogState::default() })
+}
+
+fn records_of(state: LogState) -> Vec<Vec<u8>> {
+    let frozen = FrozenEvents { state, cluster_id: CLUSTER, epoch: 1 };
     let mut records = Vec::new();
     let mut sink = |record: &[u8]| {
         records.push(record.to_vec());
@@ -84,7 +86,7 @@ fn records_with(health: &Health, registers: Registers) -> Vec<Vec<u8>> {
 
 fn read(records: Vec<Vec<u8>>, cluster: u128) -> Result<(Health, Timestamp), String> {
     let mut records = records.into_iter().map(Ok::<_, io::Error>);
-    let read = codec::decode_snapshot(&mut records, cluster, &mut |_| {}).map_err(|error| error.to_string())?;
+    let read = codec::decode_snapshot(&mut records, cluster, &mut |_| {}).map_err(|error| error.to_string())?.state;
     let stored: Vec<u64> = read.webhooks.values().map(|state| state.config_version).collect();
     assert!(stored.is_empty() || stored == [7], "{stored:?}");
     Ok((read.health, read.log_time))
@@ -114,8 +116,8 @@ fn foreign_or_incomplete_snapshots_are_rejected() {
 fn newer_or_incomplete_entries_are_rejected() {
     let refused = |entry: storage::EventLogEntry| codec::decode_entry(&entry.encode_to_vec()).err().unwrap();
     let entry = codec::new_entry(at(1));
-    let later = storage::EventLogEntry { format: 2, min_reader: 2, ..entry.clone() };
-    assert_eq!(refused(later), "format 2 requires reader version 2, but this build has 1");
+    let later = storage::EventLogEntry { format: 3, min_reader: 3, ..entry.clone() };
+    assert_eq!(refused(later), "format 3 requires reader version 3, but this build has 2");
     let event = tidegate_proto::device::v1::InstallEvent {
         event_id: "e".to_owned(),
         product: "os".to_owned(),
@@ -200,9 +202,10 @@ fn entries_of_the_first_format_are_read() {
     assert_eq!(storage::EventLogEntry::decode(&messages[0][..]).unwrap(), sample_entry(), "every field is still there");
 }
 
-/// Clears the fields that adaptive gates added.
+/// Clears the products of ids, and the fields that adaptive gates added.
 fn without_adaptive_fields(row: HealthRow) -> HealthRow {
     match row {
+        HealthRow::Id(_, id) => HealthRow::Id(None, id),
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered_at: None, crashed_at: None, ..seen }),
         HealthRow::Trial(release, device, trial) => HealthRow::Trial(
             release,
@@ -246,7 +249,7 @@ fn snapshots_with_running_releases_are_read() {
     let records = frozen("event-state-v1-running.bin", || records(&evidence(90)));
     let decoded =
         codec::decode_snapshot(&mut records.clone().into_iter().map(Ok), CLUSTER, &mut |_| {}).map_err(|error| error.to_string());
-    assert_eq!(decoded.unwrap().webhooks["ops"].config_version, 7);
+    assert_eq!(decoded.unwrap().state.webhooks["ops"].config_version, 7);
     let (health, _) = read(records, CLUSTER).unwrap();
     assert_eq!(health.rows().collect::<Vec<_>>(), evidence(90).rows().map(without_offers).collect::<Vec<_>>());
 }
@@ -350,15 +353,45 @@ fn snapshots_with_registers_are_read() {
     };
     let holder = storage::RebootHolder { id: "m1".to_owned(), since_ms: 7 };
     let group = storage::RebootGroup { slots: 3, holders: vec![holder] };
-    let mut registers = Registers::default();
-    for (index, key, value) in [(3, "ddi/os/d1", device.encode_to_vec()), (4, "reboot/default", group.encode_to_vec())] {
-        registers.write(index, storage::RegisterWrite { key: key.to_owned(), expected_revision: 0, value: value.into() });
+    let mut health = evidence(9);
+    for (revision, key, value) in [(3, "ddi/os/d1", device.encode_to_vec()), (4, "reboot/default", group.encode_to_vec())] {
+        health.write_register(key.to_owned(), 0, Register { revision, value: value.into() });
     }
-    let mut frozen = frozen("event-state-v1-registers.bin", || records_with(&evidence(9), registers.clone())).into_iter().map(Ok);
-    let read = codec::decode_snapshot(&mut frozen, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap();
-    assert_eq!(read.registers, registers);
-    assert_eq!(storage::DdiDevice::decode(read.registers.get("ddi/os/d1").1), Ok(device), "every field is still there");
-    assert_eq!(storage::RebootGroup::decode(read.registers.get("reboot/default").1), Ok(group));
+    let (read, _) = read(frozen("event-state-v1-registers.bin", || records(&health)), CLUSTER).unwrap();
+    let [ddi, reboot] = ["ddi/os/d1", "reboot/default"].map(|key| Registers(&read).get(key));
+    assert_eq!((ddi.0, storage::DdiDevice::decode(ddi.1)), (3, Ok(device)), "every field is still there");
+    assert_eq!((reboot.0, storage::RebootGroup::decode(reboot.1)), (4, Ok(group)));
+}
+
+#[test]
+fn removals_and_erasures_of_the_second_format_are_read() {
+    let removal = |product: &str, devices: &[&str]| storage::Removal {
+        product: product.to_owned(),
+        devices: devices.iter().map(ToString::to_string).collect(),
+        is_whole_product: devices.is_empty(),
+        seen_before_ms: None,
+    };
+    let mut entry = codec::new_entry(at(100));
+    let expiry = storage::Removal { seen_before_ms: Some(at(50).as_millis()), ..removal("os", &["d2", "d60"]) };
+    [removal("os", &["d1"]), removal("app", &[]), expiry].into_iter().for_each(|removal| codec::add_removal(&mut entry, removal));
+    let (entries, records) = (frozen("event-entries-v2.bin", || vec![entry.encode_to_vec()]), Records::default());
+    assert_eq!((storage::EventLogEntry::decode(&entries[0][..]).as_ref(), entry.min_reader), (Ok(&entry), 2));
+    records.install(LogState { health: evidence(90), ..LogState::default() }, None);
+    records.execute(1, codec::decode_entry(&entries[0]).unwrap());
+    let applied = records.current();
+    let mut stored = frozen("event-state-v2.bin", || records_of(LogState::clone(&applied))).into_iter().map(Ok);
+    let state = codec::decode_snapshot(&mut stored, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap().state;
+    assert_eq!((state.health.rows().collect::<Vec<_>>(), &state.erasures), (applied.health.rows().collect(), &applied.erasures));
+    let os = ProductId::new("os").unwrap();
+    let is_known = |device| state.health.last_sighting(&os, &DeviceKey::new(device).unwrap()).is_some();
+    assert_eq!((["d1", "d2", "d60"].map(is_known), state.health.usage(&os).event_ids), ([false, false, true], 90));
+    let is_hidden = |(product, device)| state.erasures.covers(product, device, at(100).as_millis());
+    assert_eq!([("os", "d1"), ("os", "d2"), ("app", "d1")].map(is_hidden), [true, false, true]);
+}
+
+#[test]
+fn released_builds_can_read_a_snapshot_without_erasures() {
+    assert_eq!(codec::decode_meta(&records(&evidence(9))[0], CLUSTER).map(|meta| meta.min_reader).ok(), Some(1));
 }
 
 #[test]

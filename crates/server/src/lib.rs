@@ -5,7 +5,9 @@
 pub mod backup;
 mod bootstrap;
 pub mod config;
+mod event_group;
 mod failure;
+mod fleet_metrics;
 mod launcher;
 pub mod limits;
 mod metrics;
@@ -20,9 +22,9 @@ mod threads;
 
 pub use config::{Config, ConfigError, Fragment};
 pub use failure::{Failure, StartFailure};
-pub use launcher::TestOverrides;
+pub use launcher::{Launcher, RaftGroup, TestOverrides};
 pub use networks::check_files;
 pub use node::{Node, NodeStarting};
-pub use services::{Launcher, RaftGroup, Services, Wiring};
+pub use services::{Services, Wiring};
 pub use source::Source;
 pub use tidegate_consensus::StartError;

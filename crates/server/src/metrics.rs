@@ -15,6 +15,7 @@ use tidegate_machine::State;
 use tidegate_payloads::{FileMetrics, Payloads};
 use tidegate_replica::Replica;
 
+use crate::fleet_metrics::FleetMetrics;
 use crate::rollout_metrics::RolloutMetrics;
 
 /// Name, help text and value.
@@ -45,10 +46,11 @@ const GAUGES: &[Definition] = &[
         u64::try_from(s.backups.last_sent_ms().unwrap_or(0) / 1_000).unwrap_or(0)
     }),
     ("tidegate_event_log_events", "Install events applied from the event log", |s| s.evidence.arrivals()),
-    ("tidegate_event_log_ids", "Install event ids retained for deduplication", |s| s.evidence.ids_remembered() as u64),
+    ("tidegate_event_log_ids", "Install event ids retained for deduplication", |s| s.evidence.ids_remembered()),
     ("tidegate_event_log_applied_index", "Last applied index of the event log", |s| s.event_raft.applied_index),
     ("tidegate_event_log_is_leader", "1 on the leader of the event log", |s| (s.event_raft.role == Role::Leader).into()),
     ("tidegate_event_archive_bytes", "Size of the install event archive", |s| s.events.archive.bytes()),
+    ("tidegate_fleet_state_loaded", "0 while the fleet state loads, or has failed", |s| s.events.is_loaded().into()),
     ("tidegate_fleet_store_bytes", "Size of the files that hold devices, attempts and event ids", |s| {
         s.events.fleet_store_bytes()
     }),
@@ -67,6 +69,7 @@ const COUNTERS: &[Definition] = &[
     ("tidegate_freshness_dropped", "Freshness proofs discarded due to clock disagreement since start", |s| {
         s.counters.freshness_dropped
     }),
+    ("tidegate_event_log_faults", "Faults that restarted the event log since start", |s| s.events.fault_count()),
     ("tidegate_leader_changes", "Leader changes since start", |s| s.counters.leader_changes),
     ("tidegate_peer_calls_refused", "Peer requests rejected for a wrong identity since start", |s| s.counters.peer_calls_refused),
 ];
@@ -89,6 +92,7 @@ pub(crate) struct Metrics {
     values: Vec<Gauge>,
     staleness: Gauge<f64, AtomicU64>,
     rollouts: RolloutMetrics,
+    fleet: FleetMetrics,
     files: FileMetrics,
 }
 
@@ -102,16 +106,18 @@ impl Metrics {
         for (&(name, help, _), value) in GAUGES.iter().zip(&values[COUNTERS.len()..]) {
             registry.register(name, help, value.clone());
         }
-        let (rollouts, staleness) = (RolloutMetrics::default(), Gauge::default());
+        let (rollouts, fleet, staleness) = (RolloutMetrics::default(), FleetMetrics::default(), Gauge::default());
         registry.register_collector(Box::new(rollouts.clone()));
+        registry.register_collector(Box::new(fleet.clone()));
         registry.register("tidegate_staleness_seconds", "Proven age of the snapshot; -1 if unknown", staleness.clone());
-        Self { values, staleness, rollouts, files: FileMetrics::register(registry) }
+        Self { values, staleness, rollouts, fleet, files: FileMetrics::register(registry) }
     }
 
     /// Samples all values. Called about once per second.
     pub(crate) fn refresh(&self, replica: &Replica, events: &Events, payloads: &Payloads, backups: &Backups) {
         let state = &replica.snapshots.load().state;
         self.rollouts.refresh(state.catalog(), &events.evidence(), replica.now());
+        self.fleet.refresh(events.fleet_usage());
         self.files.refresh(payloads);
         self.staleness.set(replica.staleness().map_or(-1.0, |age| age.as_secs_f64()));
         let (raft, event_raft, counters) = (replica.consensus.status(), events.log.status(), replica.consensus.counters());

@@ -68,11 +68,14 @@ impl Scratch {
         }))
     }
 
-    /// Writes rows in strictly ascending key order, all or none. Only one thread may write. It may retry after an error.
-    pub fn write(self: &Arc<Self>, rows: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>) -> io::Result<ScratchView> {
+    /// Writes rows in strictly ascending key order, all or none. A row without a value is deleted. Only one thread may write. It may retry after an error.
+    pub fn write(self: &Arc<Self>, rows: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) -> io::Result<ScratchView> {
         self.creating_files(|| {
             let mut run = self.tree.ingestion()?;
-            rows.into_iter().try_for_each(|(key, value)| run.write(key, value))?;
+            rows.into_iter().try_for_each(|(key, value)| match value {
+                Some(value) => run.write(key, value),
+                None => run.write_tombstone(key),
+            })?;
             run.finish()
         })?;
         let mut views = lock(&self.views);
@@ -97,13 +100,34 @@ impl Scratch {
         Ok(self.visible.get() != before)
     }
 
+    /// The position of the last write's view in the history of the store; 0 if it was dropped.
+    #[must_use]
+    pub fn newest_view(&self) -> u64 {
+        lock(&self.views).last().and_then(Weak::upgrade).map_or(0, |seqno| *seqno)
+    }
+
+    /// Merges all files. This drops the garbage, and the rows that were deleted or replaced before the oldest view.
+    pub fn compact_all(&self, is_garbage: &IsGarbage) -> io::Result<()> {
+        let _compacting = lock(&self.compacting);
+        *lock(&self.filter) = Some(Arc::clone(is_garbage));
+        self.creating_files(|| self.tree.major_compact(SCRATCH_TABLE_BYTES, self.oldest_view()))
+    }
+
+    /// Deletes the replaced files that no view needs.
+    pub fn delete_replaced_files(&self) -> io::Result<()> {
+        let oldest = self.oldest_view();
+        self.tree.get_version_history_lock().maintenance(&self.directory.path, oldest).map_err(io_error)
+    }
+
     /// The size of the current files. Views can keep replaced ones alive.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.tree.disk_space()
     }
 
-    fn oldest_view(&self) -> SeqNo {
+    /// The position of the oldest view that still exists.
+    #[must_use]
+    pub fn oldest_view(&self) -> u64 {
         let mut views = lock(&self.views);
         views.retain(|view| view.strong_count() > 0);
         views.iter().find_map(Weak::upgrade).map_or_else(|| self.visible.get(), |seqno| *seqno)

@@ -106,7 +106,9 @@ fn faults(status: &GetStatusResponse) -> Vec<Finding> {
     let poison = poison.map(|reason| Finding::problem(&about, format!("has stopped: {reason}"), "tidegate explain upgrade"));
     let unready = Some(&status.unready).filter(|reason| !reason.is_empty() && diverged.is_none() && poison.is_none());
     let unready = unready.map(|reason| Finding::problem(&about, format!("is not serving checks: {reason}"), START_NODES));
-    [diverged, poison, unready].into_iter().flatten().collect()
+    let fleet = Some(&status.fleet_state_unavailable).filter(|reason| !reason.is_empty());
+    let fleet = fleet.map(|reason| Finding::problem(&about, reason.clone(), "stop no other node: tidegate explain nodes-down"));
+    [diverged, poison, unready, fleet].into_iter().flatten().collect()
 }
 
 fn disks(nodes: &[NodeProbe]) -> Vec<Finding> {
@@ -273,6 +275,10 @@ mod tests {
         );
         assert_eq!(with_node_2(|status| status.is_disk_low = true), problem("disk of node 2: 51200 MiB free, 50 %"));
         assert_eq!(with_node_2(|status| status.disk_free_bytes = Some(5 << 30)), warning("disk of node 2: 5120 MiB free, 5 %"));
+        assert_eq!(
+            with_node_2(|status| status.fleet_state_unavailable = "fleet state is loading (7%)".to_owned()),
+            problem("node 2: fleet state is loading (7%)")
+        );
         assert_eq!(with_node_2(|status| status.build = "1.1".to_owned()), warning("versions: nodes run 1.0 and 1.1"));
         assert_eq!(with_node_2(|status| status.certificates[0].expires_at_ms = NOW - 1)[0].0, Severity::Problem);
         assert_eq!(

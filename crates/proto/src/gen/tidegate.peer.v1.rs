@@ -145,6 +145,9 @@ pub struct Evidence {
     /// Registers that are to be written; for the event log only.
     #[prost(message, repeated, tag = "5")]
     pub registers: ::prost::alloc::vec::Vec<super::super::storage::v1::RegisterWrite>,
+    /// Devices and products to erase; for the event log only.
+    #[prost(message, repeated, tag = "6")]
+    pub removals: ::prost::alloc::vec::Vec<super::super::storage::v1::Removal>,
 }
 /// A device seen by an update check, with its reported facts.
 #[derive(Clone, PartialEq, ::prost::Message)]

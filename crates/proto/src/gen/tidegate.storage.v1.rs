@@ -70,10 +70,11 @@ pub mod audit_row {
         Refused(::prost::alloc::string::String),
     }
 }
-/// One entry of the event log. Its parts take effect in this order: clearances, finished releases, sightings, events, registers.
+/// One entry of the event log. Its parts take effect in this order: clearances, finished releases, sightings, events, registers,
+/// removals.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventLogEntry {
-    /// Format version: 1.
+    /// Format version: 2 with removals, else 1.
     #[prost(uint32, tag = "1")]
     pub format: u32,
     /// The lowest format that a reader must understand; above its own it stops.
@@ -103,6 +104,33 @@ pub struct EventLogEntry {
     /// Compare-and-set writes of registers.
     #[prost(message, repeated, tag = "10")]
     pub registers: ::prost::alloc::vec::Vec<RegisterWrite>,
+    /// Devices and products whose state is removed.
+    #[prost(message, repeated, tag = "11")]
+    pub removals: ::prost::alloc::vec::Vec<Removal>,
+}
+/// Removes the state of devices, or of a product.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Removal {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The product was deleted: all of its state is removed.
+    #[prost(bool, tag = "3")]
+    pub is_whole_product: bool,
+    /// The devices have expired: those seen at this time or later are kept, and so are archived events. Absent: it is an erasure.
+    #[prost(int64, optional, tag = "4")]
+    pub seen_before_ms: ::core::option::Option<i64>,
+}
+/// A device or a product whose archived events are hidden, and deleted by each node.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Erasure {
+    /// SipHash-2-4-128 with a zero key over the product, a zero byte and the device, which is empty for a whole product.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub hash: ::prost::bytes::Bytes,
+    /// It covers the events that were ingested up to this time.
+    #[prost(int64, tag = "2")]
+    pub at_ms: i64,
 }
 /// A compare-and-set write.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -168,12 +196,13 @@ pub struct FinishedRelease {
     #[prost(bool, tag = "2")]
     pub is_deleted: bool,
 }
-/// One record of a snapshot of the event log: the meta record first, a release before its codes and attempts.
+/// One record of a snapshot of the event log: the meta record first, a release before its codes and attempts, a device before its
+/// attempts.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventStateRecord {
     #[prost(
         oneof = "event_state_record::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
     )]
     pub kind: ::core::option::Option<event_state_record::Kind>,
 }
@@ -205,14 +234,17 @@ pub mod event_state_record {
         Troubles(super::ReleaseTroubles),
         #[prost(message, tag = "12")]
         Register(super::Register),
+        #[prost(message, tag = "13")]
+        Erasure(super::Erasure),
     }
 }
 /// The counters of the state.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventStateMeta {
-    /// Format version: 1.
+    /// Format version: 2, which adds erasures and the products of event ids.
     #[prost(uint32, tag = "1")]
     pub format: u32,
+    /// 2 after the first erasure, else 1.
     #[prost(uint32, tag = "2")]
     pub min_reader: u32,
     /// 16 bytes.
@@ -226,12 +258,21 @@ pub struct EventStateMeta {
     /// Events ingested so far.
     #[prost(uint64, tag = "6")]
     pub arrivals: u64,
+    /// Erasures so far.
+    #[prost(uint64, tag = "7")]
+    pub erasures: u64,
 }
 /// Ids of ingested events, 16 bytes each: 14 of a hash over product and id, then the day since 1970, big-endian.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventIds {
     #[prost(bytes = "bytes", tag = "1")]
     pub ids: ::prost::bytes::Bytes,
+    /// Empty in format 1, and for ids that were read from it.
+    #[prost(string, tag = "2")]
+    pub product: ::prost::alloc::string::String,
+    /// The product was deleted: the ids without a product no longer apply to it.
+    #[prost(bool, tag = "3")]
+    pub was_deleted: bool,
 }
 /// A seen device, with its reported facts.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -1,0 +1,47 @@
+//! What each product has stored, and the digests of this node's state.
+
+use tidegate_controller::Shedding;
+use tidegate_controller::health::Usage;
+use tidegate_model::{FleetLimits, ProductId};
+
+use crate::events::Events;
+
+/// The fleet state of one product.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProductUsage {
+    /// The product.
+    pub product: ProductId,
+    /// Seen devices.
+    pub devices: u64,
+    /// Attempts, one per device and release.
+    pub attempts: u64,
+    /// Event ids that are retained for deduplication.
+    pub event_ids: u64,
+    /// What counts against the quota.
+    pub bytes: u64,
+    /// The limits in force.
+    pub limits: FleetLimits,
+    /// What is refused.
+    pub shedding: Shedding,
+}
+
+impl Events {
+    /// The usage of each product, as this node has it.
+    #[must_use]
+    pub fn fleet_usage(&self) -> Vec<ProductUsage> {
+        let (published, health) = (self.replica.snapshots.load(), self.evidence());
+        let usage = |product: &ProductId| {
+            let (Usage { devices, attempts, event_ids, bytes }, limits) =
+                (health.usage(product), published.state.fleet_limits(product));
+            let shedding = Shedding::at(bytes, limits.quota_bytes);
+            ProductUsage { product: product.clone(), devices, attempts, event_ids, bytes, limits, shedding }
+        };
+        published.state.catalog().products().keys().map(usage).collect()
+    }
+
+    /// This node's latest indexes of the event log, each with the digest of the state there, oldest first.
+    #[must_use]
+    pub fn fleet_digests(&self) -> Vec<(u64, u64)> {
+        self.records.digests()
+    }
+}

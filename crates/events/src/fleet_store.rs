@@ -16,6 +16,9 @@ use crate::availability::RunFault;
 use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_WRITE_BUFFER_PART};
 use crate::stored_rows::{self, StoredRows};
 
+/// The directory of the store, within that of the event log.
+pub(crate) const FLEET_DIR: &str = "fleet";
+
 /// The store of one [`Health`] and its later versions.
 pub(crate) struct FleetStore {
     directory: PathBuf,

@@ -154,3 +154,5 @@ pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 /// One in this many bytes of the fleet cache holds blocks of files. The rest is left for older versions that readers still use.
 pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
+/// The fleet cache of a recovery.
+pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;

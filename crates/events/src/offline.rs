@@ -10,13 +10,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tidegate_consensus::offline::{self, OfflineError, OfflineStore};
 use tidegate_consensus::{Application, Frozen, InstallError, RecordSink, Settings};
-use tidegate_platform::{Platform, Vfs};
+use tidegate_platform::Platform;
 use tidegate_proto::storage::v1::EventStateMeta;
 
 use crate::archive::epoch_base;
 use crate::codec;
-use crate::limits::RAFT_GROUP;
-use crate::records::Records;
+use crate::fleet_store::{FLEET_DIR, FleetStore};
+use crate::limits::{OFFLINE_CACHE_BYTES, RAFT_GROUP};
+use crate::records::{LogState, Records};
 use crate::service::{self, DATA_DIR};
 
 /// The event log of a stopped node.
@@ -33,24 +34,32 @@ pub fn check_first_record(record: &[u8], cluster_id: u128) -> Result<(), Install
 }
 
 /// Replays the event log in the data directory `node_dir`, including entries not known to be committed; `None` if the node never
-/// joined one. `progress` receives the bytes of the snapshot that were read so far, and their total.
+/// joined one. `progress` receives the bytes of the snapshot that were read so far, and their total. A large state is kept in the
+/// node's fleet store, which is only a cache.
 pub fn replay(
-    vfs: Arc<dyn Vfs>,
+    platform: &Platform,
     node_dir: &Path,
     cluster_id: u128,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Option<Replayed>, OfflineError> {
-    let store = match OfflineStore::open(vfs, &node_dir.join(DATA_DIR)) {
+    let store = match OfflineStore::open(Arc::clone(&platform.vfs), &node_dir.join(DATA_DIR)) {
         Err(OfflineError::NoStore { .. }) => return Ok(None),
         store => store?,
     };
     if store.cluster_id() != cluster_id {
         return Err(InstallError::State { reason: "the event log belongs to another cluster".to_owned() }.into());
     }
-    let mut application = Replay { records: Records::default(), cluster_id, epoch: store.epoch(), error: None };
+    let fleet =
+        FleetStore::new(node_dir.join(DATA_DIR).join(FLEET_DIR), OFFLINE_CACHE_BYTES, platform.clone()).for_run(Arc::default());
+    let records = Records::default();
+    records.install(LogState::default(), Some(fleet.successor()));
+    let mut application = Replay { records, fleet, cluster_id, epoch: store.epoch(), error: None };
     let log = store.replay(RAFT_GROUP, &mut application, progress)?;
     if let Some(error) = application.error {
         return Err(error);
+    }
+    if application.fleet.has_failed() {
+        return Err(InstallError::Read(io::Error::other("cannot read the fleet store")).into());
     }
     Ok((!log.members.is_empty()).then(|| Replayed { last_index: log.last_index, state: application.freeze() }))
 }
@@ -83,6 +92,8 @@ pub fn bootstrap(
 /// Applies entries as a node does, but archives nothing.
 struct Replay {
     records: Records,
+    /// Stays empty: `records` gets its successors.
+    fleet: FleetStore,
     cluster_id: u128,
     epoch: u64,
     /// The first entry that this build cannot decode.
@@ -92,7 +103,11 @@ struct Replay {
 impl Application for Replay {
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
         match codec::decode_entry(payload) {
-            Ok(entry) => self.records.execute(index, entry).statuses,
+            Ok(entry) => {
+                let statuses = self.records.execute(index, entry).statuses;
+                self.records.flush();
+                statuses
+            }
             Err(reason) => {
                 self.error.get_or_insert_with(|| OfflineError::Undecodable { what: format!("event log entry {index}"), reason });
                 Bytes::new()
@@ -107,7 +122,9 @@ impl Application for Replay {
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        self.records.install(codec::decode_snapshot(records, self.cluster_id, &mut |_| {})?.state, None);
+        let mut fleet = self.fleet.successor();
+        let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
+        self.records.install(frozen.state, Some(fleet));
         Ok(())
     }
 }

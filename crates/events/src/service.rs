@@ -15,7 +15,7 @@ use tracing::{Instrument as _, Span};
 use crate::archive::EventArchive;
 use crate::availability::Availability;
 use crate::events::Events;
-use crate::fleet_store::{DiskUsage, FleetStore};
+use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStore};
 use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
 use crate::records::Records;
@@ -67,7 +67,7 @@ impl EventsBuilder {
         let (settings, growth) = (settings(base), Arc::new(Growth::default()));
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
         let snapshots = Arc::clone(&replica.snapshots);
-        let fleet = FleetStore::new(settings.data_dir.join("fleet"), config.fleet_cache_bytes, platform.clone());
+        let fleet = FleetStore::new(settings.data_dir.join(FLEET_DIR), config.fleet_cache_bytes, platform.clone());
         let fleet_usage = fleet.usage();
         let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
         let platform = Platform { spawner, ..platform };

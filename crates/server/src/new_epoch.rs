@@ -263,7 +263,7 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path, mut options: O
     Ok(cluster)
 }
 
-/// Reads and verifies a stopped node's data directory. The only change is that its logs record being opened, as at any start.
+/// Reads and verifies a stopped node's data directory. As at any start, its logs record being opened and its fleet store is rebuilt.
 pub fn inspect(
     platform: &Platform,
     from: &Path,
@@ -303,7 +303,7 @@ fn replay_event_log(
     options: &mut Options<'_>,
 ) -> Result<Option<event_log::Replayed>, OfflineError> {
     let mut progress = |bytes, total| options.report("reading the fleet state", bytes, Some(total));
-    event_log::replay(Arc::clone(&platform.vfs), from, source.cluster_id(), &mut progress)
+    event_log::replay(platform, from, source.cluster_id(), &mut progress)
 }
 
 fn copy_fleet_state(mut reader: BackupReader, sink: &mut RecordSink<'_>) -> io::Result<()> {

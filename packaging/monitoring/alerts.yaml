@@ -127,6 +127,12 @@ groups:
         annotations:
           summary: "Product {{ $labels.product }} uses {{ $value | humanizePercentage }} of its quota of fleet state"
           action: "tidegate fleet usage; tidegate explain fleet-quota"
+      - alert: TidegateErasureOverdue
+        expr: tidegate_erasure_pending_seconds > 16 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not removed forgotten devices from its disk"
+          action: "read the node's log; tidegate explain disk-full"
       - alert: TidegateFleetReportsShed
         expr: max by (product) (tidegate_fleet_shedding_level) >= 2
         for: 1m

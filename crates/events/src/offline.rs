@@ -105,7 +105,9 @@ impl Application for Replay {
         match codec::decode_entry(payload) {
             Ok(entry) => {
                 let statuses = self.records.execute(index, entry).statuses;
-                self.records.flush();
+                if self.records.is_flush_due() {
+                    self.records.flush();
+                }
                 statuses
             }
             Err(reason) => {

@@ -25,10 +25,10 @@ impl Events {
     async fn advance_readers(&self) -> Result<Option<Arc<Scratch>>> {
         let records = Arc::clone(&self.records);
         let flush = move || {
-            records.change_with_store(|state, store| {
-                let scratch = store.as_mut().map_or(Ok(None), |store| store.flush_now(&mut state.health))?;
-                Ok(scratch.map(|scratch| (scratch.newest_view(), scratch)))
-            })
+            let writer = &mut *records.writer();
+            let scratch = writer.store.as_mut().map_or(Ok(None), |store| store.flush_now(&mut writer.state.health))?;
+            records.publish(writer);
+            Ok(scratch.map(|scratch| (scratch.newest_view(), scratch)))
         };
         let Some((mark, scratch)) = self.on_disk(flush).await? else { return Ok(None) };
         let deadline = Instant::now() + PURGE_TIMEOUT;

@@ -28,14 +28,22 @@ pub(crate) struct LogState {
     pub(crate) log_time: Timestamp,
 }
 
+/// The state after the last applied entry. A change copies what it shares with readers, so it is published only once per batch.
+#[derive(Default)]
+pub(crate) struct Writer {
+    pub(crate) state: LogState,
+    /// Without one, all rows stay in memory.
+    pub(crate) store: Option<FleetStore>,
+}
+
 /// Evidence, registers and webhook states. Readers never wait for an entry to be applied.
 #[derive(Default)]
 pub struct Records {
     /// In-memory evidence, used until the cluster has an event log.
     in_memory: Mutex<Health>,
+    /// What readers see.
     current: Mutex<Arc<LogState>>,
-    /// The store of `current`. It is locked while the next state is computed.
-    store: Mutex<Option<FleetStore>>,
+    writer: Mutex<Writer>,
     /// The digests at the latest indexes, oldest first.
     digests: Mutex<VecDeque<(u64, u64)>>,
     changed: Notify,
@@ -76,46 +84,49 @@ impl Records {
         read(Registers(&self.current().health))
     }
 
-    pub(crate) fn current(&self) -> Arc<LogState> {
+    fn current(&self) -> Arc<LogState> {
         Arc::clone(&lock(&self.current))
     }
 
-    /// Changes a copy of the state, and then publishes it, unless a read of the fleet store has failed.
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut LogState) -> T) -> T {
-        self.change_with_store(|state, _| change(state))
+    pub(crate) fn writer(&self) -> MutexGuard<'_, Writer> {
+        lock(&self.writer)
     }
 
-    /// Like [`Self::change`], with the fleet store. Without one, all rows stay in memory.
-    pub(crate) fn change_with_store<T>(&self, change: impl FnOnce(&mut LogState, &mut Option<FleetStore>) -> T) -> T {
-        let mut store = lock(&self.store);
-        // Kept until the end, so that it is not freed under the readers' lock.
-        let before = self.current();
-        let mut state = LogState::clone(&before);
-        let result = change(&mut state, &mut store);
-        if state.health.is_intact() {
-            *lock(&self.current) = Arc::new(state);
+    /// Shows the writer's state to readers, unless a read of the fleet store has failed.
+    pub(crate) fn publish(&self, writer: &Writer) {
+        if writer.state.health.is_intact() {
+            let next = Arc::new(writer.state.clone());
+            // Freed without the readers' lock.
+            let _previous = std::mem::replace(&mut *lock(&self.current), next);
         }
-        result
     }
 
     pub(crate) fn is_flush_due(&self) -> bool {
-        lock(&self.store).as_ref().is_some_and(|store| self.with_replicated(|health| store.is_flush_due(health)))
+        let Writer { state, store } = &*self.writer();
+        store.as_ref().is_some_and(|store| store.is_flush_due(&state.health))
     }
 
-    /// Moves the changed rows to the fleet store, if that is due. Blocks.
+    /// Moves the changed rows to the fleet store if that is due, which blocks, and publishes the state.
     pub(crate) fn flush(&self) {
-        self.change_with_store(|state, store| store.iter_mut().for_each(|store| store.flush(&mut state.health)));
+        let writer = &mut *self.writer();
+        if let Some(store) = &mut writer.store {
+            store.flush(&mut writer.state.health);
+        }
+        self.publish(writer);
     }
 
     /// Replaces the state, and the store that has its rows.
-    pub(crate) fn install(&self, new: LogState, new_store: Option<FleetStore>) {
-        self.change_with_store(|state, store| (*state, *store) = (new, new_store));
+    pub(crate) fn install(&self, state: LogState, store: Option<FleetStore>) {
+        let mut writer = self.writer();
+        *writer = Writer { state, store };
+        self.publish(&writer);
         lock(&self.digests).clear();
     }
 
-    /// Remembers the digest of the current state, which is that of `index`.
+    /// Remembers the digest of the writer's state, which is that of `index`.
     pub(crate) fn note_digest(&self, index: u64) {
-        let (digest, mut digests) = (self.with_replicated(Health::digest), lock(&self.digests));
+        let digest = self.writer().state.health.digest();
+        let mut digests = lock(&self.digests);
         while digests.back().is_some_and(|(last, _)| *last >= index) {
             digests.pop_back();
         }

@@ -77,7 +77,7 @@ impl EventState {
     #[cfg(feature = "testing")]
     #[must_use]
     pub fn evidence(&self) -> tidegate_controller::Health {
-        self.records.replicated()
+        self.records.writer().state.health.clone()
     }
 }
 
@@ -109,10 +109,8 @@ impl Application for EventState {
 
     fn publish(&mut self, applied_index: u64) {
         self.records.note_digest(applied_index);
+        self.records.flush();
         self.records.notify_changed();
-        if self.is_publish_slow() {
-            self.records.flush();
-        }
     }
 
     fn is_publish_slow(&self) -> bool {
@@ -151,12 +149,12 @@ pub(crate) struct Executed {
 impl Records {
     /// Applies an entry.
     pub(crate) fn execute(&self, index: u64, entry: Entry) -> Executed {
-        self.change(|state| state.execute(index, entry))
+        self.writer().state.execute(index, entry)
     }
 
     /// A cheap copy of the state between two entries.
     pub(crate) fn freeze(&self, cluster_id: u128, epoch: u64) -> FrozenEvents {
-        FrozenEvents { state: LogState::clone(&self.current()), cluster_id, epoch }
+        FrozenEvents { state: self.writer().state.clone(), cluster_id, epoch }
     }
 }
 

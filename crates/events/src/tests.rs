@@ -378,8 +378,8 @@ fn removals_and_erasures_of_the_second_format_are_read() {
     assert_eq!((storage::EventLogEntry::decode(&entries[0][..]).as_ref(), entry.min_reader), (Ok(&entry), 2));
     records.install(LogState { health: evidence(90), ..LogState::default() }, None);
     records.execute(1, codec::decode_entry(&entries[0]).unwrap());
-    let applied = records.current();
-    let mut stored = frozen("event-state-v2.bin", || records_of(LogState::clone(&applied))).into_iter().map(Ok);
+    let applied = records.writer().state.clone();
+    let mut stored = frozen("event-state-v2.bin", || records_of(applied.clone())).into_iter().map(Ok);
     let state = codec::decode_snapshot(&mut stored, CLUSTER, &mut |_| {}).map_err(|error| error.to_string()).unwrap().state;
     assert_eq!((state.health.rows().collect::<Vec<_>>(), &state.erasures), (applied.health.rows().collect(), &applied.erasures));
     let os = ProductId::new("os").unwrap();

@@ -79,7 +79,9 @@ impl Origin for EdgeOrigin {
         }
         self.shared.record(report).await.map_err(|refused| match refused {
             EventLogError::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
-            EventLogError::Busy => Status::resource_exhausted("too many events are in flight"),
+            EventLogError::Busy | EventLogError::QuotaFull { .. } => {
+                Status::resource_exhausted("too many events are in flight, or a fleet quota is full")
+            }
             EventLogError::Unavailable | EventLogError::Unsupported => Status::unavailable("cannot ingest events now"),
         })
     }

@@ -18,13 +18,8 @@ use crate::limits::{
 pub(crate) async fn run(service: Arc<Events>) {
     // When each product's devices are scanned next, unless its retention changes.
     let mut scans: BTreeMap<ProductId, (Span, Instant)> = BTreeMap::new();
-    let mut was_disk_low = false;
     loop {
         tokio::time::sleep(EXPIRY_INTERVAL).await;
-        // The controller holds rollouts while the log is full.
-        if std::mem::replace(&mut was_disk_low, service.log.status().is_disk_low) != was_disk_low {
-            service.records.notify_changed();
-        }
         let Some(published) =
             service.replica.published().ok().filter(|_| service.is_loaded() && service.log.leadership().borrow().is_local)
         else {

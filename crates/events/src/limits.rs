@@ -156,3 +156,5 @@ pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
+/// Interval between checks for a changed quota or a full disk.
+pub const CAPACITY_INTERVAL: Duration = Duration::from_secs(1);

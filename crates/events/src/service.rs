@@ -22,7 +22,7 @@ use crate::records::Records;
 use crate::state::Growth;
 use crate::{
     admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members,
-    peer_requests, propose, retention, scrub,
+    peer_requests, propose, retention, scrub, usage,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -120,6 +120,7 @@ impl EventsBuilder {
         tasks.spawn("event retention", retention::run(handle()));
         tasks.spawn("event indexing", indexing::run(handle()));
         tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
+        tasks.spawn("fleet capacity", usage::watch_capacity(handle()));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));

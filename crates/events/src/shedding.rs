@@ -53,7 +53,7 @@ pub(crate) fn check_events(
         let level = Shedding::of(state, health, product);
         if level >= refused_from && !part.iter().any(|(_, event)| level.admits_success(state.catalog(), health, event, at)) {
             shed.count(product.as_str(), kind, part.len());
-            return Err(RequestError::Busy);
+            return Err(RequestError::QuotaFull(product.to_string()));
         }
     }
     Ok(())
@@ -76,7 +76,7 @@ pub(crate) fn check_register(state: &State, health: &Health, write: &RegisterWri
     };
     if !is_admitted {
         shed.count(owner.as_ref().map_or("", ProductId::as_str), "register", 1);
-        return Err(RequestError::Busy);
+        return Err(owner.map_or(RequestError::Busy, |product| RequestError::QuotaFull(product.to_string())));
     }
     Ok(())
 }

@@ -1,10 +1,14 @@
 //! What each product has stored, and the digests of this node's state.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use tidegate_controller::Shedding;
 use tidegate_controller::health::Usage;
 use tidegate_model::{FleetLimits, ProductId};
 
 use crate::events::Events;
+use crate::limits::CAPACITY_INTERVAL;
 
 /// The fleet state of one product.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +27,26 @@ pub struct ProductUsage {
     pub limits: FleetLimits,
     /// What is refused.
     pub shedding: Shedding,
+}
+
+/// Reacts to changes of capacity. A new quota or a full disk changes neither the catalog nor the evidence, so nothing else would.
+pub(crate) async fn watch_capacity(service: Arc<Events>) {
+    let mut before = (false, BTreeMap::new());
+    loop {
+        tokio::time::sleep(CAPACITY_INTERVAL).await;
+        let capacity = |usage: ProductUsage| (usage.product, (usage.limits.quota_bytes, usage.shedding >= Shedding::Reports));
+        let now: (bool, BTreeMap<_, _>) =
+            (service.log.status().is_disk_low, service.fleet_usage().into_iter().map(capacity).collect());
+        if now == before {
+            continue;
+        }
+        service.records.notify_changed();
+        let has_room = |product| now.1.get(product).is_some_and(|(_, is_full)| !is_full);
+        if before.1.iter().any(|(product, (_, was_full))| *was_full && has_room(product)) {
+            service.sightings.forget_recent();
+        }
+        before = now;
+    }
 }
 
 impl Events {

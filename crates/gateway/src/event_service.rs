@@ -8,7 +8,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use crate::admission::DeviceToken;
 use crate::check_service::CheckService;
 use crate::event_rules;
-use crate::limits::EVENTS_IN_FLIGHT_MAX;
+use crate::limits::{EVENTS_IN_FLIGHT_MAX, QUOTA_RETRY_AFTER_S};
 use crate::problem::Refusal;
 use crate::source::{EventLogError, IngestCounts};
 
@@ -42,6 +42,9 @@ impl EventService {
         let refusal = match refused {
             EventLogError::Invalid { field, rule } => Refusal::InvalidRequest { field: Some(field), rule },
             EventLogError::Busy => Refusal::TooManyEvents { retry_after_s },
+            EventLogError::QuotaFull { product } => {
+                Refusal::QuotaFull { product, retry_after_s: retry_after_s + QUOTA_RETRY_AFTER_S }
+            }
             EventLogError::Unavailable => Refusal::EventsUnavailable { retry_after_s },
             EventLogError::Unsupported => Refusal::NotFound,
         };

@@ -106,3 +106,5 @@ pub const PEERS_PER_RESPONSE_MAX: usize = 4;
 pub const PEER_TTL: Duration = Duration::from_secs(3_600);
 /// Longest `Authorization` value of a device. A longer one counts as missing, so its reports are discarded.
 pub const DEVICE_TOKEN_BYTES_MAX: usize = 2048;
+/// Added to the `Retry-After` of events that a quota refuses. It is short, because released agents also delay a failure report by it.
+pub const QUOTA_RETRY_AFTER_S: u64 = 15;

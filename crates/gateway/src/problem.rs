@@ -32,6 +32,8 @@ pub(crate) enum Refusal {
     Overloaded { in_flight_max: usize, retry_after_s: u64 },
     #[error("too many events are in flight")]
     TooManyEvents { retry_after_s: u64 },
+    #[error("product {product} is near or over its fleet quota")]
+    QuotaFull { product: String, retry_after_s: u64 },
     #[error("no node can ingest events now")]
     EventsUnavailable { retry_after_s: u64 },
     #[error("nothing is served at this path")]
@@ -53,6 +55,7 @@ impl Refusal {
             Self::BodyTooSlow { .. } => ("BODY_TOO_SLOW", 408, Code::DeadlineExceeded, "body too slow"),
             Self::Overloaded { .. } => ("OVERLOADED", 503, Code::ResourceExhausted, "overloaded"),
             Self::TooManyEvents { .. } => ("BUSY", 429, Code::ResourceExhausted, "overloaded"),
+            Self::QuotaFull { .. } => ("BUSY", 429, Code::ResourceExhausted, "quota exceeded"),
             Self::EventsUnavailable { .. } => ("NO_LEADER", 503, Code::Unavailable, "not ready"),
             Self::NotFound => ("NOT_FOUND", 404, Code::Unimplemented, "not found"),
             Self::MethodNotAllowed { .. } => ("METHOD_NOT_ALLOWED", 405, Code::InvalidArgument, "method not allowed"),
@@ -68,6 +71,7 @@ impl Refusal {
             Self::NotReady { retry_after_s, .. }
             | Self::Overloaded { retry_after_s, .. }
             | Self::TooManyEvents { retry_after_s }
+            | Self::QuotaFull { retry_after_s, .. }
             | Self::EventsUnavailable { retry_after_s } => Some(*retry_after_s),
             _ => None, // A retry would fail too.
         }

@@ -145,6 +145,11 @@ impl Sightings {
         true
     }
 
+    /// Makes the next check of every device count as its first, because earlier ones may have been refused.
+    pub fn forget_recent(&self) {
+        self.recent.store(Arc::default());
+    }
+
     /// Counts checks that were not recorded.
     pub fn count_dropped(&self, reason: DropReason, count: usize) {
         self.dropped[reason as usize].inc_by(count as u64);

@@ -35,6 +35,11 @@ pub enum EventLogError {
     },
     /// Too many events are in flight.
     Busy,
+    /// A product has no room for them.
+    QuotaFull {
+        /// Its id.
+        product: String,
+    },
     /// The event log is unavailable.
     Unavailable,
     /// This process does not accept events.

@@ -51,6 +51,9 @@ pub enum RequestError {
     /// The node is overloaded. The request was not executed.
     #[error("too many requests in flight; the request was not executed")]
     Busy,
+    /// A product has no room for these reports. None was stored.
+    #[error("product {0} is near or over its fleet quota: see `tidegate fleet usage`")]
+    QuotaFull(String),
     /// The disk is nearly full.
     #[error("the disk is nearly full: only pause, withdraw, disable and delete are accepted")]
     DiskLow,
@@ -228,7 +231,7 @@ impl RequestError {
             Self::Invalid(_) | Self::TooLarge { .. } => ErrorClass::InvalidArgument,
             Self::NotFound(..) | Self::UnknownProduct(_) => ErrorClass::NotFound,
             Self::UnknownOutcome { .. } | Self::UnknownChange => ErrorClass::Unknown,
-            Self::Busy | Self::DiskLow => ErrorClass::ResourceExhausted,
+            Self::Busy | Self::QuotaFull(_) | Self::DiskLow => ErrorClass::ResourceExhausted,
             Self::NoLeader
             | Self::ClockSkewed { .. }
             | Self::Rebuilding
@@ -259,7 +262,7 @@ impl RequestError {
             Self::UnknownProduct(_) => "UNKNOWN_PRODUCT",
             Self::NoLeader => "NO_LEADER",
             Self::UnknownOutcome { .. } | Self::UnknownChange => "UNKNOWN_OUTCOME",
-            Self::Busy => "BUSY",
+            Self::Busy | Self::QuotaFull(_) => "BUSY",
             Self::DiskLow => "DISK_LOW",
             Self::ClockSkewed { .. } => "CLOCK_SKEWED",
             Self::TooLarge { .. } => "TOO_LARGE",

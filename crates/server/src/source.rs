@@ -206,6 +206,7 @@ fn ingest_error(error: RequestError) -> EventLogError {
             EventLogError::Invalid { field: first.field, rule: first.rule }
         }
         RequestError::Busy | RequestError::DiskLow => EventLogError::Busy,
+        RequestError::QuotaFull(product) => EventLogError::QuotaFull { product },
         other => {
             tracing::debug!(error = %other, "cannot ingest events");
             EventLogError::Unavailable

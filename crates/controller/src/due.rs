@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
-    Catalog, CellState, CohortId, Command, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction, Stored,
-    Timestamp, Version,
+    Catalog, CellState, CohortId, Command, HeldCause, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction,
+    Stored, Timestamp, Version,
 };
 
 use crate::device_reports::DeviceReports;
@@ -125,11 +125,11 @@ impl<'a> Round<'a> {
         let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
         let judged = if has_failed(&judged) { judged } else { late::failure(view, &counted).or(judged) };
         let judged = judged.map(|step| self.with_evidence(step, &counted));
+        let held = || self.mark_held(view, &counted, is_frozen);
         let step = if is_frozen || has_failed(&judged) {
-            judged
+            judged.or_else(held)
         } else {
             let widening = self.reports.roster_step(view).or_else(|| self.open(view, &counted, tokens));
-            let held = || self.mark_held(view, &counted);
             // The cause comes before the inconclusive state, so that one notification has both.
             let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)
@@ -180,9 +180,12 @@ impl<'a> Round<'a> {
     }
 
     /// Records that the rollout is held, or no longer is. The stored numbers are not updated while the cause stays the same.
-    fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
-        let held = held::held(self.reports, view, counted);
-        let is_recorded = held.as_ref().map(|held| held.cause) == view.rollout().held().map(|held| held.cause);
+    fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<StepAction> {
+        let held = held::held(self.reports, view, counted, is_frozen);
+        // Other causes are not judged during a freeze, so clearing one would announce progress that was not made.
+        let recorded = view.rollout().held().map(|held| held.cause);
+        let recorded = recorded.filter(|cause| !is_frozen || *cause == HeldCause::ReportsRefused);
+        let is_recorded = held.as_ref().map(|held| held.cause) == recorded;
         (self.stores_held && view.is_stage_open() && !is_recorded).then_some(StepAction::SetHeld(held))
     }
 

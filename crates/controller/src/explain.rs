@@ -17,7 +17,7 @@ use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
-use crate::{held, isolation};
+use crate::{held, isolation, quota};
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -111,7 +111,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         new_codes: new_codes(health, &view),
         next_at,
         waits: Vec::new(),
-        held: held::held(reports, &view, &counted).filter(|_| !round.freezes.stop(view.release(), now)),
+        held: held::held(reports, &view, &counted, round.freezes.stop(view.release(), now)),
         stages: stages(reports, &view),
         crash_stats: health.crash_stats(view.release(), now),
     };
@@ -217,8 +217,9 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
     let mut waits = Vec::new();
     if tidegate_model::missing_files::is_held(round.catalog, &view.release().bundle) {
         waits.push("a missing file of its bundle: see `tidegate explain files-missing`".to_owned());
-    } else if let Some(hold) = round.catalog.holds().get(&crate::quota::hold_id(&view.release().id)) {
-        waits.push(format!("capacity: {}", hold.body.reason));
+    } else if let Some(held) = quota::held(round.catalog, &view.release().id) {
+        // The lines about the stage would promise progress.
+        return vec![format!("capacity: {}", held.message)];
     } else if round.freezes.stop(view.release(), round.now) {
         waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
     }

@@ -1,4 +1,5 @@
-//! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time.
+//! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
+//! its reports are refused.
 
 use tidegate_model::{Held, HeldCause, Lack, Span, Timestamp};
 
@@ -8,11 +9,18 @@ use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
+use crate::quota;
 use crate::rollout_view::RolloutView;
 
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator or a trigger by design.
-pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts) -> Option<Held> {
+pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<Held> {
     let now = reports.now;
+    if !view.is_running(now) {
+        return None;
+    }
+    if is_frozen {
+        return quota::held(reports.catalog, &view.release().id);
+    }
     let is_held = |target: &&GateTarget<'_>| {
         let counts = counted.of(target.domain);
         let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
@@ -25,7 +33,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         }
     };
     let targets = automatic_targets(view);
-    let target = targets.iter().find(is_held).filter(|_| view.is_running(now))?;
+    let target = targets.iter().find(is_held)?;
     Some(describe(view, target, &counted.of(target.domain)))
 }
 
@@ -57,27 +65,18 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let (release, product) = (&view.release().id, &view.release().product);
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
-    let cause = if counts.known == 0 {
-        HeldCause::NoDevices
-    } else if is_adaptive && census.started() == 0 {
-        HeldCause::NoOffers
-    } else if 2 * census.download_errors > census.unfinished() {
-        HeldCause::DownloadErrors
-    } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
-        HeldCause::NoReports
-    } else {
-        HeldCause::TooFewSuccesses
-    };
+    let devices = format!("tidegate device list --known --product {product}");
     let outcomes = format!("tidegate rollout outcomes {release}");
-    let (problem, command) = match cause {
-        HeldCause::NoDevices => ("no known device matches it", format!("tidegate device list --known --product {product}")),
-        HeldCause::NoOffers => (
-            "no admitted device has been offered the release; each must check within one bake",
-            format!("tidegate device list --known --product {product}"),
-        ),
-        HeldCause::DownloadErrors => ("devices cannot download the release", outcomes),
-        HeldCause::NoReports => ("admitted devices report no outcome", outcomes),
-        HeldCause::TooFewSuccesses => ("too few devices have succeeded", outcomes),
+    let (cause, problem, command) = if counts.known == 0 {
+        (HeldCause::NoDevices, "no known device matches it", devices)
+    } else if is_adaptive && census.started() == 0 {
+        (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
+    } else if 2 * census.download_errors > census.unfinished() {
+        (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
+    } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
+        (HeldCause::NoReports, "admitted devices report no outcome", outcomes)
+    } else {
+        (HeldCause::TooFewSuccesses, "too few devices have succeeded", outcomes)
     };
     let numbers = if is_adaptive {
         adaptive::summary(census)

@@ -2,8 +2,8 @@
 
 use tidegate_machine::State;
 use tidegate_model::{
-    Catalog, Command, Delete, Digest, Document, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, ProductId, Release, ReleaseId,
-    RolloutState, Spec, Timestamp,
+    Catalog, Command, Delete, Digest, Document, Held, HeldCause, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, ProductId,
+    Release, ReleaseId, RolloutState, Spec, Timestamp,
 };
 
 use crate::event::{Event, EventKind};
@@ -80,6 +80,18 @@ pub(crate) fn hold_id(release: &ReleaseId) -> HoldId {
     HoldId::new(&format!("{HOLD_PREFIX}-{}", &hash[..24])).expect("letters, digits and dashes, 35 of them")
 }
 
+/// Whether the id is of the kind that the controller gives to the hold of a rollout whose reports are refused.
+#[must_use]
+pub fn is_quota_hold(id: &HoldId) -> bool {
+    id.as_str().starts_with(HOLD_PREFIX)
+}
+
+/// Why the rollout admits no devices, while it has its hold.
+pub(crate) fn held(catalog: &Catalog, release: &ReleaseId) -> Option<Held> {
+    let hold = catalog.holds().get(&hold_id(release))?;
+    Some(Held { cause: HeldCause::ReportsRefused, message: hold.body.reason.clone() })
+}
+
 /// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is
 /// limited to the release, so every released node, edge and SDK obeys it. A rollout without a gate, such as an urgent fix, continues.
 pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Vec<Command> {
@@ -93,7 +105,7 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Ve
         })
     };
     let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
-    let own = catalog.holds().range(first..).take_while(|(id, _)| id.as_str().starts_with(HOLD_PREFIX));
+    let own = catalog.holds().range(first..).take_while(|(id, _)| is_quota_hold(id));
     let ended = own.filter(|(id, hold)| {
         hold.body.release.as_ref().is_some_and(|release| hold_id(release) == **id && !needs_hold(release, QUOTA_RESUME_PERCENT))
     });
@@ -112,13 +124,15 @@ fn hold(release: &Release, is_log_full: bool) -> Document {
     let cause = if is_log_full {
         "the disk of the event log is full".to_owned()
     } else {
-        format!("product {} has nearly used its fleet quota", release.product)
+        format!("product {} is near or over its fleet quota", release.product)
     };
     let spec = HoldSpec {
         release: Some(release.id.clone()),
         // In force at once, also on a node whose clock is behind.
         from: Some(Timestamp::from_millis(0)),
-        reason: format!("device reports are refused, because {cause}: see `tidegate doctor`"),
+        reason: format!(
+            "device reports are refused, because {cause}. No more devices are admitted until there is room: see `tidegate doctor`"
+        ),
         ..HoldSpec::new(hold_id(&release.id), release.product.clone(), HoldScope::Product, HoldKind::Freeze)
     };
     Document { spec: Spec::Hold(spec), expected_version: None }

@@ -2,9 +2,11 @@
 
 use tidegate_controller::EventKind::{Failed, Installing, Succeeded};
 use tidegate_controller::{Finished, Shedding, expired_attempts, inactive_devices};
-use tidegate_model::{Command, FleetLimitOverrides, FleetLimitsChange, Gate, Retention, SettingsChange, Span};
+use tidegate_model::{
+    Command, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, HoldKind, HoldScope, Retention, SettingsChange, Span, Spec,
+};
 
-use crate::support::{HOUR, PUBLISH, Runner, WITHDRAW, after, canary, event, os, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, WITHDRAW, after, canary, event, hold, os, release_id};
 
 fn set_limits(runner: &mut Runner, overrides: FleetLimitOverrides) {
     let fleet_limits = Some(FleetLimitsChange { product: Some(os()), overrides });
@@ -25,6 +27,11 @@ fn rollout(gate: Gate) -> Runner {
     runner
 }
 
+/// The cause that is stored in the rollout, and the one that the leader reports.
+fn causes(runner: &Runner) -> [Option<HeldCause>; 2] {
+    [runner.release("r1").rollout.held(), runner.explain("r1").held].map(|held| held.map(|held| held.cause))
+}
+
 #[test]
 fn a_rollout_admits_nobody_while_reports_are_refused() {
     let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
@@ -38,7 +45,43 @@ fn a_rollout_admits_nobody_while_reports_are_refused() {
     ] {
         assert_eq!((fill(&mut runner, percent), runner.offered(5, "r1").len()), (level, offers), "{percent}%");
         assert_eq!(format!("{:?}", runner.explain("r1")).contains("fleet quota"), offers == 0);
+        assert_eq!(causes(&runner), [(offers == 0).then_some(HeldCause::ReportsRefused); 2], "{percent}%");
     }
+}
+
+#[test]
+fn refused_reports_replace_another_cause_and_all_advice_about_the_stage() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    assert_eq!(causes(runner.at(6 * HOUR)), [Some(HeldCause::NoReports); 2]);
+    fill(&mut runner, 110);
+    let message = "device reports are refused, because product os is near or over its fleet quota. \
+                   No more devices are admitted until there is room: see `tidegate doctor`";
+    assert_eq!(runner.at(7 * HOUR).release("r1").rollout.held().unwrap().message, message);
+    assert_eq!(runner.explain("r1").waits, [format!("capacity: {message}")]);
+    fill(&mut runner, 50);
+    assert_eq!(causes(&runner), [Some(HeldCause::NoReports); 2]);
+}
+
+#[test]
+fn the_cause_ends_with_its_hold_although_another_freeze_remains() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    runner.apply(vec![Spec::Hold(hold("f", HoldKind::Freeze, HoldScope::Product))]);
+    for (percent, cause) in [(50, None), (100, Some(HeldCause::ReportsRefused)), (50, None)] {
+        fill(&mut runner, percent);
+        assert_eq!(causes(&runner), [cause; 2], "{percent}%");
+    }
+}
+
+#[test]
+fn an_older_cluster_version_reports_the_cause_without_storing_it() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    runner.state = runner.state.at_cluster_version(5);
+    runner.controller.is_log_full = true;
+    for command in runner.controller.due(&runner.state, &runner.health, runner.now) {
+        runner.propose("controller", command).unwrap();
+    }
+    runner.settle();
+    assert_eq!(causes(&runner), [None, Some(HeldCause::ReportsRefused)]);
 }
 
 #[test]

@@ -19,6 +19,8 @@ named_enum! {
         DownloadErrors = "DOWNLOAD_ERRORS",
         /// The stage has fewer devices or successes than its gate requires.
         TooFewSuccesses = "TOO_FEW_SUCCESSES",
+        /// The product is near its fleet quota, or the event log's disk is full. No more devices are admitted.
+        ReportsRefused = "REPORTS_REFUSED",
     }
 }
 

@@ -11,7 +11,7 @@ use crate::types::v1 as wire;
 enumeration! {
     HeldCause {
         NoDevices = NoDevices, NoOffers = NoOffers, NoReports = NoReports, DownloadErrors = DownloadErrors,
-        TooFewSuccesses = TooFewSuccesses,
+        TooFewSuccesses = TooFewSuccesses, ReportsRefused = ReportsRefused,
     } unspecified Err(Problem::Missing);
 }
 

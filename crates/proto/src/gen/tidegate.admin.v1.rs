@@ -11871,7 +11871,7 @@ pub struct RolloutProgress {
 /// Why an active rollout cannot progress. It continues automatically when the cause is gone.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RolloutHeld {
-    /// NO_DEVICES, NO_OFFERS, NO_REPORTS, DOWNLOAD_ERRORS or TOO_FEW_SUCCESSES. More causes may be added.
+    /// NO_DEVICES, NO_OFFERS, NO_REPORTS, DOWNLOAD_ERRORS, TOO_FEW_SUCCESSES or REPORTS_REFUSED. More causes may be added.
     #[prost(string, tag = "1")]
     pub cause: ::prost::alloc::string::String,
     /// The numbers and the next command, for people.

@@ -2014,6 +2014,7 @@ pub enum HeldCause {
     NoReports = 3,
     DownloadErrors = 4,
     TooFewSuccesses = 5,
+    ReportsRefused = 6,
 }
 impl HeldCause {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -2028,6 +2029,7 @@ impl HeldCause {
             Self::NoReports => "HELD_CAUSE_NO_REPORTS",
             Self::DownloadErrors => "HELD_CAUSE_DOWNLOAD_ERRORS",
             Self::TooFewSuccesses => "HELD_CAUSE_TOO_FEW_SUCCESSES",
+            Self::ReportsRefused => "HELD_CAUSE_REPORTS_REFUSED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -2039,6 +2041,7 @@ impl HeldCause {
             "HELD_CAUSE_NO_REPORTS" => Some(Self::NoReports),
             "HELD_CAUSE_DOWNLOAD_ERRORS" => Some(Self::DownloadErrors),
             "HELD_CAUSE_TOO_FEW_SUCCESSES" => Some(Self::TooFewSuccesses),
+            "HELD_CAUSE_REPORTS_REFUSED" => Some(Self::ReportsRefused),
             _ => None,
         }
     }

@@ -1,16 +1,16 @@
 //! Records why a rollout cannot progress.
 
-use tidegate_model::Held;
+use tidegate_model::{Held, HeldCause};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
 
-/// Sets or clears the held flag. A frozen rollout is not expected to progress, so it can only be cleared. Does not change the
-/// revision.
+/// Sets or clears the held flag. A frozen rollout is not expected to progress, so the only cause that can be set is refused
+/// reports, for which the controller itself froze it. Does not change the revision.
 pub(super) fn set_held(edit: &mut Edit, context: &StepContext, held: Option<&Held>) -> Result<(), Cause> {
     context.require_open_stage(edit)?;
-    if held.is_some() {
+    if held.is_some_and(|held| held.cause != HeldCause::ReportsRefused) {
         context.require_unfrozen()?;
     }
     let mut release = context.body().clone();

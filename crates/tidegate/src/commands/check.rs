@@ -1,13 +1,15 @@
 //! `check`: runs an update check on behalf of a device.
 
 use tidegate_client::{Client, Consistency};
+use tidegate_controller::is_quota_hold;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
-use tidegate_model::{DeviceKey, ProductId, Timestamp};
+use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Timestamp};
 use tidegate_proto::device::v1 as device;
 
 use crate::cli::{Check, Output};
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::names;
 use crate::output::{map, note, number, print, print_line, text};
 use crate::time::{instant, parse_instant};
@@ -55,7 +57,11 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     if output == Output::Table && !decision.trace.is_empty() {
         let steps = Value::List(decision.trace.iter().map(step).collect());
         print(output, &steps, &[("step", "step"), ("subject", "subject"), ("code", "code"), ("detail", "detail")]);
-        explanation(decision).iter().for_each(print_line);
+        let lines = match quota_hold(decision) {
+            Some(id) => explain_quota_hold(client, id).await,
+            None => explanation(decision),
+        };
+        lines.iter().for_each(print_line);
     }
     Ok(())
 }
@@ -69,6 +75,23 @@ fn explanation(decision: &device::CheckResponse) -> Vec<String> {
         None => reason.remedy().map(|remedy| format!("when: this changes when {remedy}")),
     };
     [Some(format!("why: {}", reason.meaning())), when].into_iter().flatten().collect()
+}
+
+/// The hold that blocks the device because reports are refused, if any.
+fn quota_hold(decision: &device::CheckResponse) -> Option<HoldId> {
+    let blocking = decision.trace.iter().filter(|step| step.step == "hold" && step.code == decision.reason);
+    blocking.filter_map(|step| HoldId::new(&step.subject).ok()).find(is_quota_hold)
+}
+
+/// Like [`explanation`], for a hold that the controller manages.
+async fn explain_quota_hold(client: &Client, id: HoldId) -> Vec<String> {
+    // The hold may be gone by now, which does not invalidate the decision.
+    let hold = lookup::get::<Hold>(client, &ObjectRef::Hold(id)).await;
+    let reason = hold.map_or_else(|_| "device reports are refused: see `tidegate doctor`".to_owned(), |hold| hold.reason);
+    vec![
+        format!("why: {reason}"),
+        "when: this changes when there is room again; the controller then removes the hold, so do not delete it".to_owned(),
+    ]
 }
 
 /// Whether the request has a device key but no device state.

@@ -2,7 +2,7 @@
 
 use tidegate_client::RolloutStatus;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Release, StoredBody as _};
+use tidegate_model::{HeldCause, Release, StoredBody as _};
 use tidegate_proto::admin::v1::RolloutHeld;
 
 use crate::output::{map, text};
@@ -13,6 +13,16 @@ pub fn of(status: &RolloutStatus) -> Option<RolloutHeld> {
         let held = Release::of(&status.release)?.body.rollout.held()?;
         Some(RolloutHeld { cause: held.cause.as_str().to_owned(), message: held.message })
     })
+}
+
+/// Whether the rollout admits no devices. With other causes it still does.
+pub fn stops_admission(held: &RolloutHeld) -> bool {
+    held.cause == HeldCause::ReportsRefused.as_str()
+}
+
+/// What a table shows instead of the sub-status.
+pub fn label(held: &RolloutHeld) -> String {
+    format!("HELD: {}", held.cause)
 }
 
 /// For people.

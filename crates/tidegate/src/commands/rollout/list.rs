@@ -71,7 +71,7 @@ async fn progress(client: &Client, output: Output, release: &Release, notes: &mu
     let stage = format!("{}/{} {}", release.rollout.stage_index + 1, status.stage_count, status.stage);
     let held = held::of(&status);
     let sub_status = match &held {
-        Some(held) if output == Output::Table => format!("HELD: {}", held.cause),
+        Some(held) if output == Output::Table => held::label(held),
         Some(_) | None => status.sub_status.clone().unwrap_or_else(|| release.rollout.reason.clone()),
     };
     if let Some(held) = held.as_ref().filter(|_| output == Output::Table) {

@@ -27,7 +27,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     let value = map([
         ("release", text(release.as_str())),
         ("state", text(rollout.state.as_str())),
-        ("sub_status", text(status.sub_status.clone().unwrap_or_default())),
+        ("sub_status", text(sub_status(&status, output))),
         ("stage", text(&status.stage)),
         ("stage_number", number(u64::from(rollout.stage_index) + 1)),
         ("stages", number(u64::from(status.stage_count))),
@@ -57,6 +57,12 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         print_details(&status);
     }
     Ok(())
+}
+
+/// A table does not call a rollout RUNNING while it admits no devices.
+fn sub_status(status: &RolloutStatus, output: Output) -> String {
+    let stopped = held::of(status).filter(|held| output == Output::Table && held::stops_admission(held));
+    stopped.as_ref().map(held::label).or_else(|| status.sub_status.clone()).unwrap_or_default()
 }
 
 /// Progress for JSON and YAML output.
@@ -117,7 +123,8 @@ fn counts(counts: &RolloutCounts) -> Value {
 /// Prints the reach, stage bars and device counts below the table.
 fn print_details(status: &RolloutStatus) {
     let active = super::view(status).ok().filter(|view| view.release.rollout.state == RolloutState::Active);
-    if let Some(reach) = active.as_ref().and_then(Reach::of) {
+    let admits_devices = !held::of(status).is_some_and(|held| held::stops_admission(&held));
+    if let Some(reach) = active.as_ref().filter(|_| admits_devices).and_then(Reach::of) {
         print_line(reach.summary);
     }
     stages::render(status).iter().for_each(print_line);
@@ -155,7 +162,8 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
         };
         let Object::Release(stored) = &status.release else { return Ok(()) };
         let rollout = &stored.body.rollout;
-        let summary = [rollout.state.as_str(), status.sub_status.as_deref().unwrap_or_default(), rollout.reason.as_str()];
+        let sub_status = sub_status(&status, Output::Table);
+        let summary = [rollout.state.as_str(), sub_status.as_str(), rollout.reason.as_str()];
         let summary: Vec<&str> = summary.into_iter().filter(|word| !word.is_empty()).collect();
         print_text(CLEAR);
         print_line(format!("{release}  {}  {}", summary.join("  "), status.as_of));

@@ -58,7 +58,7 @@ pub struct Forget {
     /// Device keys
     #[arg(value_name = "KEY", required_unless_present = "file")]
     pub devices: Vec<String>,
-    /// Read keys from this file, one per line, or from standard input with -
+    /// Read keys from this file, or standard input with -: one per line, or CSV with a `device` column
     #[arg(short = 'f', long, value_name = "FILE|-")]
     pub file: Option<PathBuf>,
     /// Product ID; optional if there is only one

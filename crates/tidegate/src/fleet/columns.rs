@@ -11,9 +11,10 @@ use super::rows::{LineError, Rows};
 
 /// Fields of a check request that a column can fill.
 const FIELDS: [&str; 9] = ["device", "product", "release", "bundle", "version", "mode", "group", "security_epoch", "tags"];
-const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
+/// What may separate cells.
+pub const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
 /// The header must be within this many rows.
-const ROWS_ABOVE_MAX: usize = 30;
+pub const ROWS_ABOVE_MAX: usize = 30;
 
 /// The meaning of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +69,11 @@ pub fn find(head: &[u8], names: &Names) -> Result<Table, LineError> {
     let columns = columns(&cells, names).map_err(refuse)?;
     let warnings = warnings(&columns).into_iter().collect();
     Ok(Table { separator, rows_before, columns, warnings })
+}
+
+/// Whether a header cell names the column of device keys.
+pub fn is_device(cell: &str) -> bool {
+    field(cell) == Some("device")
 }
 
 /// Score of a header candidate: more recognized cells win, then fewer unrecognized ones.

@@ -174,7 +174,7 @@ fn named(label: &str) -> Outcome<&'static Encoding> {
 }
 
 /// Parses a check request in which the product is optional.
-fn from_json(text: &str, defaults: &Defaults) -> Result<CheckRequest, String> {
+pub(super) fn from_json(text: &str, defaults: &Defaults) -> Result<CheckRequest, String> {
     // For duplicate keys the last one wins, so the default goes first.
     let with_product = defaults.product.as_ref().and_then(|product| {
         let rest = text.trim_start().strip_prefix('{')?;

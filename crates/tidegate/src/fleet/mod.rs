@@ -1,10 +1,11 @@
 //! Streams the device list of a fleet comparison. Start with [`devices`]; CSV input passes through [`rows`], [`columns`] and
-//! [`cells`]. Exceeding a limit below fails the command.
+//! [`cells`]. [`keys`] reads only the keys of a list. Exceeding a limit below fails the command.
 
 pub mod catalog;
 mod cells;
 mod columns;
 pub mod devices;
+pub mod keys;
 mod rows;
 
 /// Devices per comparison.

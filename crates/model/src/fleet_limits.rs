@@ -84,7 +84,7 @@ impl FleetLimitOverrides {
         for (field, retention) in [("device_retention", self.device_retention), ("attempt_retention", self.attempt_retention)] {
             if let Some(Retention::For(span)) = retention {
                 let fits = (RETENTION_MS_MIN..=SPAN_MS_MAX).contains(&span.as_millis());
-                errors.rule(fits, field, span.to_string(), "must be 1s to 100 years");
+                errors.rule(fits, field, span.to_string(), "must be 1s to 36600d");
             }
         }
         errors.into_vec()

@@ -158,9 +158,9 @@ fn malformed_fleet_limits_are_usage_errors() {
         ("--quota 2GiB", "--cluster-default"),
         ("--product app --cluster-default", "cannot be used with"),
         ("--product app --quota off", "--quota: \"off\" must be a size"),
-        ("--product app --quota 1KiB", "must be 64 KiB to 1 PiB"),
-        ("--cluster-default --device-retention 180", "--device-retention: \"180\" must be a duration"),
-        ("--cluster-default --attempt-retention 0s", "must be 1s to 100 years"),
+        ("--product app --quota 63KiB", "--quota: \"63KiB\" must be 64 KiB to 1 PiB"),
+        ("--cluster-default --device-retention 1y", "--device-retention: \"1y\" must be a duration in the units d, h,"),
+        ("--cluster-default --attempt-retention 0s", "must be 1s to 36600d"),
     ] {
         let arguments: Vec<&str> = ["fleet", "limits"].into_iter().chain(flags.split(' ')).collect();
         let (code, _, stderr) = run(&arguments);

@@ -4,7 +4,7 @@ use tidegate_client::admin::v1::{GetFleetUsageResponse, ProductUsage, Shedding};
 use tidegate_client::{Client, Consistency};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
-use tidegate_model::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, ProductId, Retention, SettingsChange, Span};
+use tidegate_model::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Invalid, ProductId, Retention, SettingsChange, Span};
 use tidegate_planning::Size;
 use tidegate_planning::diagnosis::{of_quota, used_percent};
 
@@ -186,8 +186,12 @@ fn edited(mut overrides: FleetLimitOverrides, arguments: &Limits) -> Outcome<Fle
         overrides.attempt_retention = retention("--attempt-retention", input)?;
     }
     let Some(invalid) = overrides.validate().into_iter().next() else { return Ok(overrides) };
-    let flag = format!("--{}", invalid.field.trim_end_matches("_bytes").replace('_', "-"));
-    Err(Failure::flag(&flag)(invalid))
+    let (flag, typed) = match invalid.field.as_str() {
+        "quota_bytes" => ("--quota", &arguments.quota),
+        "device_retention" => ("--device-retention", &arguments.device_retention),
+        _ => ("--attempt-retention", &arguments.attempt_retention),
+    };
+    Err(Failure::usage(Invalid::new(flag, typed.as_ref().unwrap_or(&invalid.value), invalid.rule.as_str())))
 }
 
 /// `None` inherits the retention.
@@ -196,7 +200,9 @@ fn retention(flag: &str, input: &str) -> Outcome<Option<Retention>> {
         ("default", _) => Ok(None),
         ("off", _) => Ok(Some(Retention::Forever)),
         (_, Some(span)) => Ok(Some(Retention::For(span))),
-        (_, None) => Err(Failure::usage(format!("{flag}: {input:?} must be a duration such as 180d, off or default"))),
+        (_, None) => Err(Failure::usage(format!(
+            "{flag}: {input:?} must be a duration in the units d, h, m, s or ms (a year is 365d), off or default"
+        ))),
     }
 }
 

@@ -13,6 +13,14 @@ const MORE: &str = "
 - {kind: policy, release: r1, stages: [{name: all, gate: {bake: 1h}}]}
 - {kind: product, id: other, allow_unregistered: true}
 ";
+/// Gives the second product a completed release, and other objects.
+const RELEASED: &str = "
+- {kind: cohort, id: stable, product: other}
+- {kind: bundle, id: other-b0, product: other}
+- {kind: release, id: other-r0, product: other, cohort: stable, bundle: other-b0, adopt: completed}
+- {kind: device, id: d0, product: other}
+- {kind: hold, id: other-h0, product: other, scope: {device: d0}, hold: repair, reason: retired}
+";
 
 /// One node that rolls out `r1` of the product `app`.
 struct Site {
@@ -176,7 +184,13 @@ async fn deleting_a_product_frees_its_fleet_state_and_its_limits() {
     site.wait_for("fleet usage --product other", "/0/devices", 1).await;
     site.wait_for_metrics("the event id is counted", |page| !page.contains("\ntidegate_event_log_ids 0\n")).await;
 
-    site.json("delete product other").await;
+    site.cluster.apply(RELEASED).await;
+    for (command, error) in [("delete product other", "IN_USE"), ("delete product app --cascade", "while release r1 is ACTIVE")] {
+        let (code, _, stderr) = site.try_run(command).await;
+        assert!(code != Some(0) && stderr.contains(error), "{stderr}");
+    }
+    let (code, _, stderr) = site.try_run("delete product other --cascade").await;
+    assert!(code == Some(0) && stderr.contains("bundle 1, cohort 1, device 1, hold 1, product 1, release 1"), "{stderr}");
     let is_freed =
         |page: &str| page.contains("\ntidegate_event_log_ids 0\n") && !page.contains(r#"tidegate_fleet_bytes{product="other"}"#);
     site.wait_for_metrics("the product's state is freed", is_freed).await;

@@ -149,7 +149,7 @@ impl Admin {
     ) -> Result<admin::UpdateSettingsResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
         let change = SettingsChange::try_from(required("change", request.change)?).map_err(codec::malformed)?;
-        if change.fleet_limits.is_some() {
+        if change.fleet_limits.is_some() || change.cascade_delete.is_some() {
             // An older leader would drop the field and report success.
             node.replica.read_linearizable().await?;
             node.replica.require_version(FLEET_LIMITS)?;

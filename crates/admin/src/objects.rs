@@ -70,6 +70,6 @@ fn deleted_products(command: &Command) -> Vec<ProductId> {
     if let Command::Delete(Delete { object: ObjectRef::Product(product), .. }) = command {
         vec![product.clone()]
     } else {
-        Vec::new()
+        command.as_cascade_delete().map(|delete| delete.product.clone()).into_iter().collect()
     }
 }

@@ -154,6 +154,14 @@ impl Edit {
         all
     }
 
+    /// The device records that a product had before the command.
+    pub(crate) fn stored_devices<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = ObjectRef> + 'a {
+        let from_first = self.before.devices().keys().skip_while(move |(owner, _)| owner < product);
+        from_first
+            .take_while(move |(owner, _)| owner == product)
+            .map(|(owner, key)| ObjectRef::Device(owner.clone(), key.clone()))
+    }
+
     /// Ids of all releases that begin with this text, as the command has changed them.
     pub(crate) fn releases_beginning_with(&self, text: &str) -> BTreeSet<ReleaseId> {
         let Ok(first) = ReleaseId::new(text) else { return BTreeSet::new() };

@@ -27,6 +27,10 @@ pub const CHANGES_MAX: usize = 100_000;
 pub const DOCUMENTS_MAX: usize = 10_000;
 /// Most commands of one batch; more is `INVALID_OBJECT`.
 pub const BATCH_MAX: usize = 256;
+/// Most objects of one cascading deletion; more is `IN_USE`.
+pub const CASCADE_OBJECTS_MAX: usize = DOCUMENTS_MAX;
+/// Most bytes of their ids; more is `IN_USE`. The outcome names them all, and must fit one record of a snapshot (1 MiB).
+pub const CASCADE_ID_BYTES_MAX: usize = 512 * 1024;
 /// Broken rules that one refusal names. The rest is only counted.
 pub const FIELD_ERRORS_MAX: usize = 100;
 /// Warnings of one outcome; further ones are dropped.

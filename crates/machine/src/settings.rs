@@ -26,6 +26,8 @@ pub const DETAILED_AUDIT: u32 = 6;
 pub const ADAPTIVE_GATES: u32 = 6;
 /// The cluster version from which fleet state has quotas and retention, and devices can be forgotten.
 pub const FLEET_LIMITS: u32 = 6;
+/// The cluster version from which a product can be deleted with all of its objects.
+pub const CASCADE_DELETE: u32 = 6;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

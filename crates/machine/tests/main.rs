@@ -1,6 +1,7 @@
 //! Properties of the state machine.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod cascade_delete;
 mod cluster_version;
 mod epoch;
 mod fleet_limits;

@@ -6,7 +6,7 @@
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 use crate::fleet_limits::FleetLimitsChange;
-use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ReleaseId, RequestId};
+use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ProductId, ReleaseId, RequestId};
 use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::Timestamp;
@@ -67,6 +67,13 @@ pub enum Command {
 }
 
 impl Command {
+    /// The cascading deletion, if the command is that and nothing else.
+    #[must_use]
+    pub fn as_cascade_delete(&self) -> Option<&CascadeDelete> {
+        let Self::Settings(change) = self else { return None };
+        change.cascade_delete.as_ref().filter(|delete| *self == Self::from((*delete).clone()))
+    }
+
     /// True if it can only stop offers. Such a command must not be blocked by a full request table, low disk space or batching.
     #[must_use]
     pub fn only_stops(&self) -> bool {
@@ -182,6 +189,22 @@ pub struct Delete {
     pub expected_version: Option<u64>,
 }
 
+/// Removes a product with all of its objects and its fleet limits. Convert it into a [`Command`], which must be the only one of
+/// its batch. It needs cluster version 6 and the admin role.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CascadeDelete {
+    /// The product to delete.
+    pub product: ProductId,
+    /// Compare-and-set on the product; absent is unconditional.
+    pub expected_version: Option<u64>,
+}
+
+impl From<CascadeDelete> for Command {
+    fn from(delete: CascadeDelete) -> Self {
+        Self::Settings(SettingsChange { cascade_delete: Some(delete), ..SettingsChange::default() })
+    }
+}
+
 /// An update of cluster-wide settings. Absent fields are unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SettingsChange {
@@ -195,6 +218,9 @@ pub struct SettingsChange {
     pub cluster_version: Option<u32>,
     /// Quota and retention of fleet state. Nodes that do not support cluster version 6 ignore it.
     pub fleet_limits: Option<FleetLimitsChange>,
+    /// Excludes the other fields. It is here because a new variant of [`Command`] or field of [`Delete`] would break released
+    /// programs.
+    pub cascade_delete: Option<CascadeDelete>,
 }
 
 named_enum! {

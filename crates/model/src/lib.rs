@@ -49,7 +49,7 @@ pub use attributes::Attributes;
 pub use bundle::{Artifact, Bundle, BundleState, Digests, PAYLOADS, Provides, Signature};
 pub use catalog::{Catalog, CatalogChange};
 pub use cohort::Cohort;
-pub use command::{Command, Delete, Document, Entry, Role, Seed, SettingsChange, TokenChange, Transition, Verb};
+pub use command::{CascadeDelete, Command, Delete, Document, Entry, Role, Seed, SettingsChange, TokenChange, Transition, Verb};
 pub use controller_step::{ControllerStep, LATE_TROUBLE, Lack, StepAction, memory_id};
 pub use default_policy::DefaultPolicy;
 pub use device::{Device, DeviceState};

@@ -13,8 +13,9 @@ use proptest::test_runner::TestRunner;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_model::{
-    Cohort, Command, ControllerStep, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, Object, Operation, OperationStatus,
-    Principal, Product, ProductId, RequestId, Retention, Rollout, SettingsChange, Span, Spec, StepAction, Timestamp,
+    CascadeDelete, Cohort, Command, ControllerStep, FleetLimitOverrides, FleetLimitsChange, Gate, Held, HeldCause, Object,
+    Operation, OperationStatus, Principal, Product, ProductId, RequestId, Retention, Rollout, SettingsChange, Span, Spec,
+    StepAction, Timestamp,
 };
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::ReportRequest;
@@ -26,7 +27,7 @@ use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
 /// Fields that are newer than some samples, with the value that those imply. The texts list only other values.
-const OMITTED_DEFAULTS: [&str; 3] = ["adaptive: false,", "manual: false,", "fleet_limits: None,"];
+const OMITTED_DEFAULTS: [&str; 4] = ["adaptive: false,", "manual: false,", "fleet_limits: None,", "cascade_delete: None,"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -150,6 +151,16 @@ fn fleet_limits_are_read_from_commands_and_snapshots() {
 }
 
 #[test]
+fn a_cascading_deletion_is_an_operation_of_its_own() {
+    let command = Command::from(CascadeDelete { product: ProductId::new("os").unwrap(), expected_version: Some(3) });
+    let messages = frozen("cascade-delete-v1", || vec![wire::Command::from(&command).encode_to_vec()]);
+    let read = wire::Command::decode(messages[0].as_slice()).unwrap();
+    assert!(matches!(read.op, Some(wire::command::Op::CascadeDelete(_))));
+    assert_eq!(wire::Command::from(&command), read);
+    assert_eq!(Command::try_from(read), Ok(command));
+}
+
+#[test]
 fn counts_of_discarded_reports_are_read() {
     let counts = storage::DiscardedReports {
         product: "os".to_owned(),
@@ -246,9 +257,16 @@ fn dismissals_and_held_rollouts_are_read() {
     let has = |is: &dyn Fn(&StepAction) -> bool| read.iter().any(|command| is(&command.step));
     assert!(has(&|step| matches!(step, StepAction::Dismiss(devices) if !devices.is_empty())));
     assert!(has(&|step| *step == StepAction::SetHeld(None)));
-    for cause in HeldCause::ALL {
+    for cause in HeldCause::ALL.into_iter().filter(|cause| *cause != HeldCause::ReportsRefused) {
         assert!(has(&|step| matches!(step, StepAction::SetHeld(Some(held)) if held.cause == cause)), "no sample of {cause:?}");
     }
+}
+
+#[test]
+fn the_held_cause_of_refused_reports_is_read() {
+    let held = Held { cause: HeldCause::ReportsRefused, message: "full".to_owned() };
+    let messages = frozen("reports-refused-v1", || vec![wire::Held::from(&held).encode_to_vec()]);
+    assert_eq!(Held::try_from(wire::Held::decode(messages[0].as_slice()).unwrap()), Ok(held));
 }
 
 /// What a product says of versions came later.

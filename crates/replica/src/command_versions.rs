@@ -5,8 +5,8 @@
 
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
-    ADAPTIVE_GATES, BACKUP_TOKENS, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, FLEET_LIMITS, IDENTIFYING_VERSIONS, PROTOCOLS,
-    PROVEN_ROLLOUTS, STORED_EVIDENCE,
+    ADAPTIVE_GATES, BACKUP_TOKENS, CASCADE_DELETE, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, FLEET_LIMITS, IDENTIFYING_VERSIONS,
+    PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE,
 };
 use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Gate, Role, Spec, Stage, StepAction, TokenChange};
 
@@ -101,6 +101,7 @@ fn version_needed(command: &Command) -> u32 {
     };
     // The first match wins, so the arms of each command are in descending order of version.
     match command {
+        Command::Settings(change) if change.cascade_delete.is_some() => CASCADE_DELETE,
         Command::Settings(change) if change.fleet_limits.is_some() => FLEET_LIMITS,
         Command::Apply(documents) if documents.iter().any(uses_adaptive_fields) => ADAPTIVE_GATES,
         Command::ControllerStep(ControllerStep { step: StepAction::Dismiss(_) | StepAction::SetHeld(_), .. }) => ADAPTIVE_GATES,
@@ -270,6 +271,12 @@ mod tests {
     fn fleet_limits_need_version_6() {
         let fleet_limits = Some(tidegate_model::FleetLimitsChange::default());
         assert_eq!(version_needed(&Command::Settings(SettingsChange { fleet_limits, ..SettingsChange::default() })), 6);
+    }
+
+    #[test]
+    fn a_cascading_deletion_needs_version_6() {
+        let delete = tidegate_model::CascadeDelete { product: ProductId::new("os").unwrap(), expected_version: None };
+        assert_eq!(version_needed(&delete.into()), 6);
     }
 
     #[test]

@@ -287,6 +287,12 @@ pub struct Delete {
     /// Require this revision of the object (compare-and-set)
     #[arg(long, value_name = "N")]
     pub expected_version: Option<u64>,
+    /// Delete a product with all of its objects and its fleet state; needs the admin role
+    #[arg(long)]
+    pub cascade: bool,
+    /// Skip the confirmation of --cascade; implied without a terminal
+    #[arg(long)]
+    pub yes: bool,
     #[command(flatten)]
     pub request: RequestId,
 }

@@ -55,6 +55,9 @@ impl Summary<'_> {
                 if let Some(limits) = &change.fleet_limits {
                     self.add("set fleet limits of", fleet_limits(limits));
                 }
+                if let Some(delete) = &change.cascade_delete {
+                    self.add("delete", format!("product {} with all of its objects", delete.product));
+                }
             }
             Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),
             Command::Token(TokenChange { name, grant: Some((_, role)) }) => {
@@ -122,8 +125,14 @@ fn target(Transition { release, verb, .. }: &Transition) -> String {
 }
 
 fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
-    let SettingsChange { expected_version: _, history_versions_max, audit_records_max, cluster_version, fleet_limits: _ } =
-        *change;
+    let SettingsChange {
+        expected_version: _,
+        history_versions_max,
+        audit_records_max,
+        cluster_version,
+        fleet_limits: _,
+        cascade_delete: _,
+    } = *change;
     let values = [
         ("history_versions_max", history_versions_max.map(u64::from)),
         ("audit_records_max", audit_records_max),

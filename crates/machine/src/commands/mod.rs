@@ -1,6 +1,7 @@
 //! Commands, one module each. They read and write through an [`Edit`].
 
 mod apply;
+mod cascade_delete;
 mod control;
 mod controller_step;
 mod delete;
@@ -15,6 +16,9 @@ use crate::rejection::Cause;
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
+    if let Some(delete) = command.as_cascade_delete() {
+        return cascade_delete::execute(edit, delete);
+    }
     match command {
         Command::Batch(commands) => {
             let is_small = commands.len() <= limits::BATCH_MAX;
@@ -22,6 +26,9 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
             for command in commands {
                 let is_nested = matches!(command, Command::Batch(_));
                 rule(!is_nested, "batch", "batch", || "must not contain batches".to_owned())?;
+                // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
+                let is_allowed = commands.len() == 1 || command.as_cascade_delete().is_none();
+                rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
                 execute(edit, command)?;
             }
             Ok(())

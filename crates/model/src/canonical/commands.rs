@@ -1,7 +1,7 @@
 //! Canonical encoding of commands: two requests are the same request exactly if these bytes are.
 
 use super::Canonical;
-use crate::command::{Command, Delete, Document, Role, SettingsChange, TokenChange, Transition, Verb};
+use crate::command::{CascadeDelete, Command, Delete, Document, Role, SettingsChange, TokenChange, Transition, Verb};
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 
@@ -37,13 +37,24 @@ impl<T: Canonical> Canonical for Box<T> {
 
 impl Canonical for SettingsChange {
     fn encode(&self, out: &mut Vec<u8>) {
-        // Fleet limits come first, behind a tag that no optional field begins with. So changes without them keep their digest, and
+        // Newer fields come first, behind tags that no optional field begins with. So changes without them keep their digest, and
         // a batch stays unambiguous.
+        if let Some(delete) = &self.cascade_delete {
+            out.push(3);
+            delete.encode(out);
+        }
         if let Some(limits) = &self.fleet_limits {
             out.push(2);
             limits.encode(out);
         }
-        let Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits: _ } = self;
+        let Self {
+            expected_version,
+            history_versions_max,
+            audit_records_max,
+            cluster_version,
+            fleet_limits: _,
+            cascade_delete: _,
+        } = self;
         expected_version.encode(out);
         history_versions_max.encode(out);
         audit_records_max.encode(out);
@@ -55,6 +66,7 @@ encode_fields! {
     Document { spec, expected_version }
     Transition { release, expected_version, reason, verb }
     Delete { object, expected_version }
+    CascadeDelete { product, expected_version }
     TokenChange { name, grant }
     ControllerStep { release, expected_version, step }
 }

@@ -1,7 +1,9 @@
 //! `command.proto`: documents, transitions, commands.
 
 use prost::bytes::Bytes;
-use tidegate_model::{Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition};
+use tidegate_model::{
+    CascadeDelete, Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition,
+};
 use wire::command::Op;
 
 use super::fields::{Field as _, alternative, array, enumeration, inner, inners, text};
@@ -24,6 +26,7 @@ pub fn role(role: i32) -> Result<Role, Malformed> {
 
 message! {
     Delete { object = required(), expected_version }
+    CascadeDelete { product, expected_version }
 }
 
 impl From<&Command> for wire::Command {
@@ -33,7 +36,11 @@ impl From<&Command> for wire::Command {
             Command::Transition(transition) => Op::Transition(transition.into()),
             Command::Delete(delete) => Op::Delete(delete.into()),
             Command::Batch(commands) => Op::Batch(wire::Batch { commands: commands.iter().map(Into::into).collect() }),
-            Command::Settings(change) => Op::Settings(change.into()),
+            Command::Settings(change) => match value.as_cascade_delete() {
+                // An operation of its own: older nodes refuse that, while they would ignore a field.
+                Some(delete) => Op::CascadeDelete(delete.into()),
+                None => Op::Settings(change.into()),
+            },
             Command::Token(change) => Op::Token(change.into()),
             Command::ControllerStep(step) => Op::Steer(step.into()),
         };
@@ -51,6 +58,7 @@ impl TryFrom<wire::Command> for Command {
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),
             Op::Settings(change) => Self::Settings(inner("settings", change)?),
+            Op::CascadeDelete(delete) => CascadeDelete::read("cascade_delete", delete)?.into(),
             Op::Token(change) => Self::Token(inner("token", change)?),
             Op::Steer(step) => Self::ControllerStep(inner("steer", step)?),
         })
@@ -121,10 +129,17 @@ oneof! {
 
 impl From<&SettingsChange> for wire::SettingsChange {
     fn from(value: &SettingsChange) -> Self {
-        let SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits } =
-            value.clone();
+        let SettingsChange {
+            expected_version,
+            history_versions_max,
+            audit_records_max,
+            cluster_version,
+            fleet_limits,
+            cascade_delete,
+        } = value.clone();
         let fleet_limits = fleet_limits.as_ref().map(Into::into);
-        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits }
+        let cascade_delete = cascade_delete.as_ref().map(Into::into);
+        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete }
     }
 }
 
@@ -132,10 +147,17 @@ impl TryFrom<wire::SettingsChange> for SettingsChange {
     type Error = Malformed;
 
     fn try_from(value: wire::SettingsChange) -> Result<Self, Malformed> {
-        let wire::SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits } =
-            value;
+        let wire::SettingsChange {
+            expected_version,
+            history_versions_max,
+            audit_records_max,
+            cluster_version,
+            fleet_limits,
+            cascade_delete,
+        } = value;
         let fleet_limits = fleet_limits.map(|limits| inner("fleet_limits", limits)).transpose()?;
-        Ok(Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits })
+        let cascade_delete = cascade_delete.map(|delete| inner("cascade_delete", delete)).transpose()?;
+        Ok(Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete })
     }
 }
 

@@ -1636,7 +1636,7 @@ impl Effect {
 /// A command is applied atomically.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Command {
-    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub op: ::core::option::Option<command::Op>,
 }
 /// Nested message and enum types in `Command`.
@@ -1657,6 +1657,9 @@ pub mod command {
         Token(super::TokenChange),
         #[prost(message, tag = "7")]
         Steer(super::Steer),
+        /// From cluster version 6. Older nodes refuse it.
+        #[prost(message, tag = "8")]
+        CascadeDelete(super::CascadeDelete),
     }
 }
 /// Creates and updates objects. The result is validated, so forward references are allowed.
@@ -1943,6 +1946,15 @@ pub struct Delete {
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
 }
+/// Deletes a product with all of its objects. It needs the admin role, and must be the only command of its batch.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CascadeDelete {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// Compare-and-set on the product.
+    #[prost(uint64, optional, tag = "2")]
+    pub expected_version: ::core::option::Option<u64>,
+}
 /// Changes of cluster-wide settings; what is left out stays.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SettingsChange {
@@ -1957,6 +1969,9 @@ pub struct SettingsChange {
     /// From cluster version 6. Older nodes ignore it, so check the cluster version first.
     #[prost(message, optional, tag = "5")]
     pub fleet_limits: ::core::option::Option<FleetLimitsChange>,
+    /// Excludes the other fields. Older nodes ignore it, so prefer Command.cascade_delete.
+    #[prost(message, optional, tag = "6")]
+    pub cascade_delete: ::core::option::Option<CascadeDelete>,
 }
 /// Replaces the fleet limits of one product, or the cluster's default.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -148,6 +148,7 @@ fn single() -> BoxedStrategy<Command> {
                 audit_records_max,
                 cluster_version,
                 fleet_limits: None,
+                cascade_delete: None,
             })
         },
     );

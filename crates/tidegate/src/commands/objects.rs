@@ -1,18 +1,20 @@
 //! `get`, `delete`, `history` and `export`.
 
-use tidegate_client::{Client, Consistency};
+use std::collections::BTreeMap;
+
+use tidegate_client::{Client, Consistency, Run, Written};
 use tidegate_manifest::appcast;
 use tidegate_manifest::print::{self as manifest_print, Value, view};
-use tidegate_model::{CohortId, Object, ObjectKind, ObjectRef, ProductId};
+use tidegate_model::{CascadeDelete, CohortId, Command, Object, ObjectKind, ObjectRef, ProductId};
 use tidegate_proto::types::v1 as types;
 
-use super::apply::warn;
+use super::apply::{report, warn};
 use crate::cli::{self, Delete, Export, Get, ObjectName, Output};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, print_documents, print_text, text};
 use crate::time::instant;
-use crate::{names, time};
+use crate::{confirm, names, time};
 
 /// Covers every revision that the cluster can retain.
 const HISTORY_ROWS_MAX: usize = 1_000;
@@ -45,6 +47,9 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
     let ObjectName { kind, id, product } = &arguments.object;
     let kind = names::kind(kind)?;
     let reference = names::resolve(client, kind, id, product.as_deref(), Consistency::Linearizable).await?;
+    if arguments.cascade {
+        return delete_cascading(client, output, arguments, reference).await;
+    }
     let id = request_id(client, &arguments.request)?;
     let written = client.delete(&reference, arguments.expected_version, &id).await?;
     let gone = map([("kind", text(kind.as_str())), ("id", text(reference.id())), ("effect", text("deleted"))]);
@@ -95,6 +100,35 @@ pub async fn history(client: &Client, output: Output, arguments: &ObjectName) ->
         [("version", "version"), ("config version", "config_version"), ("at", "at"), ("by", "by"), ("deleted", "deleted")];
     print_documents(output, values, &columns);
     Ok(())
+}
+
+/// Removes a product with all of its objects, after confirmation.
+async fn delete_cascading(client: &Client, output: Output, arguments: &Delete, reference: ObjectRef) -> Outcome {
+    let ObjectRef::Product(product) = reference else { return Err(Failure::usage("--cascade applies only to a product")) };
+    let batch = [Command::from(CascadeDelete { product: product.clone(), expected_version: arguments.expected_version })];
+    if !arguments.yes {
+        match client.batch(&batch, &client.request_id(), Run::Dry).await {
+            Ok(plan) => {
+                note(format!("this deletes product {product}, its fleet state and its events; objects: {}", counts(&plan)));
+                confirm::ask("This cannot be undone. Continue?")?;
+            }
+            Err(error) if confirm::is_interactive() => return Err(error.into()),
+            // The write reports the same error, unless it is a retry of a deletion that succeeded.
+            Err(_) => {}
+        }
+    }
+    let id = request_id(client, &arguments.request)?;
+    report(output, &client.batch(&batch, &id, Run::Commit).await?, false);
+    Ok(())
+}
+
+/// The number of objects of each kind, such as `bundle 2, product 1`.
+fn counts(written: &Written) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for outcome in &written.objects {
+        *counts.entry(outcome.object.kind().as_str()).or_default() += 1;
+    }
+    counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect::<Vec<_>>().join(", ")
 }
 
 /// Resolves a deleted object through its history.

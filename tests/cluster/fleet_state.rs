@@ -118,6 +118,9 @@ async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_o
     site.wait_for_status("app", "installing", 429).await;
     assert_eq!(site.report("app", "failed", 1).await, 202);
     site.wait_for_reason("HOLD_FREEZE").await;
+    let event = json!([{"event_id": "refused", "product": "app", "device": "new", "release": "r1", "kind": "installing"}]);
+    let refusal = site.cluster.device(0).report(&event, TIMEOUT).await.expect("the node answers").body.to_string();
+    assert!(refusal.contains("product app is near or over its fleet quota"), "{refusal}");
     let (code, findings, _) = site.try_run("doctor").await;
     assert!(code == Some(1) && findings.contains("tidegate fleet limits --product app --quota "), "{findings}");
 

@@ -19,8 +19,10 @@ use tidegate_platform::{Platform, TcpNetwork};
 use crate::network::namespaces::{self, Namespaces};
 use crate::network::{Host, Network, dns};
 
-/// Size of a node's dedicated disk: enough for a run, and quick to fill.
+/// Size of a node's dedicated disk in a short run. It is small, so that it is quick to fill.
 const DISK_MIB: u64 = 192;
+/// History, uploaded files and events take about half of this. Only the nemesis may fill a disk.
+const DISK_MIB_PER_MINUTE: u64 = 20;
 
 /// Configuration of the cluster.
 #[derive(Clone, Debug)]
@@ -37,6 +39,8 @@ pub struct Plan {
     pub seed: u64,
     /// Whether hosts are network namespaces rather than loopback addresses.
     pub has_namespaces: bool,
+    /// The length of the run in whole minutes, which determines the size of the disks.
+    pub minutes: u64,
 }
 
 /// The listeners of a node or edge.
@@ -143,7 +147,7 @@ impl Cluster {
             node.set_launcher(namespaces::launcher(host));
         }
         if self.without_disks.is_none() {
-            match SmallDisk::format(FileSystem::Ext4, &node.data(), DISK_MIB) {
+            match SmallDisk::format(FileSystem::Ext4, &node.data(), DISK_MIB + DISK_MIB_PER_MINUTE * self.plan.minutes) {
                 Ok(disk) => drop(self.disks.insert(host, disk)),
                 Err(reason) => self.without_disks = Some(reason),
             }

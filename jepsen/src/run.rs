@@ -69,6 +69,7 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
         settings: configuration(settings.seed),
         seed: settings.seed,
         has_namespaces: settings.has_namespaces,
+        minutes: settings.duration.as_secs() / 60,
     };
     let cluster = Cluster::start(plan, &settings.store).await?;
     let (over, is_over) = watch::channel(false);

@@ -8,7 +8,7 @@ use tidegate_eligibility::Membership;
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
 
-use crate::health::index::Term;
+use crate::health::index::{Term, min_key};
 use crate::health::{Health, Seen};
 
 /// A lookup costs about as much as scanning this many rows.
@@ -167,9 +167,4 @@ pub(crate) fn records<'a>(
 pub(crate) fn has_few_records(catalog: &Catalog, health: &Health, product: &ProductId) -> bool {
     let few = usize::try_from(health.usage(product).devices / LOOKUP_COST_ROWS).unwrap_or(usize::MAX);
     records(catalog, product, None).nth(few).is_none()
-}
-
-/// The smallest valid key.
-pub(crate) fn min_key() -> DeviceKey {
-    DeviceKey::new(" ").expect("a space is printable")
 }

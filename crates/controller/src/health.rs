@@ -13,6 +13,7 @@ pub(crate) mod index;
 mod inference;
 mod layered;
 mod lookup;
+mod register_row;
 mod registers;
 mod removal;
 pub mod rows;
@@ -36,7 +37,8 @@ use tidegate_model::{
 
 pub use self::attribution::Attribution;
 pub use self::crashes::CrashStats;
-pub use self::registers::{Register, Written, register_owner};
+pub use self::register_row::Register;
+pub use self::registers::{Written, register_owner};
 pub use self::removal::Finished;
 pub use self::running::ReportedRelease;
 pub(crate) use self::seen::Seen;

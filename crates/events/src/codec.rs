@@ -15,7 +15,7 @@ use tidegate_proto::storage::v1::event_state_record::Kind;
 
 use crate::convert::read_event;
 use crate::limits::IDS_PER_RECORD;
-use crate::records::LogState;
+use crate::log_state::LogState;
 
 /// The newest format that this build reads.
 const FORMAT: u32 = 2;

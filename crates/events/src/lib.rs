@@ -34,6 +34,7 @@ mod indexing;
 mod json;
 pub mod limits;
 mod loader;
+mod log_state;
 mod members;
 mod news;
 pub mod offline;

@@ -11,7 +11,8 @@ use crate::archive::ArchiveWriter;
 use crate::availability::{Availability, RunFault};
 use crate::fleet_store::FleetStore;
 use crate::limits::CATCH_UP_QUORUM_TIMEOUT;
-use crate::records::{LogState, Records};
+use crate::log_state::LogState;
+use crate::records::Records;
 use crate::state::{EventState, Growth};
 
 /// What the runs of the event log share.

@@ -17,7 +17,8 @@ use crate::archive::epoch_base;
 use crate::codec;
 use crate::fleet_store::{FLEET_DIR, FleetStore};
 use crate::limits::{OFFLINE_CACHE_BYTES, RAFT_GROUP};
-use crate::records::{LogState, Records};
+use crate::log_state::LogState;
+use crate::records::Records;
 use crate::service::{self, DATA_DIR};
 
 /// The event log of a stopped node.

@@ -13,20 +13,8 @@ use crate::convert::TimedSighting;
 use crate::erasures::Erasures;
 use crate::fleet_store::FleetStore;
 use crate::limits::DIGESTS_MAX;
+use crate::log_state::LogState;
 use crate::registers::Registers;
-
-/// The delivery state of each webhook, by its id.
-pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
-
-/// The state of the event log at one index. A clone is cheap.
-#[derive(Clone, Default)]
-pub(crate) struct LogState {
-    pub(crate) health: Health,
-    pub(crate) webhooks: WebhookStates,
-    pub(crate) erasures: Erasures,
-    /// The greatest time at which an applied entry was proposed.
-    pub(crate) log_time: Timestamp,
-}
 
 /// The state after the last applied entry. A change copies what it shares with readers, so it is published only once per batch.
 #[derive(Default)]

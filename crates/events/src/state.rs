@@ -17,7 +17,8 @@ use crate::batch::status;
 use crate::codec::{self, Entry, FrozenEvents, Removal};
 use crate::fleet_store::FleetStore;
 use crate::limits::WEBHOOK_STATES_MAX;
-use crate::records::{LogState, Records};
+use crate::log_state::LogState;
+use crate::records::Records;
 use crate::registers;
 
 /// Bytes of entries since the last snapshot.

@@ -18,7 +18,8 @@ use tidegate_proto::storage::v1 as storage;
 
 use super::blocks;
 use super::codec::{self, FrozenEvents};
-use super::records::{LogState, Records};
+use super::log_state::LogState;
+use super::records::Records;
 use super::registers::Registers;
 
 const CLUSTER: u128 = 7;

@@ -9,7 +9,7 @@ use siphasher::sip::SipHasher13;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 
 use super::Health;
-use super::registers::Register;
+use super::register_row::Register;
 use super::seen::Seen;
 use super::trial::Trial;
 

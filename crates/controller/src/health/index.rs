@@ -10,7 +10,6 @@ use super::Health;
 use super::digest::hash;
 use super::facts::SeenFacts;
 use super::layered::{Layered, TableId};
-use crate::fleet::min_key;
 use crate::limits::{INDEX_COMMON_DEVICES, INDEX_NAMES_MAX, INDEX_VALUES_MAX};
 
 /// The hash of a name and a value, and a device that has them.
@@ -109,4 +108,9 @@ impl Health {
         let rows = self.tables.index.range(product.table, Some((term.value, first.unwrap_or_else(min_key))));
         Some(rows.map_while(move |((value, key), ())| (value == term.value).then_some(key)))
     }
+}
+
+/// The smallest valid key.
+pub(crate) fn min_key() -> DeviceKey {
+    DeviceKey::new(" ").expect("a space is printable")
 }

@@ -1,24 +1,14 @@
 //! Compare-and-set registers with opaque values. `ddi/PRODUCT/DEVICE` belongs to that product and device, and others are shared.
 
-use std::sync::Arc;
-
 use tidegate_model::{DeviceKey, ProductId};
 
 use super::Health;
 use super::layered::TableId;
+use super::register_row::Register;
 use super::usage::{Sum, register_bytes};
 use crate::limits::REGISTER_BYTES_MAX;
 
 const DEVICE_PREFIX: &str = "ddi/";
-
-/// A register that exists.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Register {
-    /// Changes with each write, and is never 0.
-    pub revision: u64,
-    /// Never empty.
-    pub value: Arc<[u8]>,
-}
 
 /// The result of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

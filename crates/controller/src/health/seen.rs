@@ -3,7 +3,7 @@
 use tidegate_model::{ReleaseId, Timestamp};
 
 use super::facts::SeenFacts;
-use super::tally::OpenAttempt;
+use super::layered::TableId;
 
 /// The latest sighting of a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,36 @@ pub struct Seen {
     pub open_attempts: Vec<OpenAttempt>,
     /// Derived from its attempts: it does not run the offered release, and has no attempt at it.
     pub is_offer_open: bool,
+}
+
+/// How far an attempt without an outcome has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Phase {
+    /// It has not begun.
+    Offered,
+    /// It downloads.
+    Downloading,
+    /// It installs or restarts.
+    Installing,
+}
+
+/// An attempt without an outcome. It is copied into the device's row, because its counter changes when the device is seen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenAttempt {
+    /// The release.
+    pub release: ReleaseId,
+    /// The table that has the attempt. If the release now has another, the attempt has expired.
+    pub table: TableId,
+    /// The stage that was open at its first event.
+    pub first_in: Option<u32>,
+    /// The previous release, if reported.
+    pub before: Option<ReleaseId>,
+    /// Its progress.
+    pub phase: Phase,
+    /// The last report if it installs, else the first.
+    pub reported_at: Option<Timestamp>,
+    /// Whether the device has postponed it.
+    pub is_deferred: bool,
 }
 
 impl Seen {

@@ -15,9 +15,8 @@ pub use super::ids::IdHash;
 pub use super::index::IndexKey;
 use super::layered::{Layered, Weight};
 pub use super::layered::{StoredTables, TableId};
-pub use super::registers::Register;
-pub use super::seen::Seen;
-pub use super::tally::{OpenAttempt, Phase};
+pub use super::register_row::Register;
+pub use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
 use crate::limits::ROW_CHANGES_MAX;
 

@@ -6,41 +6,11 @@ use imbl::OrdMap;
 use tidegate_model::{ReleaseId, Timestamp};
 
 use super::layered::TableId;
-use super::seen::Seen;
+use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
 use crate::bucket::round_up;
 use crate::event::Ending;
 use crate::limits::{TALLY_PROGRESS_BUCKET, TALLY_SEEN_BUCKET};
-
-/// How far an attempt without an outcome has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Phase {
-    /// It has not begun.
-    Offered,
-    /// It downloads.
-    Downloading,
-    /// It installs or restarts.
-    Installing,
-}
-
-/// An attempt without an outcome. It is copied into the device's row, because its counter changes when the device is seen.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OpenAttempt {
-    /// The release.
-    pub release: ReleaseId,
-    /// The table that has the attempt. If the release now has another, the attempt has expired.
-    pub table: TableId,
-    /// See [`Trial::first_in`].
-    pub first_in: Option<u32>,
-    /// See [`Trial::before`].
-    pub before: Option<ReleaseId>,
-    /// Its progress.
-    pub phase: Phase,
-    /// The last report if it installs, else the first.
-    pub reported_at: Option<Timestamp>,
-    /// See [`Trial::is_deferred`].
-    pub is_deferred: bool,
-}
 
 /// What the devices of one counter have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

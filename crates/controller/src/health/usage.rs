@@ -6,7 +6,7 @@ use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 
 use super::facts::SeenFacts;
 use super::layered::TableId;
-use super::registers::Register;
+use super::register_row::Register;
 use super::seen::Seen;
 use super::trial::Trial;
 use super::{Health, digest};

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
-use crate::fleet::min_key;
+use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
 /// The state of a device whose slot may be reassigned.

@@ -1,0 +1,20 @@
+//! What the event log replicates. `state` applies entries to it.
+
+use tidegate_controller::Health;
+use tidegate_model::Timestamp;
+use tidegate_proto::storage::v1::WebhookState;
+
+use crate::erasures::Erasures;
+
+/// The delivery state of each webhook, by its id.
+pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
+
+/// The state of the event log at one index. A clone is cheap.
+#[derive(Clone, Default)]
+pub(crate) struct LogState {
+    pub(crate) health: Health,
+    pub(crate) webhooks: WebhookStates,
+    pub(crate) erasures: Erasures,
+    /// The greatest time at which an applied entry was proposed.
+    pub(crate) log_time: Timestamp,
+}

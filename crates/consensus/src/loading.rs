@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// For progress, replaying an entry counts as reading this many bytes of a snapshot.
 const ENTRY_WEIGHT: u64 = 16 * 1024;
 
-/// Shared between one run of a node and whoever starts it.
+/// Shared between one run of a node and the task that starts it.
 #[derive(Debug, Default)]
 pub struct Loading {
     plan: OnceLock<Plan>,

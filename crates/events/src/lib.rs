@@ -7,7 +7,8 @@
 //! (`propose`). Every node applies it to its evidence (`state`), most of which is on disk (`fleet_store`), and appends it to its `archive`. On the leader of the configuration,
 //! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
 //! keep evidence in memory only (`replicate`). The log loads in the background (`loader`), and its state is refused until then
-//! (`availability`). Start with [`Events`].
+//! (`availability`). `shedding` enforces the quotas, `expiry` the retention, and `forget` erases devices, which `scrub` then removes from
+//! disk. Start with [`Events`].
 
 mod admission;
 mod archive;

@@ -134,7 +134,7 @@ mod tests {
         assert!(ids.note(OS, &os, "e1", on_day(20_000)));
         assert!(ids.note(TableId(2), &app, "e1", on_day(20_000)));
         assert!(!ids.note(OS, &os, "e1", on_day(20_030)));
-        assert!(ids.note(OS, &os, "e1", on_day(20_031)), "whoever repeats it later counts again");
+        assert!(ids.note(OS, &os, "e1", on_day(20_031)), "a repeat after the window counts again");
         assert!(!ids.note(OS, &os, "e1", on_day(20_032)), "and once from then on");
     }
 

@@ -104,12 +104,8 @@ pub const STALL_RATES: (f64, f64) = (0.05, 0.2);
 pub const STALL_FALSE_ALARMS: f64 = 0.05;
 /// Bytes of a register with its key. A larger one is not written. This is a part of the event log's format.
 pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
-/// The percentage of its quota from which a product's heartbeats are refused, and the attempts at its finished releases are evicted.
-pub const QUOTA_HEARTBEATS_PERCENT: u64 = 80;
 /// The percentage of its quota below which a product's rollouts continue.
 pub const QUOTA_RESUME_PERCENT: u64 = 85;
-/// The percentage of its quota from which a product takes only outcomes, and its rollouts are held.
-pub const QUOTA_REPORTS_PERCENT: u64 = 90;
 /// A product with at most this many devices has its outcomes counted by a scan, with exact times.
 pub const TALLY_EXACT_DEVICES_MAX: u64 = 10_000;
 /// In a larger one, a device that misses its deadline is reported as silent up to this much later.

@@ -1,6 +1,7 @@
 //! What a product may still store as it approaches its quota, and the holds that stop its rollouts while their gates would be blind.
 
 use tidegate_machine::State;
+use tidegate_model::limits::{SHED_HEARTBEATS_PERCENT, SHED_REPORTS_PERCENT};
 use tidegate_model::{
     Catalog, Command, Delete, Digest, Document, Held, HeldCause, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, ProductId,
     Release, ReleaseId, RolloutState, Spec, Timestamp,
@@ -8,7 +9,7 @@ use tidegate_model::{
 
 use crate::event::{Event, EventKind};
 use crate::health::{Attribution, Health};
-use crate::limits::{HOLDS_MAX, QUOTA_HEARTBEATS_PERCENT, QUOTA_REPORTS_PERCENT, QUOTA_RESUME_PERCENT};
+use crate::limits::{HOLDS_MAX, QUOTA_RESUME_PERCENT};
 use crate::rollout_view::RolloutView;
 
 const HOLD_PREFIX: &str = "fleet-full";
@@ -49,9 +50,9 @@ impl Shedding {
     #[must_use]
     pub fn at(bytes: u64, quota_bytes: u64) -> Self {
         match percent(bytes, quota_bytes) {
-            ..QUOTA_HEARTBEATS_PERCENT => Self::Nothing,
-            QUOTA_HEARTBEATS_PERCENT..QUOTA_REPORTS_PERCENT => Self::Heartbeats,
-            QUOTA_REPORTS_PERCENT..100 => Self::Reports,
+            ..SHED_HEARTBEATS_PERCENT => Self::Nothing,
+            SHED_HEARTBEATS_PERCENT..SHED_REPORTS_PERCENT => Self::Heartbeats,
+            SHED_REPORTS_PERCENT..100 => Self::Reports,
             100.. => Self::Failures,
         }
     }
@@ -111,8 +112,8 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Ve
     });
     let mut commands: Vec<Command> =
         ended.map(|(id, _)| Command::Delete(Delete { object: ObjectRef::Hold(id.clone()), expected_version: None })).collect();
-    if catalog.products().keys().any(|product| is_above(product, QUOTA_REPORTS_PERCENT)) {
-        let is_due = |id: &ReleaseId| needs_hold(id, QUOTA_REPORTS_PERCENT) && catalog.holds().get(&hold_id(id)).is_none();
+    if catalog.products().keys().any(|product| is_above(product, SHED_REPORTS_PERCENT)) {
+        let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && catalog.holds().get(&hold_id(id)).is_none();
         let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
         let documents: Vec<Document> = due.map(|(_, stored)| hold(&stored.body, is_log_full)).collect();
         commands.extend(documents.chunks(HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())));

@@ -1,12 +1,12 @@
 //! Normalizes, validates and prioritizes install events, for every transport.
 
 use tidegate_eligibility::spelling::{plain, trimmed};
-use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
+use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN, SHED_HEARTBEATS_PERCENT, SHED_REPORTS_PERCENT};
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use crate::admission;
-use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX, HEARTBEAT_PERCENT_MAX, PROGRESS_PERCENT_MAX};
+use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX};
 
 /// Marks the place at which a text was truncated.
 const ELLIPSIS: &str = "...";
@@ -34,8 +34,8 @@ impl EventPriority {
     #[must_use]
     pub fn share_of(self, capacity: u64) -> u64 {
         let percent = match self {
-            Self::Heartbeat => HEARTBEAT_PERCENT_MAX,
-            Self::Progress => PROGRESS_PERCENT_MAX,
+            Self::Heartbeat => SHED_HEARTBEATS_PERCENT,
+            Self::Progress => SHED_REPORTS_PERCENT,
             Self::Failure => 100,
         };
         capacity / 100 * percent + capacity % 100 * percent / 100

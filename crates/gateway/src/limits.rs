@@ -53,10 +53,6 @@ pub const OVERVIEW_ROLLOUTS_MAX: usize = 200;
 pub const OVERVIEW_AGE_MAX: Duration = Duration::from_secs(1);
 /// Install events of one call. More are refused.
 pub const EVENTS_MAX: usize = 500;
-/// Share of a quota or queue beyond which a request with only `running` events gets 429.
-pub const HEARTBEAT_PERCENT_MAX: u64 = 80;
-/// Share of a quota or queue beyond which a request without a failure report gets 429.
-pub const PROGRESS_PERCENT_MAX: u64 = 90;
 /// Maximum size of a string in an install event; a longer event ID fails the request, and other text is truncated.
 pub const EVENT_TEXT_BYTES_MAX: usize = 512;
 /// Memory of queued sightings: about 120,000 with eight attributes. More are dropped, and recorded at the device's next check. Unchanged

@@ -60,6 +60,10 @@ pub const FLEET_QUOTA_BYTES_DEFAULT: u64 = 8 << 30;
 pub const FLEET_QUOTA_BYTES_MIN: u64 = 64 << 10;
 /// Largest quota of fleet state. Every JSON reader can represent it.
 pub const FLEET_QUOTA_BYTES_MAX: u64 = 1 << 50;
+/// The percentage of a quota or event queue from which heartbeats are refused.
+pub const SHED_HEARTBEATS_PERCENT: u64 = 80;
+/// The percentage of a quota or event queue from which all but failure reports are refused.
+pub const SHED_REPORTS_PERCENT: u64 = 90;
 /// Shortest retention of fleet state, in milliseconds.
 pub const RETENTION_MS_MIN: u64 = 1_000;
 /// Devices that one call may forget. More are refused.

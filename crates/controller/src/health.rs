@@ -288,7 +288,16 @@ impl Health {
 
     /// The attempts at a release, in key order.
     pub(crate) fn attempts(&self, release: &ReleaseId) -> impl Iterator<Item = (DeviceKey, Arc<Trial>)> + use<'_> {
-        self.trials.get(release).map(|trials| self.tables.attempts.range(trials.table, None)).into_iter().flatten()
+        self.attempts_from(release, None)
+    }
+
+    /// The attempts at a release in key order, from `first` on.
+    pub(crate) fn attempts_from(
+        &self,
+        release: &ReleaseId,
+        first: Option<DeviceKey>,
+    ) -> impl Iterator<Item = (DeviceKey, Arc<Trial>)> + use<'_> {
+        self.trials.get(release).map(|trials| self.tables.attempts.range(trials.table, first)).into_iter().flatten()
     }
 
     /// The device's row, and a copy as of a contact at `at`, which the caller must put. A new device gets the `presumed` facts.

@@ -12,6 +12,7 @@ mod frozen {
     mod names_411c108;
     pub mod sdk_411c108;
     pub mod sdk_b9395c0;
+    mod traits_411c108;
 }
 
 #[test]

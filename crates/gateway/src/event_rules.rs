@@ -53,13 +53,12 @@ impl EventPriority {
     }
 }
 
-/// Normalizes names as an update check does, and truncates long texts. Call it before [`check`].
+/// Normalizes names as an update check does, and truncates long texts. Call it before [`check`]. As in a check, the device
+/// key stays as it was sent: its bytes determine the device's position, record and token.
 ///
 /// Mostly failures have a code and a log excerpt, so rejecting those would leave the gates with only successes.
 pub fn normalize(event: &mut InstallEvent) {
-    for name in [&mut event.product, &mut event.device] {
-        *name = plain(name);
-    }
+    event.product = plain(&event.product);
     for name in [&mut event.release, &mut event.bundle] {
         *name = name.as_deref().map(plain).filter(|name| !name.is_empty());
     }
@@ -165,14 +164,14 @@ mod tests {
     fn names_are_read_as_in_a_check() {
         let mut event = InstallEvent {
             product: " os".to_owned(),
-            device: "d1\0".to_owned(),
+            device: " gera\u{308}t ".to_owned(),
             release: Some("r1\r\n".to_owned()),
             bundle: Some(" ".to_owned()),
             code: "7\n".to_owned(),
             ..failure()
         };
         normalize(&mut event);
-        assert_eq!(event, failure());
+        assert_eq!(event, InstallEvent { device: " gera\u{308}t ".to_owned(), ..failure() });
     }
 
     #[test]

@@ -459,7 +459,10 @@ impl Agent {
             Exchange::Report(batch, Err(error)) if error.is_rejection => {
                 self.machine.report_rejected(&batch, &error.message, now)
             }
-            Exchange::Report(batch, Err(error)) => self.machine.report_failed(&batch, error.retry_after_ms, now, random),
+            Exchange::Report(batch, Err(error)) => {
+                tracing::warn!(error = error.message, "cannot report events; they stay queued");
+                self.machine.report_failed(&batch, &error.message, error.retry_after_ms, now, random);
+            }
         }
     }
 

@@ -43,6 +43,9 @@ pub struct State {
     pub events: VecDeque<Event>,
     /// When to send them, after a failure.
     pub report_due_ms: i64,
+    /// Why the last attempt to send them failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report_error: Option<String>,
     /// The last error.
     #[serde(rename = "trouble")]
     pub last_error: Option<ErrorRecord>,

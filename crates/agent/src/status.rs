@@ -175,7 +175,8 @@ impl fmt::Display for Status {
             line("deferred", format!("ends {}", relative_time((until - self.now).max(0))))?;
         }
         if self.events_waiting > 0 {
-            line("events", format!("{} wait for an upstream", self.events_waiting))?;
+            let cause = self.state.report_error.as_ref().map(|error| format!(": {}", sanitize(error))).unwrap_or_default();
+            line("events", format!("{} not delivered yet{cause}", self.events_waiting))?;
         }
         if !self.blocked.is_empty() {
             line("failed here", sanitize(&self.blocked.join(", ")))?;

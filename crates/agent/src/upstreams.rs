@@ -107,7 +107,7 @@ impl Upstreams {
     /// Reports events, starting with upstream `first`.
     ///
     /// # Errors
-    /// The first rejection, or else the last error if all upstreams failed.
+    /// The first rejection, or else the last refusal or error if all upstreams failed.
     pub async fn report(&self, batch: &Batch, first: usize) -> UpstreamResult<Receipt> {
         let events = batch.0.iter().map(|event| Sent { product: &self.product, device: &self.device, event }).collect();
         let report = Report { events };
@@ -116,6 +116,8 @@ impl Upstreams {
             match self.post(url.append("/v1/events"), &report).await {
                 Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), index)),
                 Err(error) if error.is_rejection => return Err(error),
+                // A refusal with a delay says more than a failure to reach another upstream.
+                Err(error) if error.retry_after_ms.is_none() && last.retry_after_ms.is_some() => {}
                 Err(error) => last = error.after(&last),
             }
         }

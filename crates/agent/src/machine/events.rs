@@ -45,7 +45,8 @@ impl Machine {
     }
 
     /// No upstream acknowledged the batch: backs off, unless the first failure report was queued meanwhile.
-    pub fn report_failed(&mut self, batch: &Batch, retry_after_ms: Option<i64>, now: i64, random: u64) {
+    pub fn report_failed(&mut self, batch: &Batch, message: &str, retry_after_ms: Option<i64>, now: i64, random: u64) {
+        self.state.report_error = Some(for_event(message));
         if self.has_queued_failure() && !batch.0.iter().any(is_failure) {
             return;
         }
@@ -71,6 +72,7 @@ impl Machine {
     }
 
     fn forget(&mut self, batch: &Batch) {
+        self.state.report_error = None;
         self.state.events.retain(|event| !batch.0.iter().any(|sent| sent.event_id == event.event_id));
     }
 

@@ -530,7 +530,7 @@ fn a_failure_report_does_not_wait_for_refused_events() {
         if is_in_flight {
             device.queues(&[Kind::Crashed]);
         }
-        device.machine.report_failed(&refused, Some(600_000), device.now, 0);
+        device.machine.report_failed(&refused, "over quota", Some(600_000), device.now, 0);
         if !is_in_flight {
             device.queues(&[Kind::Crashed]);
         }
@@ -548,12 +548,23 @@ fn a_reduced_batch_still_contains_a_failure_report() {
 }
 
 #[test]
+fn the_cause_of_a_refusal_is_kept_until_the_events_are_delivered() {
+    let mut device = Device::new(SERVICE);
+    device.queues(&[Kind::Downloading]);
+    let refused = device.machine.batch(device.now).unwrap();
+    device.machine.report_failed(&refused, "over quota", None, device.now, 0);
+    assert_eq!(device.machine.state.report_error.as_deref(), Some("over quota"));
+    device.machine.report_succeeded(&refused);
+    assert_eq!(device.machine.state.report_error, None);
+}
+
+#[test]
 fn reports_wait_for_retry_after_even_across_a_restart() {
     for kind in [Kind::Downloading, Kind::Failed] {
         let mut device = Device::new(SERVICE);
         device.queues(&[kind]);
         let refused = device.machine.batch(device.now).unwrap();
-        device.machine.report_failed(&refused, Some(600_000), device.now, 0);
+        device.machine.report_failed(&refused, "over quota", Some(600_000), device.now, 0);
         let mut device = device.restarted(None);
         assert!(device.queues(&[kind]).pass(599_999).due_kinds().is_empty());
         assert_eq!(device.pass(1).due_kinds(), [kind, kind]);

@@ -146,15 +146,20 @@ async fn tokens_survive_the_queue_of_an_edge_and_counts_survive_a_restart() {
     report_by_http(&edge.device, "", &["d1"], "early").await;
     wait_for_discards(&cluster, 1, 0).await;
     cluster.nodes[0].kill();
-    for (authorization, id) in [("", "before"), ("Bearer own", "valid"), ("Bearer wrong", "after")] {
-        assert_eq!(report_by_http(&edge.device, authorization, &["d1"], id).await, json!({"queued": 1}));
+    assert_eq!(report_by_http(&edge.device, "Bearer own", &["d1"], "valid").await, json!({"queued": 1}));
+    for (authorization, device) in [("Bearer wrong", "d1"), ("Bearer shared", "retired")] {
+        let body = json!({"events": [{"event_id": "e", "product": "app", "device": device, "release": "r1", "kind": "failed"}]});
+        let answer = Device::new(&edge.device).post("/v1/events", &[("authorization", authorization)], &body, TIMEOUT).await;
+        assert_eq!(answer.expect("it answers").status.as_u16(), 503, "{device} is not queued");
     }
     edge.kill();
     cluster.start_node(0);
     cluster.wait_ready().await;
     edge.run();
-    wait_for_discards(&cluster, 3, 0).await;
-    assert_eq!(recorded(&cluster).await.iter().map(|event| &event["event_id"]).collect::<Vec<_>>(), ["valid"]);
+    let is_delivered = || async { Some(recorded(&cluster).await).filter(|events| !events.is_empty()) };
+    let delivered = wait::until("the queued event is delivered", TIMEOUT, is_delivered).await;
+    wait_for_discards(&cluster, 1, 0).await;
+    assert_eq!(delivered.iter().map(|event| &event["event_id"]).collect::<Vec<_>>(), ["valid"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -34,6 +34,7 @@ pub(crate) struct Metrics {
 pub(crate) struct QueueMetrics {
     pub(crate) bytes: Gauge,
     pub(crate) rejected: Counter,
+    pub(crate) discarded: Counter,
 }
 
 impl QueueMetrics {
@@ -67,6 +68,7 @@ impl Metrics {
         counter("copies", "Disk copies written", &this.copies);
         counter("copies_failed", "Disk copies that could not be written", &this.copies_failed);
         counter("events_rejected", "Queued install events that the upstream rejected as invalid", &this.queue.rejected);
+        counter("events_discarded", "Queued install events that the upstream did not admit as evidence", &this.queue.discarded);
         this
     }
 }

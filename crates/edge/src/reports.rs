@@ -46,12 +46,22 @@ impl Reports {
         }
     }
 
-    /// Forwards or queues events that were received at `now_ms`.
-    pub(crate) async fn record(&self, report: ReportRequest, now_ms: i64) -> Result<IngestCounts, EventLogError> {
-        record_by_product_if_busy(report, |report| self.forward_or_queue(report, now_ms)).await
+    /// Forwards or queues events that were received at `now_ms`. A report that cannot be forwarded is refused unless `may_queue`.
+    pub(crate) async fn record(
+        &self,
+        report: ReportRequest,
+        now_ms: i64,
+        may_queue: impl Fn(&ReportRequest) -> bool,
+    ) -> Result<IngestCounts, EventLogError> {
+        record_by_product_if_busy(report, |report| self.forward_or_queue(report, now_ms, &may_queue)).await
     }
 
-    async fn forward_or_queue(&self, mut report: ReportRequest, now_ms: i64) -> Result<IngestCounts, EventLogError> {
+    async fn forward_or_queue(
+        &self,
+        mut report: ReportRequest,
+        now_ms: i64,
+        may_queue: &impl Fn(&ReportRequest) -> bool,
+    ) -> Result<IngestCounts, EventLogError> {
         if !self.is_offline.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
                 Ok(counts) => return Ok(counts),
@@ -65,6 +75,9 @@ impl Reports {
                     }
                 }
             }
+        }
+        if !may_queue(&report) {
+            return Err(EventLogError::Unavailable);
         }
         // Later events can overtake queued ones. By its time of ingestion, an old success would then supersede a failure.
         for event in &mut report.events {
@@ -131,7 +144,8 @@ impl Reports {
 
     /// Forwards all queued events that the upstream accepts now.
     async fn drain(&self, queue: &EventQueue) -> Result<(), DeliveryError> {
-        let send = |report: ReportRequest| async move { self.reporter.report(&report).await.map(drop) };
+        let send =
+            |report: ReportRequest| async move { self.reporter.report(&report).await.map(|counts| self.count_discarded(counts)) };
         let mut pass = DeliveryPass::default();
         loop {
             let has_sent = pass.round(queue, &send).await?;
@@ -140,6 +154,13 @@ impl Reports {
             if !has_sent {
                 return Ok(queue.compact().await?);
             }
+        }
+    }
+
+    fn count_discarded(&self, IngestCounts { discarded, .. }: IngestCounts) {
+        if discarded > 0 {
+            tracing::warn!(count = discarded, "the upstream discarded queued events: invalid token or decommissioned device");
+            self.queue_metrics.discarded.inc_by(discarded.into());
         }
     }
 
@@ -273,7 +294,7 @@ mod tests {
         let (reports, _) = disconnected(directory.path().join("events"));
         let mut sent = report(&["os succeeded a", "os failed b"]);
         sent.events[1].at_ms = Some(5);
-        assert_eq!(reports.record(sent, 7).await, Ok(IngestCounts { queued: 2, ..IngestCounts::default() }));
+        assert_eq!(reports.record(sent, 7, |_| true).await, Ok(IngestCounts { queued: 2, ..IngestCounts::default() }));
         let (_, queued) = reports.queue().await.unwrap().oldest(|_, _| true).await.unwrap();
         assert_eq!(queued[0].events.iter().map(|event| event.at_ms).collect::<Vec<_>>(), [Some(7), Some(5)]);
     }
@@ -319,7 +340,7 @@ mod tests {
         for _ in 0..2 {
             let before = network.0.load(Ordering::Relaxed);
             while network.0.load(Ordering::Relaxed) == before {
-                assert_eq!(reports.record(ReportRequest::default(), 0).await, Err(EventLogError::Unavailable));
+                assert_eq!(reports.record(ReportRequest::default(), 0, |_| true).await, Err(EventLogError::Unavailable));
             }
         }
         delivering.abort();

@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex};
 
 use tidegate_distribution::replica::ReplicaError;
 use tidegate_distribution::{Authorization, Scope, Upstreams};
-use tidegate_gateway::{EventLogError, IngestCounts, event_rules};
+use tidegate_gateway::admission::{Sender, admit};
+use tidegate_gateway::{DeviceToken, EventLogError, IngestCounts, event_rules};
 use tidegate_pieces::PieceCache;
 use tidegate_platform::{Freshness, Network, Platform};
 use tidegate_proto::edge::v1::ReportRequest;
@@ -19,6 +20,7 @@ use crate::limits::FOLLOWERS_MAX;
 use crate::metrics::Metrics;
 use crate::payloads::Upstream;
 use crate::refusal::explain;
+use crate::report_parts;
 use crate::reports::Reports;
 use crate::snapshot_store::SnapshotStore;
 
@@ -80,7 +82,18 @@ impl Shared {
         let compiled = self.snapshots.load().ok_or(EventLogError::Unavailable)?;
         event_rules::check_senders(&compiled.verified.catalog, &report.events)?;
         drop(compiled);
-        self.reports.record(report, self.freshness.decision_wall_ms()).await
+        self.reports.record(report, self.freshness.decision_wall_ms(), |report| self.admits(report)).await
+    }
+
+    /// Whether this edge's catalog admits all events. Queueing others would promise a delivery that the node is expected to discard.
+    /// The edge cannot discard them itself, because its catalog may lack a new token.
+    fn admits(&self, report: &ReportRequest) -> bool {
+        let Some(compiled) = self.snapshots.load() else { return false };
+        report_parts::events(report.clone()).all(|(event, token)| {
+            admit(&compiled.verified.catalog, &event.product, &event.device, Sender::Device(&DeviceToken::new(&token)))
+                .inspect_err(|reason| tracing::debug!(product = event.product, ?reason, "refused to queue events"))
+                .is_ok()
+        })
     }
 
     /// Starts draining.

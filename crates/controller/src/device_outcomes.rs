@@ -62,7 +62,7 @@ pub fn count_outcomes(
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
-    let timing = Timing::of(&view, health);
+    let timing = Timing::of(catalog, &view, health);
     let mut table = Table { catalog, health, product, release, timing, now, counts: BTreeMap::new() };
     if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();

@@ -3,8 +3,8 @@
 use tidegate_machine::State;
 use tidegate_model::limits::{SHED_HEARTBEATS_PERCENT, SHED_REPORTS_PERCENT};
 use tidegate_model::{
-    Catalog, Command, Delete, Digest, Document, Held, HeldCause, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, ProductId,
-    Release, ReleaseId, RolloutState, Spec, Timestamp,
+    Catalog, Command, Delete, Digest, Document, Held, HeldCause, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ObjectBody as _,
+    ObjectRef, ProductId, Release, ReleaseId, RolloutState, Span, Spec, Timestamp,
 };
 
 use crate::event::{Event, EventKind};
@@ -89,8 +89,15 @@ pub fn is_quota_hold(id: &HoldId) -> bool {
 
 /// Why the rollout admits no devices, while it has its hold.
 pub(crate) fn held(catalog: &Catalog, release: &ReleaseId) -> Option<Held> {
-    let hold = catalog.holds().get(&hold_id(release))?;
+    let hold = catalog.holds().get(&hold_id(release)).filter(|hold| hold.body.until.is_none())?;
     Some(Held { cause: HeldCause::ReportsRefused, message: hold.body.reason.clone() })
+}
+
+/// How long a device may stay silent under a gate's `deadline`; `None` while its reports may be refused. Once they were refused in a
+/// stage, the time for which the stage stood still does not count, so that the devices can send them again.
+pub(crate) fn silence_limit(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
+    let Some(hold) = catalog.holds().get(&hold_id(&release.id)) else { return Some(deadline) };
+    (hold.body.until.is_some() && release.rollout.frozen_since.is_none()).then(|| deadline.plus(release.rollout.stage_paused))
 }
 
 /// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is
@@ -107,18 +114,36 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Ve
     };
     let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
     let own = catalog.holds().range(first..).take_while(|(id, _)| is_quota_hold(id));
-    let ended = own.filter(|(id, hold)| {
-        hold.body.release.as_ref().is_some_and(|release| hold_id(release) == **id && !needs_hold(release, QUOTA_RESUME_PERCENT))
+    let ended = own.map(|(_, stored)| &stored.body).filter(|hold| {
+        hold.release.as_ref().is_some_and(|release| hold_id(release) == hold.id && !needs_hold(release, QUOTA_RESUME_PERCENT))
     });
-    let mut commands: Vec<Command> =
-        ended.map(|(id, _)| Command::Delete(Delete { object: ObjectRef::Hold(id.clone()), expected_version: None })).collect();
+    let mut commands: Vec<Command> = ended.filter_map(|hold| lift(state, hold)).collect();
     if catalog.products().keys().any(|product| is_above(product, SHED_REPORTS_PERCENT)) {
-        let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && catalog.holds().get(&hold_id(id)).is_none();
+        let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && held(catalog, id).is_none();
         let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
         let documents: Vec<Document> = due.map(|(_, stored)| hold(&stored.body, is_log_full)).collect();
         commands.extend(documents.chunks(HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())));
     }
     commands
+}
+
+/// Lifts a hold. If it has suspended a deadline, it stays as an ended hold for the rest of the stage, because [`silence_limit`] needs it.
+fn lift(state: &State, hold: &Hold) -> Option<Command> {
+    let catalog = state.catalog();
+    let extends_deadline = hold.release.as_ref().and_then(|id| catalog.releases().get(id)).is_some_and(|stored| {
+        let rollout = &stored.body.rollout;
+        let has_stood_still = rollout.frozen_since.is_some() || rollout.stage_paused > Span::ZERO;
+        (rollout.state == RolloutState::Paused || (rollout.state == RolloutState::Active && has_stood_still))
+            && RolloutView::of(catalog, stored).stage().and_then(|stage| stage.gate.as_ref()?.deadline).is_some()
+    });
+    if !extends_deadline {
+        return Some(Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None }));
+    }
+    hold.until.is_none().then(|| {
+        let reason = "device reports were refused, so the deadline of this stage is extended".to_owned();
+        let spec = HoldSpec { until: Some(state.log_time()), reason, ..hold.wanted() };
+        Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+    })
 }
 
 fn hold(release: &Release, is_log_full: bool) -> Document {

@@ -1,7 +1,7 @@
 //! A product near its quota holds its gated rollouts, and loses its oldest attempts.
 
 use tidegate_controller::EventKind::{Failed, Installing, Succeeded};
-use tidegate_controller::{Finished, Shedding, expired_attempts, inactive_devices};
+use tidegate_controller::{Finished, Shedding, expired_attempts, inactive_devices, is_quota_hold};
 use tidegate_model::{
     Command, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, HoldKind, HoldScope, Retention, SettingsChange, Span, Spec,
 };
@@ -98,6 +98,22 @@ fn a_stage_does_not_bake_while_the_log_is_full() {
     assert_eq!([set_full(true, 0), set_full(false, 10 * HOUR)], [0, 5]);
     assert_eq!(runner.at(11 * HOUR - 1).release("r1").rollout.stage_index, 0);
     assert_eq!(runner.at(11 * HOUR).release("r1").rollout.stage_index, 1);
+}
+
+#[test]
+fn a_deadline_stands_still_while_reports_are_refused() {
+    let mut runner =
+        rollout(Gate { deadline: Some(Span::from_secs(HOUR)), max_failures: Some(1), min_sample: 10, ..Gate::default() });
+    runner.reported(0..2, "r1", Installing);
+    fill(&mut runner, 100);
+    assert_eq!(runner.at(10 * HOUR).explain("r1").counts.failed, 0);
+    fill(&mut runner, 50);
+    assert_eq!((runner.offered(5, "r1").len(), causes(&runner)[0] == Some(HeldCause::ReportsRefused)), (5, false));
+    runner.at(10 * HOUR + HOUR / 2).reported(0..1, "r1", Succeeded).expect("r1", "Active canary RUNNING");
+    runner.at(12 * HOUR).expect("r1", "Paused canary - GATE_FAILED");
+    assert_eq!(runner.explain("r1").counts.failed, 1);
+    runner.act("r1", WITHDRAW);
+    assert!(!runner.state.catalog().holds().keys().any(is_quota_hold));
 }
 
 #[test]

@@ -1,12 +1,13 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Span, Timestamp};
+use tidegate_model::{Catalog, Span, Timestamp};
 
 use crate::bucket::end_of;
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
 use crate::limits::LOST_AFTER_DEADLINES;
+use crate::quota;
 use crate::rollout_view::{RolloutView, soak_of};
 
 /// A device's state in a rollout.
@@ -57,6 +58,8 @@ pub(crate) struct Offer {
 pub(crate) struct Timing {
     pub(crate) soak: Span,
     pub(crate) deadline: Span,
+    /// The time for which an installing device may be silent; `None` while its reports may be refused.
+    silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
     pub(crate) retry: Option<Span>,
     pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
@@ -68,13 +71,14 @@ const fn always(standing: Standing) -> Timeline {
 
 impl Timing {
     /// `None` unless the current stage has an adaptive gate.
-    pub(crate) fn of(view: &RolloutView<'_>, health: &Health) -> Option<Self> {
+    pub(crate) fn of(catalog: &Catalog, view: &RolloutView<'_>, health: &Health) -> Option<Self> {
         let (stage, rollout) = (view.stage()?, view.rollout());
         let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
         let deadline = gate.deadline?;
         Some(Self {
             soak: soak_of(stage).unwrap_or(gate.bake),
             deadline,
+            silence: quota::silence_limit(catalog, view.release(), deadline),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
         })
@@ -173,7 +177,8 @@ impl Timing {
         let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
             return self.unfinished(Standing::InProgress, began_at, false);
         };
-        let silent_at = end_of(reported_at.max(began_at), self.deadline);
+        let Some(silence) = self.silence else { return always(Standing::InProgress) };
+        let silent_at = end_of(reported_at.max(began_at), silence);
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
         // The download and the installation have a deadline each. Only a device that keeps reporting outlasts both.
         let stalled_at = Some(end_of(began_at, self.deadline.times(2))).filter(|at| *at < silent_at);

@@ -24,7 +24,7 @@ use crate::health::trial::{Baseline, Trial};
 use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX};
 use crate::rollout_view::{RolloutView, soak_of};
 use crate::silence::Silence;
-use crate::{isolation, late};
+use crate::{isolation, late, quota};
 
 /// Everything that is known about one device and one release.
 pub(crate) struct DeviceRow<'a> {
@@ -50,7 +50,9 @@ pub(crate) struct Rules {
     salt: Option<Salt>,
     active_window: Span,
     acknowledged: Option<(Timestamp, Baseline)>,
-    /// The gate's deadline for devices that are still downloading.
+    /// The gate's deadline, allowing for refused reports.
+    deadline: Option<Span>,
+    /// The same for devices that are still downloading.
     download_deadline: Option<Span>,
     /// Stages that have passed and had a test.
     tested: BTreeSet<u32>,
@@ -65,8 +67,9 @@ impl Rules {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
         let product = &catalog.products().get(&release.product)?.body;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
+        let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
-        let timing = Timing::of(view, health);
+        let timing = Timing::of(catalog, view, health);
         Some(Self {
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
@@ -78,7 +81,8 @@ impl Rules {
             salt: rollout.salt,
             active_window: product.active_window,
             acknowledged,
-            download_deadline: deadline.and_then(|deadline| download_deadline(catalog, release, deadline)),
+            deadline: limit,
+            download_deadline: deadline.and_then(|deadline| Some(download_deadline(catalog, release, deadline)?.max(limit?))),
             tested: late::tests(view).map(|(index, _)| index).collect(),
             isolated: isolation::held(catalog, &release.id),
             silence: Silence::of(product, view),
@@ -222,7 +226,7 @@ impl Rules {
 
     /// When an attempt in the current stage without an outcome times out.
     fn overdue_at(&self, trial: &Trial) -> Option<Timestamp> {
-        let deadline = if trial.is_downloading { self.download_deadline } else { self.gate()?.deadline }?;
+        let deadline = if trial.is_downloading { self.download_deadline } else { self.deadline }?;
         self.running_since(trial).map(|at| end_of(at, deadline))
     }
 

@@ -14,6 +14,7 @@ use tidegate_replica::limits::PEER_TIMEOUT;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::events::Events;
+use crate::handover::successors;
 use crate::limits::{ABSENT_MEMBER_CHECKS, INITIALIZE_DELAY, MEMBERS_INTERVAL, RETRY_DELAY, STALE_LEADER_CHECKS};
 
 /// Initializes the log and syncs its members.
@@ -25,17 +26,21 @@ pub(crate) async fn run(service: Arc<Events>) {
     loop {
         ticks.tick().await;
         leader_since = service.replica.is_leader().then(|| leader_since.unwrap_or_else(Instant::now));
+        // Probes carry it to the leader of the event log, which then does not choose this node as its successor.
+        let stale = || (!service.replica.is_fresh()).then(|| "its catalog is stale".to_owned());
+        service.log.set_unready(service.availability.reason().or_else(stale));
         if service.log.status().is_member() {
             if !service.log.leadership().borrow().is_local {
                 continue;
             }
             // Attributing events needs a fresh catalog, which another node may have.
-            stale_checks = if service.replica.is_fresh() { 0 } else { stale_checks + 1 };
-            if stale_checks >= STALE_LEADER_CHECKS {
-                tracing::warn!("transferring leadership of the event log: this node's catalog is stale");
+            stale_checks = if service.replica.is_fresh() { 0 } else { STALE_LEADER_CHECKS.min(stale_checks + 1) };
+            let fresh_voter = || successors(service.log.status().members, service.log.node()).into_iter().next();
+            if let Some(Member { id, .. }) = (stale_checks == STALE_LEADER_CHECKS).then(fresh_voter).flatten() {
+                tracing::warn!(node = id, "transferring leadership of the event log: this node's catalog is stale");
                 stale_checks = 0;
                 // If the transfer fails, this node remains the leader.
-                drop(service.log.transfer_leader(None, Instant::now() + PEER_TIMEOUT).await);
+                drop(service.log.transfer_leader(Some(id), Instant::now() + PEER_TIMEOUT).await);
             } else {
                 service.sync_members(&mut absent).await;
             }

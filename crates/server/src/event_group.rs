@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use tidegate_consensus::Service;
 use tidegate_events::{Loader, Run};
@@ -11,7 +12,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::launcher::{Launcher, RaftGroup};
-use crate::limits::{FLEET_CANCEL_TIMEOUT, FLEET_PROGRESS_INTERVAL, FLEET_RESTART_DELAY_MAX, FLEET_RESTART_DELAY_MIN};
+use crate::limits::{
+    FLEET_CANCEL_TIMEOUT, FLEET_PROGRESS_INTERVAL, FLEET_QUICK_RESTART_DELAY_MAX, FLEET_RESTART_DELAY_MAX,
+    FLEET_RESTART_DELAY_MIN,
+};
 use crate::threads::TrackingSpawner;
 
 /// Owns the task that supervises the group. Dropping it stops the group.
@@ -50,8 +54,10 @@ impl<L: Launcher> Supervisor<L> {
     async fn supervise(self) {
         let mut backoff = Backoff::new(FLEET_RESTART_DELAY_MIN, FLEET_RESTART_DELAY_MAX);
         loop {
-            let run = self.loader.begin();
-            if let Some(service) = self.load(&run).await {
+            let (run, loading_since) = (self.loader.begin(), Instant::now());
+            let service = self.load(&run).await;
+            let load_time = loading_since.elapsed();
+            if let Some(service) = service {
                 let began_at = Instant::now();
                 self.serve(&run, service).await;
                 if began_at.elapsed() > FLEET_RESTART_DELAY_MAX {
@@ -59,7 +65,7 @@ impl<L: Launcher> Supervisor<L> {
                 }
             }
             let restart = async {
-                let (reason, delay) = (run.failed().await, backoff.next_delay());
+                let (reason, delay) = (run.failed().await, restart_delay(&mut backoff, load_time));
                 tracing::error!(reason, ?delay, "the event log failed and will restart; checks continue");
                 sleep(delay).await;
                 // A stalled write must not reach the files of the next run.
@@ -127,6 +133,11 @@ impl<L: Launcher> Supervisor<L> {
     }
 }
 
+/// The delay before the next run. Only a slow load justifies a long one, which keeps the node from loading all the time.
+fn restart_delay(backoff: &mut Backoff, load_time: Duration) -> Duration {
+    backoff.next_delay().min(load_time.max(FLEET_QUICK_RESTART_DELAY_MAX))
+}
+
 /// Logs the progress, and cancels the start if the run fails. Never returns.
 async fn watch_loading(run: &Run) {
     while timeout(FLEET_PROGRESS_INTERVAL, run.failed()).await.is_err() {
@@ -134,4 +145,19 @@ async fn watch_loading(run: &Run) {
     }
     run.loading.cancel();
     std::future::pending().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_restart_delay_grows_long_only_after_slow_loads() {
+        let delays = |load_s| {
+            let mut backoff = Backoff::new(FLEET_RESTART_DELAY_MIN, FLEET_RESTART_DELAY_MAX);
+            [(); 10].map(|()| restart_delay(&mut backoff, Duration::from_secs(load_s)).as_secs())
+        };
+        assert_eq!(delays(0), [1, 2, 4, 8, 16, 20, 20, 20, 20, 20]);
+        assert_eq!([delays(90)[0], delays(90)[9], delays(900)[9]], [1, 90, 300]);
+    }
 }

@@ -38,7 +38,9 @@ pub const FLEET_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 pub const FLEET_CANCEL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay before the first restart of a failed event log. It doubles with each further fault.
 pub const FLEET_RESTART_DELAY_MIN: Duration = Duration::from_secs(1);
-/// Maximum of that delay. A run that lasts longer resets it.
+/// Maximum of that delay, unless the last load took longer. Then the load's duration is the maximum.
+pub const FLEET_QUICK_RESTART_DELAY_MAX: Duration = Duration::from_secs(20);
+/// Maximum of that delay after any load. A run that lasts longer resets it.
 pub const FLEET_RESTART_DELAY_MAX: Duration = Duration::from_secs(300);
 /// Range of `payloads.gc_grace`. Other values are refused.
 pub const PAYLOAD_GC_GRACE: std::ops::RangeInclusive<Duration> = Duration::from_secs(10)..=Duration::from_hours(3_650 * 24);

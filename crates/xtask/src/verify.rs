@@ -22,6 +22,8 @@ pub enum Extent {
 }
 
 const CLIPPY: [&str; 8] = ["clippy", "--workspace", "--all-targets", "--locked", "--quiet", "--", "-D", "warnings"];
+/// How `cargo clippy` passes `-D warnings` to its driver. If that changes, [`rustdoc`] is only slower.
+const CLIPPY_ARGS: &str = "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__";
 const INSTRUCTIONS: [&str; 8] =
     ["run", "--release", "--locked", "--quiet", "--package=tidegate-micro", "--", "micro", "--instructions"];
 /// `--examples` turns on the features of dev-dependencies, so that rustdoc reuses the dependencies that clippy checked.
@@ -47,10 +49,10 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
         ("format", |root| cargo(root, &["fmt", "--all", "--check"], &[])),
     ];
     if extent >= Extent::NoTests {
-        // Its build uses mostly one core, so in CI it comes first and shares the machine with the tests.
-        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
-        steps.push(("docs", |root| cargo(root, &Vec::from_iter(DOC.split(' ')), &[("RUSTDOCFLAGS", "-D warnings")])));
+        steps.push(("docs", rustdoc));
+        // Last, because CI builds its binary meanwhile.
+        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
     }
     if extent >= Extent::Full {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));
@@ -69,6 +71,17 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
         }
     }
     if failed.is_empty() { Ok(()) } else { bail!("verify failed: {}", failed.join(", ")) }
+}
+
+/// Runs rustdoc in the environment of `cargo clippy`. Otherwise cargo would check every crate of the workspace a second time.
+fn rustdoc(root: &Path) -> Result<()> {
+    let sysroot = Command::new("rustc").args(["--print", "sysroot"]).current_dir(root).output().context("cannot start rustc")?;
+    let driver = format!("{}/bin/clippy-driver", String::from_utf8_lossy(&sysroot.stdout).trim_end());
+    let mut environment = vec![("RUSTDOCFLAGS", "-D warnings")];
+    if Path::new(&driver).is_file() {
+        environment.extend([("RUSTC_WORKSPACE_WRAPPER", driver.as_str()), ("CLIPPY_ARGS", CLIPPY_ARGS)]);
+    }
+    cargo(root, &Vec::from_iter(DOC.split(' ')), &environment)
 }
 
 fn files(root: &Path) -> Result<()> {

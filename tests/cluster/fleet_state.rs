@@ -1,11 +1,15 @@
-//! Quotas of fleet state, and the erasure of devices and products.
+//! Quotas and retention of fleet state, and the erasure of devices and products.
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tidegate_client::{Consistency, Filter, WatchPosition};
 use tidegate_harness::cluster::{Cluster, check_request};
+use tidegate_harness::edge::Edge;
+use tidegate_harness::http::Device;
 use tidegate_harness::{fleet, wait};
+use tidegate_model::{CatalogChange, ObjectKind, ProductId};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Keeps `r1` active, and adds a second product that can be deleted.
@@ -124,6 +128,14 @@ async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_o
     let (code, findings, _) = site.try_run("doctor").await;
     assert!(code == Some(1) && findings.contains("tidegate fleet limits --product app --quota "), "{findings}");
 
+    site.wait_for("rollout status r1", "/held/cause", "REPORTS_REFUSED").await;
+    for command in ["rollout status r1", "rollout list"] {
+        let (_, stdout, stderr) = site.try_run(command).await;
+        assert!(stdout.contains("HELD: REPORTS_REFUSED") && !stdout.contains("RUNNING"), "{command}: {stdout}");
+        let why = "held: REPORTS_REFUSED: device reports are refused, because product app is near or over its fleet quota";
+        assert!(stdout.contains(why) || stderr.contains(why), "{command}: {stdout}{stderr}");
+    }
+
     site.use_percent(100, "failures").await;
     site.wait_for_status("app", "failed", 429).await;
     site.wait_for_reason("HOLD_FREEZE").await;
@@ -135,8 +147,49 @@ async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_o
 
     assert_eq!(site.json("fleet limits --product app --quota default").await[0]["quota_bytes"], 8_u64 << 30);
     site.wait_for_reason("OFFER_LATEST").await;
+    site.wait_for("rollout status r1", "/held", Value::Null).await;
     site.wait_for_status("app", "running", 202).await;
     assert!(site.json("cluster verify").await[0]["fleet_digest"].is_string());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn inactive_devices_and_finished_attempts_expire_only_with_a_retention_and_totals_remain() {
+    let site = Site::start().await;
+    for product in ["kept", "pruned"] {
+        let objects = format!(
+            "
+- {{kind: product, id: {product}, default_cohort: stable, allow_unregistered: true, active_window: 1s}}
+- {{kind: cohort, id: stable, product: {product}}}
+- {{kind: device, id: registered, product: {product}}}
+- {{kind: bundle, id: {product}-b1, product: {product}}}
+- {{kind: release, id: {product}-r1, product: {product}, cohort: stable, bundle: {product}-b1}}
+- {{kind: policy, release: {product}-r1, stages: [{{name: all, gate: {{bake: 1h}}}}]}}
+"
+        );
+        site.cluster.apply(&objects).await;
+        site.json(&format!("rollout publish {product}-r1 --yes")).await;
+        let release = format!("{product}-r1");
+        let event = |key| json!({"event_id": key, "product": product, "device": key, "release": release, "kind": "succeeded"});
+        let answer = site.cluster.device(0).report(&json!(["registered", "d1", "d2"].map(event)), TIMEOUT).await;
+        assert_eq!(answer.expect("the node answers").status, 202);
+        site.json(&format!("rollout complete {release} --yes --reason done")).await;
+    }
+    let assert_usage = async |product: &str, devices: u64, attempts: u64| {
+        let usage = &site.json(&format!("fleet usage --product {product}")).await[0];
+        assert_eq!([&usage["devices"], &usage["attempts"]], [devices, attempts], "{usage}");
+        let status = site.json(&format!("rollout status {product}-r1")).await;
+        assert_eq!(status["progress"]["stages"][0]["counts"]["succeeded"], 3, "{status}");
+    };
+    assert_usage("pruned", 3, 3).await;
+
+    site.json("fleet limits --product pruned --attempt-retention 1s").await;
+    site.wait_for("fleet usage --product pruned", "/0/attempts", 0).await;
+    assert_usage("pruned", 3, 0).await;
+    site.json("fleet limits --product pruned --device-retention 1s").await;
+    site.wait_for("fleet usage --product pruned", "/0/devices", 1).await;
+    assert_usage("pruned", 1, 0).await;
+    // Its state is older than what has expired.
+    assert_usage("kept", 3, 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,7 +233,7 @@ async fn a_forgotten_device_leaves_every_query() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn deleting_a_product_frees_its_fleet_state_and_its_limits() {
+async fn deleting_a_product_frees_its_fleet_state_and_reaches_watchers_and_edges() {
     let site = Site::start().await;
     site.json("fleet limits --product other --quota 1MiB").await;
     site.check("other", "d0").await;
@@ -192,8 +245,27 @@ async fn deleting_a_product_frees_its_fleet_state_and_its_limits() {
         let (code, _, stderr) = site.try_run(command).await;
         assert!(code != Some(0) && stderr.contains(error), "{stderr}");
     }
+    let edge = Edge::start(site.cluster.folder.path(), "edge-1", &site.cluster.endpoints(), &[]);
+    let request = check_request("other", "d0", "other-r0");
+    edge.wait_for_reason(&request, "HOLD_REPAIR", TIMEOUT).await;
+    let client = fleet::client(&site.cluster, &[0], TIMEOUT);
+    let products = client.list(ObjectKind::Product, None, Consistency::Linearizable).await.expect("the node answers");
+    let filter = Filter { product: Some(ProductId::new("other").expect("a product id")), ..Filter::default() };
+    let mut watch = client.watch(WatchPosition { epoch: 0, config_version: products.config_version }, filter);
+
     let (code, _, stderr) = site.try_run("delete product other --cascade").await;
     assert!(code == Some(0) && stderr.contains("bundle 1, cohort 1, device 1, hold 1, product 1, release 1"), "{stderr}");
+    wait::until("the edge no longer knows the product", TIMEOUT, || async {
+        (Device::new(&edge.device).check(&request, TIMEOUT).await.ok()?.body["code"] == "UNKNOWN_PRODUCT").then_some(())
+    })
+    .await;
+    let changes = loop {
+        let next = tokio::time::timeout(TIMEOUT, watch.next()).await.expect("a change comes in time").expect("the watch lasts");
+        if !next.changes.is_empty() {
+            break next.changes;
+        }
+    };
+    assert!(changes.len() == 6 && changes.iter().all(|change| matches!(change, CatalogChange::Remove(_))), "{changes:?}");
     let is_freed =
         |page: &str| page.contains("\ntidegate_event_log_ids 0\n") && !page.contains(r#"tidegate_fleet_bytes{product="other"}"#);
     site.wait_for_metrics("the product's state is freed", is_freed).await;

@@ -13,6 +13,7 @@ pub mod folder;
 pub mod http;
 pub mod link;
 pub mod load;
+pub mod memory_cap;
 pub mod object_store;
 pub mod permit;
 pub mod ports;

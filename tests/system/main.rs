@@ -4,3 +4,4 @@
 mod disks;
 mod languages;
 mod package;
+mod quotas;

@@ -1,0 +1,1 @@
+. ../build-system-tests.sh

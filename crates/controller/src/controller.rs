@@ -1,14 +1,14 @@
 //! The controller of a cluster, with the counters that it keeps between passes.
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ReleaseId, RolloutState, StepAction, Timestamp};
+use tidegate_model::{Command, ReleaseId, RolloutState, Span, StepAction, Timestamp};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
 use crate::due::{Idle, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::health::Health;
-use crate::ledgers::Ledgers;
+use crate::ledgers::{Coverage, Ledgers};
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 use crate::{limits, quota};
@@ -25,6 +25,20 @@ pub struct Controller {
     cluster_version: u32,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
+    /// About how many rows one call may scan; `None` for all that it needs. A rollout that is still [scanning](Self::scanning) takes no
+    /// step, except to record a freeze, or a failure that the remaining devices cannot refute.
+    pub scan_rows_max: Option<u64>,
+}
+
+/// What a controller's counters say about a rollout.
+#[derive(Debug)]
+pub enum Lookup {
+    /// Its progress.
+    Found(Box<Progress>),
+    /// They are incomplete. Call again.
+    Scanning,
+    /// It has none. Call [`explain()`](crate::explain()).
+    Untracked,
 }
 
 impl Controller {
@@ -34,7 +48,7 @@ impl Controller {
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
         let mut commands = quota::holds_due(state, health, self.is_log_full);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
-        let (reports, idle) = self.update(state, health, now);
+        let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now));
         // Stopping a bad release must not wait for the steps of other rollouts.
         commands.sort_by_key(|command| !is_gate_failure(command));
@@ -42,21 +56,40 @@ impl Controller {
         commands
     }
 
-    /// The next time after `now` at which a command may become due without new input.
+    /// The next time after `now` at which a command may become due without new input. While a scan is pending, that is at once.
     #[must_use]
     pub fn next_due(&mut self, state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
-        let (reports, idle) = self.update(state, health, now);
+        // The next slice is left to `due`, which can act on it.
+        let scan_rows_max = if self.scan_rows_max.is_some() { 0 } else { u64::MAX };
+        let (reports, idle) = self.update(state, health, now, scan_rows_max);
+        if reports.ledgers.incomplete().next().is_some() {
+            return Some(now.plus(Span::from_millis(1)));
+        }
         next_due_by(state, &reports, idle, now)
     }
 
-    /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout.
+    /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout. It ignores
+    /// [`Self::scan_rows_max`].
     #[must_use]
     pub fn explain(&mut self, state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
-        let (reports, _) = self.update(state, health, now);
-        match reports.ledgers.get(&state.catalog().releases().get(release)?.body) {
-            Some(_) => explain::progress(state, &reports, release, now),
-            None => explain::explain(state, health, release, now),
+        match self.look_up_after(state, health, release, now, u64::MAX)? {
+            Lookup::Found(progress) => Some(*progress),
+            Lookup::Scanning | Lookup::Untracked => explain::explain(state, health, release, now),
         }
+    }
+
+    /// The progress of a rollout from its counters; `None` if there is no such release. Scans one slice if they are incomplete.
+    #[must_use]
+    pub fn look_up(&mut self, state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Lookup> {
+        match self.look_up_after(state, health, release, now, 0)? {
+            Lookup::Scanning => self.look_up_after(state, health, release, now, self.slice_rows()),
+            lookup @ (Lookup::Found(_) | Lookup::Untracked) => Some(lookup),
+        }
+    }
+
+    /// The releases whose counters were incomplete at the end of the last call.
+    pub fn scanning(&self) -> impl Iterator<Item = &ReleaseId> {
+        self.ledgers.incomplete()
     }
 
     /// How many device rows this controller has read so far, as a measure of its work.
@@ -71,7 +104,33 @@ impl Controller {
         self.idle.judged
     }
 
-    fn update<'a>(&'a mut self, state: &'a State, health: &'a Health, now: Timestamp) -> (DeviceReports<'a>, &'a mut Idle) {
+    fn slice_rows(&self) -> u64 {
+        self.scan_rows_max.unwrap_or(u64::MAX)
+    }
+
+    fn look_up_after(
+        &mut self,
+        state: &State,
+        health: &Health,
+        release: &ReleaseId,
+        now: Timestamp,
+        scan_rows_max: u64,
+    ) -> Option<Lookup> {
+        let (reports, _) = self.update(state, health, now, scan_rows_max);
+        Some(match reports.ledgers.coverage(&state.catalog().releases().get(release)?.body) {
+            Some(Coverage::All) => Lookup::Found(Box::new(explain::progress(state, &reports, release, now)?)),
+            Some(Coverage::Attempts { .. } | Coverage::Part) => Lookup::Scanning,
+            None => Lookup::Untracked,
+        })
+    }
+
+    fn update<'a>(
+        &'a mut self,
+        state: &'a State,
+        health: &'a Health,
+        now: Timestamp,
+        scan_rows_max: u64,
+    ) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
         // A paused rollout keeps its ledger, so that resuming it needs no scan.
         let is_under_way = |state| matches!(state, RolloutState::Active | RolloutState::Paused);
@@ -79,7 +138,7 @@ impl Controller {
         let has_roster = |view: &RolloutView<'_>| view.stage().is_some_and(|stage| stage.exposure.needs_roster());
         let rollouts =
             under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
-        let stale = self.ledgers.update(catalog, health, rollouts, now);
+        let stale = self.ledgers.update(catalog, health, rollouts, now, scan_rows_max);
         // An upgrade enables steps that were not due before.
         let is_upgraded = std::mem::replace(&mut self.cluster_version, state.settings().cluster_version) != self.cluster_version;
         self.idle.retain(if is_upgraded { &Stale::All } else { &stale }, now);

@@ -1,12 +1,12 @@
 //! What the ledgers say about each rollout at one instant.
 
-use tidegate_model::{Catalog, StepAction, Timestamp};
+use tidegate_model::{Catalog, Exposure, Ppm, StepAction, Timestamp};
 
 use crate::adaptive::{self, Slots, Tests};
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
 use crate::health::Health;
-use crate::ledger::Rules;
+use crate::ledger::{Ledger, Rules};
 use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::roster;
@@ -20,14 +20,10 @@ pub(crate) struct DeviceReports<'a> {
 }
 
 impl DeviceReports<'_> {
-    /// The counts for the current stage.
+    /// The counts for the current stage. Its ledger must be complete.
     pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
-        let summary = ledger.summary();
-        let mut counted = summary.counts.clone();
-        self.count_new_problems(rollout, ledger.rules(), &mut counted);
-        counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
-        ledger.ages().count(rollout, self.now, &mut counted);
+        let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         if let Some(slots) = Slots::of(self.catalog, rollout, ledger, self.now) {
             counted.stage.is_growing = slots.is_growing();
             counted.stage.adaptive = slots.tests.assess(&summary.population, slots.outlook(None));
@@ -36,6 +32,35 @@ impl DeviceReports<'_> {
                     slots.tests.assess(population, slots.outlook(Some(domain)));
             }
         }
+        counted
+    }
+
+    /// The counts so far, from a ledger with [`Coverage::Attempts`](crate::ledgers::Coverage::Attempts). Of the tests that depend on the
+    /// devices that it lacks, only those fail that these devices cannot change.
+    pub(crate) fn counted_attempts(&self, rollout: &RolloutView<'_>, offered_max: u64) -> StageCounts {
+        let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else {
+            return StageCounts::default();
+        };
+        let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
+        counted.stage.is_silent = false;
+        if let Some(tests) = Tests::of(stage) {
+            let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
+            let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
+            counted.stage.adaptive.failure = tests.certain_failure(&summary.population, offered_max, waiting_max);
+            for (domain, population) in &summary.cell_populations {
+                counted.cells.entry(domain.clone()).or_default().adaptive.failure =
+                    tests.certain_failure(population, offered_max, waiting_max);
+            }
+        }
+        counted
+    }
+
+    /// The counts without the assessment of an adaptive gate.
+    fn unassessed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> StageCounts {
+        let mut counted = ledger.summary().counts.clone();
+        self.count_new_problems(rollout, ledger.rules(), &mut counted);
+        counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        ledger.ages().count(rollout, self.now, &mut counted);
         counted
     }
 

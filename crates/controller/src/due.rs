@@ -14,6 +14,7 @@ use crate::domains::Tokens;
 use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
 use crate::judge::GATE_FAILED;
+use crate::ledgers::Coverage;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 use crate::{after, domains, held, isolation, judge, late};
@@ -50,9 +51,10 @@ pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle
         let view = RolloutView::of(catalog, stored);
         // A closed cell also waits for other rollouts.
         let has_closed_cell = view.rollout().cells.values().any(|cell| cell.state == CellState::Closed);
+        let is_scanning = reports.ledgers.coverage(view.release()).is_some_and(|coverage| coverage != Coverage::All);
         match round.step(&view, &mut tokens) {
             Some(command) => commands.push(command),
-            None if has_closed_cell => {}
+            None if has_closed_cell || is_scanning => {}
             None => drop(idle.until.insert(stored.body.id.clone(), round.wakeup(&view))),
         }
     }
@@ -79,6 +81,11 @@ pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idl
 pub(crate) fn needs_counts(view: &RolloutView<'_>) -> bool {
     let has_gate = view.stage().is_some_and(|stage| stage.gate.is_some() || stage.domains.is_some());
     view.rollout().stage_state != StageState::Pending && (has_gate || late::tests(view).next().is_some())
+}
+
+/// Whether a gate still evaluates the counts of the rollout's current stage.
+fn is_judged(view: &RolloutView<'_>) -> bool {
+    view.is_stage_open() || late::tests(view).next().is_some()
 }
 
 /// The inputs of one controller round.
@@ -113,6 +120,13 @@ impl<'a> Round<'a> {
         if let Some(step) = self.freezes.step(view, self.now) {
             return Some(view.command(step));
         }
+        match self.reports.ledgers.coverage(view.release()) {
+            Some(Coverage::Part) => return None,
+            Some(Coverage::Attempts { offered_max }) => {
+                return self.early_failure(view, offered_max).map(|step| view.command(step));
+            }
+            Some(Coverage::All) | None => {}
+        }
         let is_frozen = self.freezes.stop(view.release(), self.now);
         let counted = self.open_counts(view);
         let judged = judge::step(view, &counted, self.now, is_frozen);
@@ -135,6 +149,18 @@ impl<'a> Round<'a> {
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)
         };
         step.map(|step| view.command(step))
+    }
+
+    /// A failure that the devices which the ledger still lacks cannot refute. No other step is taken before the ledger is complete.
+    fn early_failure(&self, view: &RolloutView<'_>, offered_max: u64) -> Option<StepAction> {
+        // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
+        let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
+        if may_isolate || !is_judged(view) || !needs_counts(view) {
+            return None;
+        }
+        let counted = self.reports.counted_attempts(view, offered_max);
+        let failure = judge::certain_failure(view, &counted, offered_max, self.now).or_else(|| late::failure(view, &counted))?;
+        Some(self.with_evidence(failure, &counted))
     }
 
     /// The next time at which a command for this active rollout may become due without new input.
@@ -170,8 +196,7 @@ impl<'a> Round<'a> {
 
     /// The counts for the current stage; empty if no gate still evaluates them.
     pub(crate) fn open_counts(&self, view: &RolloutView<'_>) -> StageCounts {
-        let is_judged = view.is_stage_open() || late::tests(view).next().is_some();
-        if is_judged { self.counted(view) } else { StageCounts::default() }
+        if is_judged(view) { self.counted(view) } else { StageCounts::default() }
     }
 
     /// The counts for the current stage, even after its verdict.

@@ -82,11 +82,11 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
-    ledgers.update(catalog, health, std::iter::once(view), now);
+    ledgers.update(catalog, health, std::iter::once(view), now, u64::MAX);
     progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, now }, release, now)
 }
 
-/// Like [`explain`], from a ledger that is up to date.
+/// Like [`explain`], from a ledger that is complete and up to date.
 pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let (catalog, health) = (reports.catalog, reports.health);
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);

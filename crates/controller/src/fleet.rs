@@ -12,7 +12,7 @@ use crate::health::index::{Term, min_key};
 use crate::health::{Health, Seen};
 
 /// A lookup costs about as much as scanning this many rows.
-const LOOKUP_COST_ROWS: u64 = 4;
+pub(crate) const LOOKUP_COST_ROWS: u64 = 4;
 
 /// A device's record, and its last sighting as read from the evidence.
 pub(crate) struct Loaded<'a> {
@@ -147,9 +147,9 @@ impl<'a> Fleet<'a> {
         if is_served { self.membership.cohort(known.record, known) } else { None }
     }
 
-    /// The registered and the seen devices.
-    pub(crate) fn devices(&self) -> impl Iterator<Item = Loaded<'a>> {
-        Loaded::scan(self.catalog, self.health, &self.product.id, None)
+    /// The registered and the seen devices in key order, from `first` on.
+    pub(crate) fn devices_from(&self, first: DeviceKey) -> impl Iterator<Item = Loaded<'a>> {
+        Loaded::scan(self.catalog, self.health, &self.product.id, Some(first))
     }
 }
 

@@ -195,6 +195,23 @@ pub(crate) fn step(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp
     if is_frozen { None } else { steps().next() }
 }
 
+/// The failure of the current stage that remains even if `offered_max` more devices without an attempt were offered the release.
+pub(crate) fn certain_failure(
+    view: &RolloutView<'_>,
+    counted: &StageCounts,
+    offered_max: u64,
+    now: Timestamp,
+) -> Option<StepAction> {
+    let mut diluted = counted.clone();
+    // An adaptive gate counts an offer as an attempt. Devices that may not exist must not complete the sample.
+    if let Some(gate) = view.stage().and_then(|stage| stage.gate.as_ref()).filter(|gate| gate.adaptive) {
+        let targets = std::iter::once(&mut diluted.stage).chain(diluted.cells.values_mut());
+        let sampled = targets.filter(|counts| counts.all.attempted >= u64::from(gate.min_sample));
+        sampled.for_each(|counts| counts.all.attempted += offered_max);
+    }
+    step(view, &diluted, now, true)
+}
+
 /// A failure outside the current targets: of the stage while cells are pending, of a passed cell, or a new problem reported
 /// outside all evaluated cells.
 fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -> Option<StepAction> {

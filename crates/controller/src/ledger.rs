@@ -101,9 +101,14 @@ impl Ledger {
         &self.rules
     }
 
-    /// False if the ledger must be rebuilt: the clock went back past a deadline, or the roster needs candidates that were dropped.
-    pub(crate) fn is_usable_at(&self, now: Timestamp) -> bool {
-        self.entries.latest_past.is_none_or(|past| past <= now) && !self.candidates.needs_refill()
+    /// False if the clock went back past a deadline.
+    pub(crate) fn is_valid_at(&self, now: Timestamp) -> bool {
+        self.entries.latest_past.is_none_or(|past| past <= now)
+    }
+
+    /// Whether the roster needs candidates that were dropped.
+    pub(crate) fn needs_candidates(&self) -> bool {
+        self.candidates.needs_refill()
     }
 
     /// Starts an update at `now`.

@@ -1,19 +1,23 @@
 //! Keeps a [`Ledger`] for each rollout in step with the catalog and the evidence.
 //!
 //! An update costs only as much as has changed: the catalog is compared with its previous version, and the evidence logs its changes.
-//! A ledger is rebuilt when its rules change, such as when a stage opens. All rebuilds of a product share one scan of its devices.
+//! A ledger is rebuilt when its rules change, such as when a stage opens. That takes a [`scan`] of the product's devices, which may be
+//! spread over many updates. Until it ends, the ledger is incomplete: it counts a part of the devices, and follows their changes.
+
+mod scan;
+mod tracked;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
 
+use self::scan::Budget;
+use self::tracked::{Cursor, Tracked};
 use crate::diff::{changed_keys, changed_members};
-use crate::fleet::{Fleet, Loaded};
+use crate::fleet::Fleet;
 use crate::health::Health;
 use crate::health::tables::{Changes, TableId};
-use crate::health::trial::Trial;
-use crate::ledger::{Change, DeviceRow, Ledger, Rules};
+use crate::ledger::{Change, Ledger, Rules};
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 
@@ -27,25 +31,57 @@ pub(crate) struct Ledgers {
     pub(crate) rows_read: u64,
 }
 
-#[derive(Clone)]
-struct Tracked {
-    ledger: Box<Ledger>,
-    /// Devices outside the cohort that tried the release. A change to them is not found through the cohort.
-    outsiders: BTreeSet<DeviceKey>,
+/// Which devices a ledger counts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Coverage {
+    All,
+    /// All with an attempt at the release. Of those that it lacks, at most `offered_max` were offered the release.
+    Attempts {
+        offered_max: u64,
+    },
+    /// It may lack attempts too.
+    Part,
 }
 
 impl Ledgers {
+    /// The ledger of a release, which may be incomplete.
     pub(crate) fn get(&self, release: &Release) -> Option<&Ledger> {
-        Some(&self.by_product.get(&release.product)?.get(&release.id)?.ledger)
+        Some(&self.tracked(release)?.ledger)
     }
 
-    /// Brings the ledgers of `rollouts` up to date, and drops all others. Returns the rollouts whose inputs have changed.
+    /// `None` if the release has no ledger.
+    pub(crate) fn coverage(&self, release: &Release) -> Option<Coverage> {
+        let (tracked, health) = (self.tracked(release)?, &self.health);
+        if tracked.is_complete() {
+            return Some(Coverage::All);
+        }
+        if tracked.attempts != Cursor::End {
+            return Some(Coverage::Part);
+        }
+        let offers = health.offers(&release.product, &release.id).into_iter().flat_map(|offers| offers.iter());
+        let running = health.current_versions(&release.product).filter(|(runs, _)| *runs == Some(&release.id));
+        let exposed: u64 = offers.map(|(_, devices)| devices).chain(running.map(|(_, devices)| devices)).sum();
+        Some(Coverage::Attempts { offered_max: exposed.saturating_sub(tracked.exposed) })
+    }
+
+    /// The releases whose ledger is incomplete.
+    pub(crate) fn incomplete(&self) -> impl Iterator<Item = &ReleaseId> {
+        self.by_product.values().flatten().filter(|(_, tracked)| !tracked.is_complete()).map(|(id, _)| id)
+    }
+
+    fn tracked(&self, release: &Release) -> Option<&Tracked> {
+        self.by_product.get(&release.product)?.get(&release.id)
+    }
+
+    /// Brings the ledgers of `rollouts` up to date, and drops all others. It scans about `scan_rows_max` rows for those that are
+    /// incomplete. Returns the rollouts whose inputs have changed.
     pub(crate) fn update<'a>(
         &mut self,
         catalog: &Catalog,
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         now: Timestamp,
+        scan_rows_max: u64,
     ) -> Stale {
         let mut wanted: BTreeMap<&ProductId, Vec<RolloutView<'a>>> = BTreeMap::new();
         for view in rollouts {
@@ -69,94 +105,43 @@ impl Ledgers {
                 let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
-                if let Some(mut tracked) = before
-                    .remove(id)
-                    .filter(|tracked| has_same_table && tracked.ledger.is_usable_at(now) && has_same_rules(tracked))
+                if let Some(mut tracked) =
+                    before.remove(id).filter(|tracked| has_same_table && tracked.is_usable_at(now) && has_same_rules(tracked))
                 {
                     tracked.ledger.begin(now);
                     kept.insert(id.clone(), tracked);
                 } else if let Some(rules) = rules() {
-                    built.insert(id.clone(), Tracked { ledger: Box::new(Ledger::new(rules, now)), outsiders: BTreeSet::new() });
+                    built.insert(id.clone(), Tracked::new(rules, now));
                 }
             }
             if let Some((old, changes)) = old.filter(|_| !kept.is_empty()) {
                 let records = records.iter().filter(|(of, _)| of == product).map(|(_, key)| key);
                 rows_read += apply_changes(&mut kept, (&old, &new), records, changes, &stale);
             }
-            rows_read += build(&mut built, &new);
             kept.append(&mut built);
-            for (id, tracked) in &mut kept {
-                if tracked.ledger.advance(now) {
-                    stale.insert(id);
-                }
-            }
             self.by_product.insert(product.clone(), kept);
         }
         (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
+        if scan_rows_max > 0 {
+            self.scan(Budget(scan_rows_max));
+        }
+        for (id, tracked) in self.by_product.values_mut().flatten() {
+            if tracked.ledger.advance(now) {
+                stale.insert(id);
+            }
+        }
         stale
     }
-}
 
-impl Tracked {
-    /// Adds or removes a device, with its cohort and its attempt.
-    fn apply(
-        &mut self,
-        release: &Release,
-        device: &Loaded<'_>,
-        cohort: Option<&CohortId>,
-        trial: Option<&Trial>,
-        change: Change,
-    ) {
-        let known = device.known();
-        let row = DeviceRow {
-            known,
-            is_in_cohort: cohort == Some(&release.cohort),
-            trial,
-            is_on_roster: release.rollout.admitted.contains(known.key),
-            is_dismissed: release.rollout.dismissed.contains(known.key),
-        };
-        self.ledger.apply(&row, change);
-        if !row.is_in_cohort && row.trial.is_some() {
-            match change {
-                Change::Add => self.outsiders.insert(known.key.clone()),
-                Change::Remove => self.outsiders.remove(known.key),
-            };
+    fn scan(&mut self, mut budget: Budget) {
+        let unfinished = self.by_product.iter_mut().filter(|(_, ledgers)| !ledgers.values().all(Tracked::is_complete));
+        let unfinished: Vec<_> = unfinished.collect();
+        for (takers, (product, ledgers)) in (1..=unfinished.len()).rev().zip(unfinished) {
+            let fleet =
+                Fleet::of(&self.catalog, &self.health, product).expect("ledgers exist only for products of their catalog");
+            self.rows_read += budget.share(takers, |budget| scan::proceed(ledgers, &fleet, budget));
         }
     }
-}
-
-/// Fills empty ledgers. Returns the number of rows read.
-fn build(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<'_>) -> u64 {
-    if ledgers.is_empty() {
-        return 0;
-    }
-    let mut rows = 0;
-    let mut by_cohort: BTreeMap<&CohortId, Vec<_>> = BTreeMap::new();
-    for (id, tracked) in ledgers {
-        let release = fleet.release(id);
-        by_cohort.entry(&release.cohort).or_default().push((release, tracked, fleet.health.attempts(id).peekable()));
-    }
-    let add_outsider = |release, tracked: &mut Tracked, (key, trial): (DeviceKey, Arc<Trial>)| {
-        let device = fleet.find(&key);
-        tracked.apply(release, &device, fleet.cohort_of(&device.known()), Some(&trial), Change::Add);
-    };
-    // Devices and attempts are both in key order, so only the devices outside a release's cohort need a lookup.
-    for device in fleet.devices() {
-        let cohort = fleet.cohort_of(&device.known());
-        for (release, tracked, attempts) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
-            while let Some(attempt) = attempts.next_if(|(key, _)| *key < device.key) {
-                add_outsider(*release, tracked, attempt);
-            }
-            let trial = attempts.next_if(|(key, _)| *key == device.key).map(|(_, trial)| trial);
-            tracked.apply(release, &device, cohort, trial.as_deref(), Change::Add);
-        }
-        rows += 1;
-    }
-    for (release, tracked, attempts) in by_cohort.into_values().flatten() {
-        attempts.for_each(|attempt| add_outsider(release, tracked, attempt));
-        rows += tracked.outsiders.len() as u64;
-    }
-    rows
 }
 
 /// Replaces each device that differs between two versions of a fleet. `records` are the keys of the changed device records.
@@ -202,8 +187,14 @@ fn apply_changes<'a>(
         rows += indexes.len() as u64;
         for index in indexes {
             let (id, tracked) = &mut ledgers[index];
-            for (fleet, cohort, device, change) in &versions {
-                tracked.apply(fleet.release(id), device, *cohort, fleet.health.trial(id, key).as_deref(), *change);
+            let after = new.health.trial(id, key);
+            let changed_attempts = new.health.trials(id).and_then(|trials| changes.get(&trials.table));
+            let is_changed = changed_attempts.is_some_and(|keys| keys.contains(key));
+            let before = if is_changed { old.health.trial(id, key) } else { after.clone() };
+            for ((fleet, cohort, device, change), trial) in versions.iter().zip([before, after]) {
+                if tracked.covers(key, trial.as_deref()) {
+                    tracked.apply(fleet.release(id), device, *cohort, trial.as_deref(), *change);
+                }
             }
         }
     }

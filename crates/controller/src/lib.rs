@@ -44,7 +44,7 @@ mod sequential;
 mod silence;
 mod stale;
 
-pub use controller::{Controller, is_gate_failure};
+pub use controller::{Controller, Lookup, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use event::{Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};

@@ -6,6 +6,8 @@ use tidegate_model::Span;
 pub const EVENT_ID_DAYS: u16 = 30;
 /// Keys of changed devices and attempts that are retained. A controller that falls further behind reads all devices again.
 pub const ROW_CHANGES_MAX: usize = 1 << 19;
+/// Rows that the leader scans between two verdicts, shared equally between products: about 80 ms from disk. The rest follows later.
+pub const SCAN_ROWS_MAX: u64 = 16_384;
 /// Attributes, and tags, stored per sighting; the rest is ignored.
 pub const SIGHTED_FACTS_MAX: usize = 64;
 /// A device's timestamp that is further ahead is replaced by the ingestion time.

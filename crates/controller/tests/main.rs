@@ -17,5 +17,6 @@ mod problems;
 mod queries;
 mod quotas;
 mod rosters;
+mod scans;
 mod support;
 mod verdicts;

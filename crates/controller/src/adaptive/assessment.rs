@@ -72,6 +72,19 @@ impl Tests {
         Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, census: *admitted }
     }
 
+    /// The failure that remains even if devices without an attempt are still to be added: at most `offered_max` with an offer, and
+    /// `waiting_max` on the roster. Both count as healthy. The tests of single models need the number of models, and are left out.
+    pub(crate) fn certain_failure(&self, population: &Population, offered_max: u64, waiting_max: u64) -> Option<Failure> {
+        let diluted = |census: &Census| Census {
+            in_progress: census.in_progress + offered_max,
+            waiting: census.waiting + waiting_max,
+            ..*census
+        };
+        let Population { admitted, current, outside, .. } = population;
+        let (admitted, current, outside) = (diluted(admitted), diluted(current), diluted(outside));
+        self.significant_failure(&Population { admitted, current, outside, ..Population::default() })
+    }
+
     fn significant_failure(&self, population: &Population) -> Option<Failure> {
         let Population { admitted, current, outside, .. } = population;
         let of_slices =

@@ -1,5 +1,6 @@
 //! A state machine and its controller on a virtual clock.
 
+mod sliced;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use tidegate_model::{
 };
 
 pub const HOUR: u64 = 3_600;
+pub use self::sliced::Sliced;
 pub use self::store::Store;
 
 pub const START: Timestamp = Timestamp::from_secs(1_767_225_600);
@@ -135,6 +137,8 @@ pub struct Runner {
     passes: u64,
     pub now: Timestamp,
     pub controller: Controller,
+    /// Runs beside `controller`, and is compared with it.
+    pub sliced: Sliced,
     index: u64,
     events: u64,
     /// Config versions at which the controller changed something.
@@ -153,6 +157,7 @@ impl Runner {
             passes: 0,
             now: START,
             controller: Controller::default(),
+            sliced: Sliced::new(4),
             index: 0,
             events: 0,
             steered: Vec::new(),
@@ -217,6 +222,7 @@ impl Runner {
         // A new controller starts the leases of slots again, so only the counts can be compared.
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(Stage::reassigns_slots));
         assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
+        self.sliced.check(&mut self.controller, &commands, has_leases, (state, health, now));
         for release in state.catalog().releases().keys() {
             let [running, new] =
                 [&mut self.controller, &mut new].map(|controller| controller.explain(state, health, release, now).unwrap());

@@ -1,0 +1,96 @@
+//! A ledger, and which devices it has counted so far.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{CohortId, DeviceKey, Release, Timestamp};
+
+use crate::fleet::Loaded;
+use crate::health::index::min_key;
+use crate::health::trial::Trial;
+use crate::ledger::{Change, DeviceRow, Ledger, Rules};
+
+/// How far a scan in key order has come.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cursor {
+    /// It has passed all keys before this one.
+    At(DeviceKey),
+    End,
+}
+
+impl Cursor {
+    pub(super) fn has_passed(&self, key: &DeviceKey) -> bool {
+        self.next_key().is_none_or(|next| key < next)
+    }
+
+    pub(super) fn next_key(&self) -> Option<&DeviceKey> {
+        match self {
+            Self::At(key) => Some(key),
+            Self::End => None,
+        }
+    }
+}
+
+/// The ledger counts exactly the devices that `devices` has passed, and those with an attempt that `attempts` has passed.
+#[derive(Clone)]
+pub(super) struct Tracked {
+    pub(super) ledger: Box<Ledger>,
+    /// Devices outside the cohort that tried the release. A change to them is not found through the cohort.
+    pub(super) outsiders: BTreeSet<DeviceKey>,
+    pub(super) devices: Cursor,
+    pub(super) attempts: Cursor,
+    /// Counted devices that run the release, or have an open offer of it.
+    pub(super) exposed: u64,
+}
+
+impl Tracked {
+    pub(super) fn new(rules: Rules, now: Timestamp) -> Self {
+        let (ledger, start) = (Box::new(Ledger::new(rules, now)), Cursor::At(min_key()));
+        Self { ledger, outsiders: BTreeSet::new(), devices: start.clone(), attempts: start, exposed: 0 }
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.devices == Cursor::End
+    }
+
+    /// False if it must be rebuilt. A scan is never abandoned for lack of candidates, because the rest of it may find them.
+    pub(super) fn is_usable_at(&self, now: Timestamp) -> bool {
+        self.ledger.is_valid_at(now) && !(self.is_complete() && self.ledger.needs_candidates())
+    }
+
+    pub(super) fn covers(&self, key: &DeviceKey, trial: Option<&Trial>) -> bool {
+        self.devices.has_passed(key) || (trial.is_some() && self.attempts.has_passed(key))
+    }
+
+    /// Adds or removes a device, with its cohort and its attempt.
+    pub(super) fn apply(
+        &mut self,
+        release: &Release,
+        device: &Loaded<'_>,
+        cohort: Option<&CohortId>,
+        trial: Option<&Trial>,
+        change: Change,
+    ) {
+        let known = device.known();
+        let row = DeviceRow {
+            known,
+            is_in_cohort: cohort == Some(&release.cohort),
+            trial,
+            is_on_roster: release.rollout.admitted.contains(known.key),
+            is_dismissed: release.rollout.dismissed.contains(known.key),
+        };
+        self.ledger.apply(&row, change);
+        if !row.is_in_cohort && row.trial.is_some() {
+            match change {
+                Change::Add => self.outsiders.insert(known.key.clone()),
+                Change::Remove => self.outsiders.remove(known.key),
+            };
+        }
+        let is_exposed = known.seen.filter(|_| row.is_in_cohort || trial.is_some()).is_some_and(|seen| {
+            seen.runs.as_ref() == Some(&release.id) || (seen.is_offer_open && seen.offered.as_ref() == Some(&release.id))
+        });
+        match change {
+            Change::Add => self.exposed += u64::from(is_exposed),
+            Change::Remove => self.exposed -= u64::from(is_exposed),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! A controller that scans in slices. [`Sliced::check`] compares it with one that scans all devices at once.
+
+use tidegate_controller::{EventKind, Lookup};
+use tidegate_model::{Exposure, Gate, Salt, Span, Spec, Verb};
+
+use crate::adaptive::gate;
+use crate::support::{HOUR, PUBLISH, Runner, Sliced, release_id, share, stage, staged};
+
+const DEVICES: usize = 400;
+
+/// A rollout that was published just now, to a fleet that takes many slices.
+fn published(exposure: Exposure, gate: Gate) -> Runner {
+    let mut runner = Runner::new();
+    runner.sliced = Sliced::new(16);
+    runner.sees(0..DEVICES, &[]).apply(vec![Spec::Policy(staged("r1", vec![stage("all", exposure, Some(gate))]))]);
+    runner.act("r1", PUBLISH);
+    runner
+}
+
+fn is_scanning(runner: &Runner) -> bool {
+    runner.sliced.controller.scanning().next().is_some()
+}
+
+#[test]
+fn a_gate_fails_before_the_fleet_is_scanned() {
+    let mut runner = published(Exposure::All, gate());
+    runner.reported(80..100, "r1", EventKind::RolledBackLocally).expect("r1", "Paused all - GATE_FAILED");
+    assert_eq!(runner.sliced.early_failures, 1);
+    assert!(runner.sliced.controller.rows_read() < DEVICES as u64 / 2);
+}
+
+#[test]
+fn offers_that_are_not_scanned_yet_count_as_healthy() {
+    for gate in [gate(), Gate { max_failure_share: Some(share(10)), ..gate() }] {
+        let mut runner = published(Exposure::All, gate);
+        runner.offers(200..DEVICES, &[], Some("r1")).reported(90..96, "r1", EventKind::RolledBackLocally);
+        assert!(is_scanning(&runner) && runner.sliced.early_failures == 0);
+        runner.reported(60..90, "r1", EventKind::RolledBackLocally).expect("r1", "Paused all - GATE_FAILED");
+        assert_eq!(runner.sliced.early_failures, 1);
+    }
+}
+
+#[test]
+fn progress_is_withheld_until_the_scan_ends() {
+    let Runner { state, health, now, sliced: Sliced { mut controller, .. }, .. } = published(Exposure::All, gate());
+    assert_eq!(controller.next_due(&state, &health, now), Some(now.plus(Span::from_millis(1))));
+    let progress = (0..DEVICES).find_map(|_| {
+        let before = controller.rows_read();
+        let lookup = controller.look_up(&state, &health, &release_id("r1"), now).unwrap();
+        assert!(controller.rows_read() - before <= 16);
+        if let Lookup::Found(progress) = lookup { Some(progress) } else { None }
+    });
+    assert_eq!(progress.unwrap().known, DEVICES as u64);
+}
+
+#[test]
+fn changes_during_a_scan_are_counted_once() {
+    let deadline = Some(Span::from_secs(HOUR));
+    let fixed =
+        Gate { bake: Span::from_secs(HOUR), min_sample: 5, max_failure_share: Some(share(40)), deadline, ..Gate::default() };
+    let gates = [gate(), Gate { max_failure_share: Some(share(10)), min_sample: 8, ..gate() }, fixed];
+    let mut early_failures = 0;
+    for seed in 0..6_u8 {
+        let exposure = if seed < 3 { Exposure::All } else { Exposure::Count(30) };
+        let mut runner = published(exposure, gates[usize::from(seed) % 3].clone());
+        for round in 0..15_u64 {
+            let draw = |what: &str, below: usize| {
+                Salt([seed; 16]).position(&format!("{round}/{what}")).group(below.try_into().unwrap()) as usize
+            };
+            for number in 0..5 {
+                let kind = EventKind::ALL[draw(&format!("kind {number}"), EventKind::ALL.len())];
+                runner.notes(draw(&format!("device {number}"), DEVICES + 20), "r1", kind, "");
+            }
+            runner.offer(draw("offered", DEVICES));
+            let first = draw("first", DEVICES);
+            runner.sees(first..first + 20, &[("cohort", ["stable", "other"][draw("cohort", 2)])]);
+            let _may_be_refused = runner.try_act("r1", Verb::Resume { acknowledge: true }, Some("because"));
+            runner.at(round * 600);
+        }
+        let has_ended = (0..DEVICES).any(|_| runner.due().is_empty() && !is_scanning(&runner));
+        assert!(has_ended, "seed {seed}");
+        early_failures += runner.sliced.early_failures;
+    }
+    assert!(early_failures > 0);
+}

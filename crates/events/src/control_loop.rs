@@ -35,9 +35,7 @@ pub(crate) async fn run(service: Arc<Events>) {
             Next::After { delay, computed_for } => {
                 backoff.reset();
                 let ended_at = Instant::now();
-                // Changes during this sleep stay pending. A pass over millions of devices is slow, and must not monopolize a
-                // core.
-                tokio::time::sleep(idle_time(computed_for)).await;
+                service.rest(computed_for).await;
                 ended_at + delay
             }
             // New input does not end the backoff: it would only cause the same rejection.
@@ -127,16 +125,24 @@ impl Events {
     /// returns.
     async fn stop_failing_releases(self: &Arc<Self>) {
         'reports: loop {
-            self.records.changed().await;
+            if !self.controller.is_scanning().await {
+                self.records.changed().await;
+            }
             let Ok(Round { due, took, .. }) = self.evaluate().await else { break };
             for command in due.into_iter().filter(is_gate_failure) {
                 if self.propose_step(command).await != StepResult::Applied {
                     break 'reports;
                 }
             }
-            tokio::time::sleep(idle_time(took)).await;
+            self.rest(took).await;
         }
         std::future::pending().await
+    }
+
+    /// Keeps the controller from monopolizing a core. Changes meanwhile stay pending. A rollout that waits for a scan cuts it short.
+    async fn rest(&self, computed_for: Duration) {
+        let is_scanning = self.controller.is_scanning().await;
+        tokio::time::sleep(if is_scanning { CONTROLLER_INTERVAL_MIN } else { idle_time(computed_for) }).await;
     }
 
     async fn evaluate(self: &Arc<Self>) -> Result<Round> {

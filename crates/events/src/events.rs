@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
 use tidegate_consensus::Handle;
+use tidegate_controller::limits::SCAN_ROWS_MAX;
 use tidegate_controller::{Controller, Health};
 use tidegate_gateway::Sightings;
 use tidegate_machine::State;
@@ -118,24 +119,34 @@ impl Events {
         self.ensure_loaded().await?;
         let (service, mut shared) = (Arc::clone(self), self.controller.lock().await);
         let run = move || {
-            let published = service.replica.published()?;
-            // Taken out, so that a panic leaves a new controller and not a half-updated one.
-            let mut controller = std::mem::take(&mut *shared);
-            let faults = service.fault_count();
-            service.require_loaded()?;
-            let result = work(&mut controller, &published.state, &service.evidence(), service.replica.now());
-            // A read of the fleet store may have failed meanwhile.
-            service.require_loaded()?;
-            if service.fault_count() != faults {
-                return Err(RequestError::NotReady);
-            }
-            service.replica.published()?;
+            let (controller, result) = service.with_inputs(|state, health, now| {
+                // Taken out, so that a panic or a failed read leaves a new controller and not a half-updated one.
+                let mut controller = std::mem::take(&mut *shared);
+                controller.scan_rows_max = Some(SCAN_ROWS_MAX);
+                let result = work(&mut controller, state, health, now);
+                (controller, result)
+            })?;
             if service.replica.is_leader() {
                 *shared = controller;
             }
             Ok(result)
         };
         self.replica.blocking(name, run).await?
+    }
+
+    /// Runs `work` on the current state and evidence. Fails if either was unusable at any time during it.
+    pub(crate) fn with_inputs<T>(&self, work: impl FnOnce(&State, &Health, Timestamp) -> T) -> Result<T> {
+        let published = self.replica.published()?;
+        let faults = self.fault_count();
+        self.require_loaded()?;
+        let result = work(&published.state, &self.evidence(), self.replica.now());
+        // A read of the fleet store may have failed meanwhile.
+        self.require_loaded()?;
+        if self.fault_count() != faults {
+            return Err(RequestError::NotReady);
+        }
+        self.replica.published()?;
+        Ok(result)
     }
 
     /// Registers the metrics of erasure, discarded reports and sightings.

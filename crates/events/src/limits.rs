@@ -140,6 +140,8 @@ pub const CONTROLLER_INTERVAL_MIN: Duration = Duration::from_millis(50);
 pub const IDLE_FACTOR: u32 = 4;
 /// Maximum of that sleep, which delays the verdict on a report that arrives during it.
 pub const IDLE_MAX: Duration = Duration::from_millis(250);
+/// How long a progress request waits for the controller to count a rollout's devices. Then the status has no progress.
+pub const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Controller steps that are proposed together, so that they share a disk write. Further ones wait for them.
 pub const STEPS_IN_FLIGHT_MAX: usize = 32;
 /// Rounds in one controller pass. Due steps converge in far fewer, so it then backs off, unless events have arrived meanwhile.

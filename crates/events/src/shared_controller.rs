@@ -11,11 +11,22 @@ pub(crate) struct SharedController {
     controller: Arc<Mutex<Controller>>,
     /// Progress requests queue here first, so that the control loop waits for at most one of them.
     pub(crate) readers: Mutex<()>,
+    /// Progress requests that need a long scan take turns, so that they use one core and do not crowd the queue of `readers`.
+    scanners: Arc<Mutex<()>>,
 }
 
 impl SharedController {
     pub(crate) async fn lock(&self) -> OwnedMutexGuard<Controller> {
         Arc::clone(&self.controller).lock_owned().await
+    }
+
+    pub(crate) async fn scanner_turn(&self) -> OwnedMutexGuard<()> {
+        Arc::clone(&self.scanners).lock_owned().await
+    }
+
+    /// Whether the counters of a rollout are incomplete.
+    pub(crate) async fn is_scanning(&self) -> bool {
+        self.controller.lock().await.scanning().next().is_some()
     }
 
     /// Drops the counters, which hold on to old versions of the evidence.

@@ -32,6 +32,7 @@ mod files;
 mod prelude;
 mod records;
 mod sabotage;
+mod sha256;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 

@@ -2,11 +2,10 @@
 
 use std::path::Path;
 
-use sha2::{Digest, Sha256};
-
 use crate::fault::{Damage, Fault};
 use crate::files::OpenFile;
 use crate::limits::{SNAPSHOT_BUFFER_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
+use crate::sha256::Sha256;
 use crate::snapshot::format;
 
 /// Buffered reading from an offset on.
@@ -78,7 +77,7 @@ impl<H> RecordReader<H> {
         let rest = rest(&source.file.path, &bytes)?;
         bytes.extend_from_slice(source.take(rest)?);
         let header = decode(&source.file.path, &bytes)?;
-        Ok(Self { header, source, hash: Sha256::new_with_prefix(&bytes), count: 0, is_ended: false })
+        Ok(Self { header, source, hash: Sha256::of(&bytes), count: 0, is_ended: false })
     }
 
     /// The file's metadata.
@@ -128,8 +127,8 @@ impl<H> RecordReader<H> {
             let offset = self.source.offset - payload.len() as u64 - format::RECORD_HEAD as u64;
             return Err(Fault::damaged(&self.source.file.path, offset, Damage::Record { record }));
         }
-        self.hash.update(mark);
-        self.hash.update(crc);
+        self.hash.update(&mark);
+        self.hash.update(&crc);
         self.hash.update(&payload);
         self.count += 1;
         Ok(Some(payload))
@@ -142,7 +141,7 @@ impl<H> RecordReader<H> {
         if expected != self.count {
             return Err(self.source.damaged(Damage::Count { expected, found: self.count }));
         }
-        let found: [u8; 32] = self.hash.clone().finalize().into();
+        let found: [u8; 32] = self.hash.clone().finish();
         if found != hash || self.source.offset != self.source.len {
             return Err(self.source.damaged(Damage::Hash));
         }

@@ -8,12 +8,12 @@ mod format;
 
 use std::path::Path;
 
-use sha2::{Digest, Sha256};
 use tidegate_platform::{OpenMode, Vfs};
 
 use crate::fault::Fault;
 use crate::files::OpenFile;
 use crate::records::RecordReader;
+use crate::sha256::Sha256;
 use crate::snapshot::format as records;
 
 pub use file::BackupFile;
@@ -62,7 +62,7 @@ impl BackupEncoder {
     #[must_use]
     pub fn finish(mut self) -> Vec<u8> {
         let mut last = self.take();
-        last.extend(records::encode_trailer(self.count, &self.hash.finalize().into()));
+        last.extend(records::encode_trailer(self.count, &self.hash.finish()));
         last
     }
 }

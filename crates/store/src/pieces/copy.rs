@@ -7,13 +7,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use sha2::{Digest as _, Sha256};
 use tidegate_platform::Vfs;
 
 use super::{ContentId, PieceList, PieceStore};
 use crate::fault::Fault;
 use crate::files::Files;
 use crate::sabotage::Build;
+use crate::sha256::Sha256;
 
 impl PieceStore {
     /// Opens a store without writing to it, so the directory may be read-only. A missing directory holds no file.
@@ -35,7 +35,7 @@ impl PieceStore {
             hash.update(&bytes);
             progress(list.piece_len(number));
         }
-        Ok((ContentId(hash.finalize().into()) == file).then_some(list))
+        Ok((ContentId(hash.finish()) == file).then_some(list))
     }
 
     /// The bytes of piece `number` of a file, unverified; `None` if it is missing or has the wrong length.

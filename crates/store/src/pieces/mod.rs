@@ -17,13 +17,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use sha2::{Digest as _, Sha256};
 use tidegate_platform::{OpenMode, Vfs};
 
 use crate::fault::Fault;
 use crate::files::Files;
 use crate::limits::PIECE_LIST_BYTES_MAX;
 use crate::sabotage::Build;
+use crate::sha256::Sha256;
 
 pub use self::list::PieceList;
 
@@ -37,7 +37,7 @@ impl ContentId {
     /// Hashes `bytes`.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
-        Self(Sha256::digest(bytes).into())
+        Self(Sha256::of(bytes).finish())
     }
 
     /// Reads 64 hexadecimal digits.

@@ -1,11 +1,10 @@
 //! Writes a snapshot record by record into a temporary file; only [`Snapshots::finish`](super::Snapshots::finish) gives it its name.
 
-use sha2::{Digest, Sha256};
-
 use super::format;
 use crate::fault::Fault;
 use crate::files::{OpenFile, Temporary};
 use crate::limits::{SNAPSHOT_BUFFER_BYTES, SNAPSHOT_SYNC_BYTES};
+use crate::sha256::Sha256;
 
 /// A snapshot being built. Dropped before [`Snapshots::finish`](super::Snapshots::finish), it leaves nothing.
 #[derive(Debug)]
@@ -44,7 +43,7 @@ impl SnapshotWriter {
     /// Writes the remaining records and the trailer.
     pub(crate) fn end(mut self) -> Result<Temporary, Fault> {
         self.flush()?;
-        let hash = self.hash.clone().finalize().into();
+        let hash = self.hash.clone().finish();
         self.buffer = format::encode_trailer(self.count, &hash);
         self.write_buffer()?;
         Ok(self.temporary)

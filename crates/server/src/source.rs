@@ -187,7 +187,7 @@ struct DeviceRecords(Arc<Records>);
 
 impl DeviceStateView for DeviceRecords {
     fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
-        self.0.with_replicated(|health| health.last_sighting(product, device))?.runs
+        self.0.with_replicated(|health| health.running_release(product, device))
     }
 
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {

@@ -1,6 +1,6 @@
 //! Device state for protocols whose clients do not send it with each request.
 
-use tidegate_model::{BundleId, DeviceKey, ProductId};
+use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId};
 
 use super::Health;
 use crate::event::Sighting;
@@ -20,6 +20,12 @@ impl Health {
         })
     }
 
+    /// The release that the device runs, if it has reported one.
+    #[must_use]
+    pub fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
+        self.device(product, device)?.runs.clone()
+    }
+
     /// Whether the device's last attempt at this bundle failed and has not been cleared.
     #[must_use]
     pub fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
@@ -32,7 +38,7 @@ impl Health {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::{CohortId, ReleaseId, Timestamp};
+    use tidegate_model::{CohortId, Timestamp};
 
     use super::super::Attribution;
     use super::*;

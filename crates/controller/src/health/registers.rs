@@ -39,7 +39,8 @@ impl Health {
     /// Reads a register.
     #[must_use]
     pub fn register(&self, key: &str) -> Option<Register> {
-        let table = register_owner(key).map_or(Some(TableId::SHARED), |product| self.device_table(&product))?;
+        let owner = owner_name(key).filter(|name| ProductId::is_valid(name));
+        let table = owner.map_or(Some(TableId::SHARED), |product| Some(self.products.get(product)?.table))?;
         self.tables.registers.get(table, &key.to_owned())
     }
 

@@ -53,12 +53,15 @@ impl EventPriority {
     }
 }
 
-/// Normalizes names as an update check does, and truncates long texts. Call it before [`check`]. As in a check, the device
-/// key stays as it was sent: its bytes determine the device's position, record and token.
+/// Normalizes names as an update check does, and truncates long texts. Call it before [`check`]. As in a check, a valid
+/// device key stays as it was sent: its bytes determine the device's position, record and token.
 ///
 /// Mostly failures have a code and a log excerpt, so rejecting those would leave the gates with only successes.
 pub fn normalize(event: &mut InstallEvent) {
     event.product = plain(&event.product);
+    if !DeviceKey::is_valid(&event.device) {
+        event.device = plain(&event.device);
+    }
     for name in [&mut event.release, &mut event.bundle] {
         *name = name.as_deref().map(plain).filter(|name| !name.is_empty());
     }
@@ -172,6 +175,9 @@ mod tests {
         };
         normalize(&mut event);
         assert_eq!(event, InstallEvent { device: " gera\u{308}t ".to_owned(), ..failure() });
+        event.device = "d1\r\n".to_owned();
+        normalize(&mut event);
+        assert_eq!(event, failure(), "no device has a key with a line break");
     }
 
     #[test]

@@ -14,10 +14,12 @@ use tidegate_harness::wait;
 /// The stream that all clients write to.
 const STREAM: &str = "EVENTS";
 
-/// The output of `nats-server --version`; `None` if it is not installed.
+/// The output of `nats-server --version`; `None` if it is not installed, or too old for `sync_interval`.
 pub fn version() -> Option<String> {
     let output = Command::new("nats-server").arg("--version").output().ok()?;
-    Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    let text = String::from_utf8_lossy(&output.stdout).trim().to_owned();
+    let mut numbers = text.rsplit_once('v')?.1.split('.').map_while(|number| number.parse::<u32>().ok());
+    ((numbers.next()?, numbers.next()?) >= (2, 10)).then_some(text)
 }
 
 /// Three servers with one stream of three replicas, killed on drop.

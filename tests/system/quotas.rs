@@ -70,7 +70,7 @@ async fn large_attributes_fill_a_quota_that_exceeds_the_memory() {
             format!(r#""a{place}":"{number:08}{}""#, &noise[from..from + VALUE_BYTES])
         };
         let attributes = (0..64).map(attribute).collect::<Vec<_>>().join(",");
-        format!(r#"{{"product":"full","device":"k{number}","version":"2.0.0","attributes":{{{attributes}}}}}"#)
+        format!(r#"{{"product":"full","device":"k{number}","version":"1.0.0","attributes":{{{attributes}}}}}"#)
     };
     let sent = Cell::new(0);
     let step = async || {

@@ -48,7 +48,7 @@ pub struct Nemesis {
     /// The build to upgrade to. `None` if no upgrade is pending.
     newer: Option<Build>,
     active: BTreeMap<usize, Active>,
-    /// Started and not ready yet.
+    /// Killed or started, and not ready yet.
     starting: BTreeSet<Host>,
     /// When each node was last restarted.
     restarted: BTreeMap<Host, Instant>,
@@ -101,10 +101,12 @@ impl Nemesis {
         let began = Instant::now();
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut next = 0;
+        // The schedule stands still while a fault is injected or healed. Otherwise a slow one would cut the next ones short.
+        let (mut next, mut delay) = (0, Duration::ZERO);
         loop {
             ticks.tick().await;
-            let now = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
+            let ticked = Instant::now();
+            let now = u64::try_from((ticked - began).saturating_sub(delay).as_millis()).unwrap_or(u64::MAX);
             let is_over = began.elapsed() >= duration;
             let due: Vec<usize> = self.active.iter().filter(|(_, one)| one.is_due(now)).map(|(number, _)| *number).collect();
             for number in due {
@@ -114,6 +116,7 @@ impl Nemesis {
                 self.begin(next, steps[next]).await;
                 next += 1;
             }
+            delay += ticked.elapsed();
             self.supervise(now).await;
             if is_over && self.active.is_empty() {
                 return;

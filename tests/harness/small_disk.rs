@@ -88,9 +88,13 @@ impl SmallDisk {
 
     /// Fills all free space.
     pub fn fill(&self) {
-        use std::io::Write as _;
+        use std::io::{Seek as _, SeekFrom, Write as _};
         // A dead disk has no free space either.
         let Ok(mut file) = std::fs::File::create(self.ballast()) else { return };
+        // Writing hundreds of megabytes takes seconds. Allocating them does not.
+        let free = rustix::fs::fstatvfs(&file).map_or(0, |disk| disk.f_bavail * disk.f_frsize);
+        rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, free.saturating_sub(1 << 20)).ok();
+        file.seek(SeekFrom::End(0)).ok();
         for size in [1 << 20, 1 << 12] {
             let zeros = vec![0; size];
             while file.write_all(&zeros).is_ok() {}

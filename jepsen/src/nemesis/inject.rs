@@ -178,6 +178,7 @@ impl Nemesis {
             self.cluster.node(host).filter(|node| node.pid().is_some()).map(|node| node.kill()).is_some()
         };
         if runs {
+            self.starting.insert(host);
             let name = &self.cluster.place(host).name;
             self.recorder.note(Other::Nemesis, "killed", json!({"process": name, "fault": fault}));
         }

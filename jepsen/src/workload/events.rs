@@ -29,12 +29,14 @@ const DEVICES: u64 = 4;
 const TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum attempts per batch.
 const ATTEMPTS: usize = 5;
-/// Timeout for the edges' queues to drain and the nodes' counts to converge.
+/// Timeout for the edges' queues to shrink, and for the nodes' counts to converge.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(90);
 /// How long the count must be stable to count as converged.
 const STABLE_FOR: Duration = Duration::from_secs(4);
 /// The metric with a node's count of ingested events.
 const METRIC: &str = "tidegate_event_log_events ";
+/// The metric with the size of an edge's queue.
+const QUEUED: &str = "tidegate_edge_events_queued_bytes ";
 /// The metric of a node whose count is still incomplete.
 const LOADING: &str = "tidegate_fleet_state_loaded 0";
 
@@ -61,11 +63,28 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
         .await
 }
 
-/// A node's count of ingested events, once it has loaded its fleet state.
-async fn count(place: &Place) -> Option<u64> {
+/// The value of a metric, unless the fleet state is still loading.
+async fn metric(place: &Place, name: &str) -> Option<u64> {
     let answer = Device::new(&place.device).get("/metrics", CHECK_TIMEOUT).await.ok()?;
     let text = answer.body.as_str().filter(|text| text.lines().all(|line| line != LOADING))?;
-    text.lines().find_map(|line| line.strip_prefix(METRIC)?.trim().parse().ok())
+    text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+}
+
+/// Waits until the edges have delivered their queues, for as long as these shrink. A long run can leave minutes of work in them.
+async fn wait_for_edges(world: &World) {
+    let queued = async || {
+        let mut total = 0;
+        for edge in world.places.iter().filter(|place| place.is_edge) {
+            total += metric(edge, QUEUED).await?;
+        }
+        Some(total)
+    };
+    let mut least = u64::MAX;
+    while least > 0 {
+        let shrunk = wait::within(CONVERGENCE_TIMEOUT, || async { queued().await.filter(|bytes| *bytes < least) }).await;
+        let Some(bytes) = shrunk else { return };
+        least = bytes;
+    }
 }
 
 impl Workload for Events {
@@ -105,12 +124,13 @@ impl Workload for Events {
 
     fn finish<'a>(&'a self, world: &'a Arc<World>) -> Work<'a> {
         Box::pin(async move {
+            wait_for_edges(world).await;
             let nodes = world.running_nodes().await;
             let seen = Mutex::new((None, Instant::now()));
             wait::within(CONVERGENCE_TIMEOUT, || async {
                 let mut counts = BTreeSet::new();
                 for place in &nodes {
-                    counts.insert(count(place).await);
+                    counts.insert(metric(place, METRIC).await);
                 }
                 let mut seen = seen.lock().await;
                 let agreed = if counts.len() == 1 { counts.pop_first().flatten() } else { None };
@@ -130,7 +150,7 @@ impl Workload for Events {
                 let call = Call { f: "counted", key: None, value: Value::Null, node: Some(&place.name) };
                 caller
                     .call(call, async {
-                        match count(place).await {
+                        match metric(place, METRIC).await {
                             Some(count) => ((), Completion::Ok(json!(count))),
                             None => ((), Completion::Fail("the node reports no count".to_owned())),
                         }

@@ -179,6 +179,8 @@ async fn inactive_devices_and_finished_attempts_expire_only_with_a_retention_and
         assert_eq!([&usage["devices"], &usage["attempts"]], [devices, attempts], "{usage}");
         let status = site.json(&format!("rollout status {product}-r1")).await;
         assert_eq!(status["progress"]["stages"][0]["counts"]["succeeded"], 3, "{status}");
+        let counts = &status["progress"]["counts"];
+        assert_eq!([&counts["attempted"], &counts["succeeded"], &counts["silent"]], [3, 3, 0], "{status}");
     };
     assert_usage("pruned", 3, 3).await;
 

@@ -116,7 +116,7 @@ impl Table<'_> {
         };
         let mut attempts = health.attempts(release).peekable();
         let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
-        let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.runs.as_ref() != Some(release);
+        let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.is_offer_open;
         // Both are in key order. Older builds stored attempts without a device once they had reached their limit of devices.
         for device in Loaded::scan(catalog, health, &product.id, None) {
             while let Some((key, trial)) = attempts.next_if(|(key, _)| *key < device.key) {
@@ -131,14 +131,14 @@ impl Table<'_> {
         attempts.for_each(|(key, trial)| count(&find(&key), Some(&trial)));
     }
 
-    /// Of expired attempts and forgotten devices only the totals remain. Those without an outcome will not get one.
+    /// Of expired attempts and forgotten devices only the totals remain. Those without an outcome count as installing.
     fn add_evicted(&mut self) {
         for (stage, totals) in self.health.trials(self.release).into_iter().flat_map(|trials| trials.forgotten.iter()) {
             let counts = self.counts.entry((stage, String::new(), None)).or_default();
             counts.succeeded += totals.succeeded;
             counts.failed += totals.failed.saturating_sub(totals.rolled_back);
             counts.rolled_back += totals.rolled_back;
-            counts.silent += totals.running;
+            counts.installing += totals.running;
         }
     }
 

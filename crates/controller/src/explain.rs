@@ -8,10 +8,11 @@ use tidegate_model::{
 };
 
 use crate::device_reports::DeviceReports;
-use crate::due::Round;
+use crate::due::{Round, needs_counts};
 use crate::failure::Failure;
 use crate::gate::Verdict;
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
+use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::ledgers::Ledgers;
@@ -30,7 +31,7 @@ pub struct Progress {
     pub stage: Option<String>,
     /// Counts for the entire stage.
     pub counts: Counts,
-    /// The gate's verdict; `None` without a gate, or if it evaluates each cell.
+    /// The gate's verdict; `None` without a gate, if it evaluates each cell, or once the attempts have expired.
     pub verdict: Option<Verdict>,
     /// The cells of the stage, as they are listed.
     pub cells: Vec<CellProgress>,
@@ -93,8 +94,9 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     let round = Round::new(state, reports, now);
     let counted = counted(&round, reports, &view);
     let targets = judge::targets(&view);
+    let has_evicted = evicted(health, &view) > 0;
     let verdict_of = |domain: Option<&str>| {
-        let target = targets.iter().find(|target| target.domain == domain)?;
+        let target = targets.iter().find(|target| target.domain == domain).filter(|_| !has_evicted)?;
         Some(target.verdict(&view, &counted.of(domain), now))
     };
     let cells = cells(&view, &counted, &verdict_of);
@@ -138,8 +140,32 @@ fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_
         counted.stage.all = evidence.of(None);
         let cells = view.rollout().cells.keys();
         cells.for_each(|domain| counted.cells.entry(domain.clone()).or_default().all = evidence.of(Some(domain)));
+    } else if needs_counts(view) && evicted(reports.health, view) > 0 {
+        counted.stage.all = from_totals(reports.health, view, counted.stage.all.silent);
+        // Cells have no totals.
+        counted.cells.values_mut().for_each(|cell| cell.all = Counts::default());
     }
     counted
+}
+
+/// The number of attempts at a finished release of which only the totals remain. The ledger takes their devices for untried.
+fn evicted(health: &Health, view: &RolloutView<'_>) -> u64 {
+    let is_finished = matches!(view.rollout().state, RolloutState::Completed | RolloutState::RolledBack);
+    let trials = health.trials(&view.release().id).filter(|_| is_finished);
+    trials.map_or(0, |trials| trials.forgotten.iter().map(|(_, totals)| totals.attempted).sum())
+}
+
+/// The counts of the current stage from the stored totals. `untried` devices of the stage have no stored attempt.
+fn from_totals(health: &Health, view: &RolloutView<'_>, untried: u64) -> Counts {
+    // An adaptive gate counts the devices of all stages.
+    let is_adaptive = view.stage().is_some_and(Stage::is_adaptive);
+    let mut counts = Counts { silent: untried.saturating_sub(evicted(health, view)), ..Counts::default() };
+    for (stage, totals) in health.outcomes(&view.release().id) {
+        if stage.is_some_and(|stage| is_adaptive || stage == view.rollout().stage_index) {
+            add_totals(&mut counts, &totals);
+        }
+    }
+    counts
 }
 
 fn cells(
@@ -159,7 +185,8 @@ fn cells(
 
 fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
     // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
-    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.rows.attempts > 0);
+    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| trials.rows.attempts > 0)
+        && evicted(reports.health, view) == 0;
     let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
     let outcomes = match ledger {
         Some(ledger) => ledger.summary().by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect(),

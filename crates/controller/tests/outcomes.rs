@@ -1,10 +1,10 @@
 //! Install outcomes of the devices that were offered a release.
 
 use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Running, Succeeded};
-use tidegate_controller::{OutcomeCounts, count_outcomes};
+use tidegate_controller::{Finished, OutcomeCounts, count_outcomes};
 use tidegate_model::Gate;
 
-use crate::support::{HOUR, PUBLISH, Runner, canary, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, WITHDRAW, canary, release_id};
 
 #[test]
 fn each_device_counts_once_by_what_it_is_and_ran_before() {
@@ -42,6 +42,19 @@ fn each_device_counts_once_by_what_it_is_and_ran_before() {
     let silent = |before, silent| OutcomeCounts { silent, ..row(&untold, "", before) };
     let tried = OutcomeCounts { succeeded: 2, silent: 2, failed: 1, rolled_back: 1, ..row(&reported, "", Some("r0")) };
     assert_eq!(counts, [silent(None, 2), silent(Some("r0"), 1), tried]);
+}
+
+#[test]
+fn devices_whose_attempts_expired_count_once_and_not_as_untried() {
+    let mut runner = Runner::with(canary("r1", Gate { approvals: 1, ..Gate::default() }));
+    runner.sees(0..4, &[]).offers(0..4, &[], Some("r1"));
+    runner.reported(0..1, "r1", Succeeded).reported(1..2, "r1", Failed).reported(2..3, "r1", Installing);
+    runner.act("r1", WITHDRAW);
+    runner.health.forget(&[Finished { release: release_id("r1"), is_deleted: false }]);
+    let counts = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap().counts;
+    let sum = |of: fn(&OutcomeCounts) -> u64| counts.iter().map(of).sum::<u64>();
+    assert_eq!([sum(|of| of.succeeded), sum(|of| of.failed), sum(|of| of.installing)], [1, 1, 1]);
+    assert_eq!([sum(|of| of.offered), sum(|of| of.silent)], [1, 0]);
 }
 
 #[test]

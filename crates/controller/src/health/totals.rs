@@ -40,18 +40,22 @@ impl Totals {
     }
 
     pub(super) fn add(&mut self, stage: Option<u32>, counted: &Outcomes) {
-        let outcomes = self.0.entry(stage).or_default();
-        outcomes.attempted += counted.attempted;
-        outcomes.succeeded += counted.succeeded;
-        outcomes.failed += counted.failed;
-        outcomes.rolled_back += counted.rolled_back;
-        outcomes.running += counted.running;
+        add_totals(self.0.entry(stage).or_default(), counted);
     }
 
     /// By stage; none: devices that began when no stage was open.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<u32>, &Outcomes)> {
         self.0.iter().map(|(stage, outcomes)| (*stage, outcomes))
     }
+}
+
+/// Adds the attempts of `counted` to `outcomes`.
+pub(crate) const fn add_totals(outcomes: &mut Outcomes, counted: &Outcomes) {
+    outcomes.attempted += counted.attempted;
+    outcomes.succeeded += counted.succeeded;
+    outcomes.failed += counted.failed;
+    outcomes.rolled_back += counted.rolled_back;
+    outcomes.running += counted.running;
 }
 
 /// Adds attempts with this ending to `outcomes`.

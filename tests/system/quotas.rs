@@ -145,7 +145,7 @@ async fn hawkbit_state_fills_a_quota() {
     }
 }
 
-/// Reboot groups belong to no product, and share 64 MiB.
+/// Reboot groups belong to no product, and share 64 MiB. `default` and the groups of operators always have room.
 #[tokio::test(flavor = "multi_thread")]
 async fn reboot_groups_fill_the_shared_limit() {
     /// A group takes between 512 and 640 bytes, with a name and a holder of 256 bytes each.
@@ -174,7 +174,12 @@ async fn reboot_groups_fill_the_shared_limit() {
     site.restart().await;
     site.assert_other_works().await;
     let mut device = site.cluster.device(0);
-    assert_eq!(fleet_lock(&mut device, "pre-reboot", &group(GROUPS_MAX), &holder).await, 503);
+    let request = json!({"client_params": {"group": "db", "id": holder}});
+    let refusal = device.post("/v1/pre-reboot", &[("fleet-lock-protocol", "true")], &request, TIMEOUT).await;
+    let refusal = refusal.expect("the node is alive");
+    assert!(refusal.status == 503 && refusal.body["kind"] == "too_many_groups", "{}", refusal.body);
+    site.cluster.run(&["reboot", "slots", "db", "1"]).await;
+    assert_eq!(fleet_lock(&mut device, "pre-reboot", "db", &holder).await, 200);
     for number in (0..GROUPS_MIN).step_by(100) {
         assert_eq!(fleet_lock(&mut device, "pre-reboot", &group(number), "second").await, 409, "group {number} is still locked");
     }
@@ -266,7 +271,9 @@ impl Site {
         })
         .await;
         for action in ["pre-reboot", "steady-state"] {
-            assert_eq!(fleet_lock(&mut self.cluster.device(0), action, "web", &key).await, 200, "{action}");
+            for group in ["web", "default"] {
+                assert_eq!(fleet_lock(&mut self.cluster.device(0), action, group, &key).await, 200, "{action} in {group}");
+            }
         }
     }
 

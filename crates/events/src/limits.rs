@@ -44,7 +44,7 @@ pub const ENTRY_BYTES: usize = 128 * 1024;
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum staleness of the registers behind a response to a device. Devices poll again within seconds.
 pub const REGISTER_STALENESS_MAX: Duration = Duration::from_millis(250);
-/// Bytes of the registers that belong to no product. Beyond it, no reboot group is created.
+/// Bytes of the registers that belong to no product. Beyond it, clients can create no reboot group except `default`.
 pub const SHARED_REGISTERS_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The percentage of a product's quota from which the leader refuses its events, even if the receiving node has admitted them.
 pub const QUOTA_OVERRUN_PERCENT: u64 = 200;

@@ -8,17 +8,21 @@ use std::collections::BTreeMap;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
+use prost::Message as _;
 use tidegate_controller::health::register_owner;
 use tidegate_controller::{Event, Health, Shedding, Sighting, quota_percent};
 use tidegate_gateway::event_rules::EventPriority;
 use tidegate_machine::State;
 use tidegate_model::{ProductId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
-use tidegate_proto::storage::v1::RegisterWrite;
+use tidegate_proto::storage::v1::{RebootGroup, RegisterWrite};
 use tidegate_replica::{RequestError, Result};
 
 use crate::discard_counter;
 use crate::limits::{QUOTA_OVERRUN_PERCENT, SHARED_REGISTERS_BYTES_MAX};
+
+/// The register of the group that FleetLock clients use unless they are configured otherwise.
+const DEFAULT_REBOOT_GROUP: &str = "reboot/default";
 
 /// Counts what this node has refused, by product and kind.
 #[derive(Default)]
@@ -67,18 +71,27 @@ pub(crate) fn is_far_over_quota(state: &State, health: &Health, events: &[Instal
 }
 
 /// Refuses a write that its product has no room for. Clients name their reboot groups, so the shared registers have a limit too.
+/// Their refusal names no product.
 pub(crate) fn check_register(state: &State, health: &Health, write: &RegisterWrite, shed: &ShedCounter) -> Result<()> {
     let owner = register_owner(&write.key);
-    let is_bounded = write.expected_revision > 0 || write.key.starts_with(discard_counter::KEY_PREFIX);
     let is_admitted = match &owner {
         Some(product) => Shedding::of(state, health, product).admits_register(health, &write.key, &write.value),
-        None => is_bounded || health.shared_bytes() < SHARED_REGISTERS_BYTES_MAX,
+        None => health.shared_bytes() < SHARED_REGISTERS_BYTES_MAX || is_reserved(write),
     };
     if !is_admitted {
-        shed.count(owner.as_ref().map_or("", ProductId::as_str), "register", 1);
-        return Err(owner.map_or(RequestError::Busy, |product| RequestError::QuotaFull(product.to_string())));
+        let product = owner.as_ref().map_or("", ProductId::as_str);
+        shed.count(product, "register", 1);
+        return Err(RequestError::QuotaFull(product.to_owned()));
     }
     Ok(())
+}
+
+/// Whether a write to a shared register always has room, because clients cannot add such registers. Only operators set `slots`.
+fn is_reserved(write: &RegisterWrite) -> bool {
+    write.expected_revision > 0
+        || write.key.starts_with(discard_counter::KEY_PREFIX)
+        || write.key == DEFAULT_REBOOT_GROUP
+        || RebootGroup::decode(&write.value[..]).is_ok_and(|group| group.slots > 0)
 }
 
 /// Admits the sightings of one batch, on the leader.

@@ -6,6 +6,7 @@ mod discards;
 mod freeze;
 mod held;
 mod quota;
+mod reboots;
 mod storage;
 
 pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
@@ -14,6 +15,7 @@ pub use discards::{discards_summary, of_discards};
 pub use freeze::of_freeze;
 pub use held::of_held;
 pub use quota::{of_quota, used_percent};
+pub use reboots::of_reboot_groups;
 pub use storage::of_storage;
 
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.

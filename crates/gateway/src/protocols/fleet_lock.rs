@@ -11,6 +11,7 @@ use crate::body::Body;
 use crate::device_state::{ReadConsistency, RegisterWrite};
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, header, respond};
+use crate::source::EventLogError;
 
 /// Compare-and-set attempts per request; then 503.
 const ATTEMPTS_MAX: usize = 16;
@@ -22,6 +23,11 @@ fn refused(status: StatusCode, kind: &str, value: &str) -> Response<Body> {
 /// Grants nothing while the register is unavailable.
 pub(super) fn unavailable() -> Response<Body> {
     refused(StatusCode::SERVICE_UNAVAILABLE, "no_majority", "reboot slots are unavailable without a quorum")
+}
+
+fn too_many_groups(group: &str) -> Response<Body> {
+    let cause = format!("the limit of reboot groups is reached; an operator can add this one: tidegate reboot slots {group} 1");
+    refused(StatusCode::SERVICE_UNAVAILABLE, "too_many_groups", &cause)
 }
 
 pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
@@ -62,6 +68,14 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         match handler.checks.source().write_register(write).await {
             Ok(true) => return Ok(respond(StatusCode::OK, JSON, "{}".to_owned())),
             Ok(false) => {}
+            Err(EventLogError::QuotaFull { .. }) => return Ok(too_many_groups(&client.group)),
+            Err(EventLogError::Busy) => {
+                return Ok(refused(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    "busy",
+                    "the node is overloaded, or its disk is nearly full",
+                ));
+            }
             // The write may have succeeded. The client's retry is idempotent, so no slot leaks.
             Err(_) => return Ok(unavailable()),
         }

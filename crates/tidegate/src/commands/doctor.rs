@@ -11,7 +11,8 @@ use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
 use tidegate_model::{Hold, ObjectKind, Release, StoredBody as _};
 use tidegate_planning::diagnosis::{
-    Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_storage,
+    Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_reboot_groups,
+    of_storage,
 };
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
@@ -45,6 +46,11 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(held_rollouts(client).await);
             if status.cluster_version >= FLEET_LIMITS {
                 findings.extend(quotas(client).await);
+            }
+            // Without a quorum, this read would wait for its timeout.
+            let reachable = nodes.iter().filter(|node| node.status.is_ok()).count();
+            if reachable * 2 > nodes.len() && status.leader.is_some() && status.fleet_state_unavailable.is_empty() {
+                findings.extend(client.reboots().await.ok().and_then(|groups| of_reboot_groups(groups.len())));
             }
             true
         }

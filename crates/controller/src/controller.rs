@@ -7,6 +7,7 @@ use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
 use crate::due::{Idle, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
+use crate::grace::Outage;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::rollout_view::RolloutView;
@@ -25,6 +26,8 @@ pub struct Controller {
     cluster_version: u32,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
+    /// The latest time in which the cluster took no reports. After it, gated rollouts wait for devices to resend them.
+    pub outage: Option<Outage>,
     /// About how many rows one call may scan; `None` for all that it needs. A rollout that is still [scanning](Self::scanning) takes no
     /// step, except to record a freeze, or a failure that the remaining devices cannot refute.
     pub scan_rows_max: Option<u64>,
@@ -46,7 +49,7 @@ impl Controller {
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
     #[must_use]
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-        let mut commands = quota::holds_due(state, health, self.is_log_full);
+        let mut commands = quota::holds_due(state, health, self.is_log_full, now);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now));
@@ -138,7 +141,7 @@ impl Controller {
         let has_roster = |view: &RolloutView<'_>| view.stage().is_some_and(|stage| stage.exposure.needs_roster());
         let rollouts =
             under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
-        let stale = self.ledgers.update(catalog, health, rollouts, now, scan_rows_max);
+        let stale = self.ledgers.update(catalog, health, rollouts, self.outage, now, scan_rows_max);
         // An upgrade enables steps that were not due before.
         let is_upgraded = std::mem::replace(&mut self.cluster_version, state.settings().cluster_version) != self.cluster_version;
         self.idle.retain(if is_upgraded { &Stale::All } else { &stale }, now);

@@ -5,6 +5,7 @@ use tidegate_model::{Catalog, Exposure, Ppm, StepAction, Timestamp};
 use crate::adaptive::{self, Slots, Tests};
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
+use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::Ledgers;
@@ -81,6 +82,11 @@ impl DeviceReports<'_> {
         let ledger = self.ledgers.get(rollout.release())?;
         let slots = Slots::of(self.catalog, rollout, ledger, self.now);
         slots.iter().flat_map(Slots::edges).filter(|at| *at > self.now).chain(ledger.next_at()).min()
+    }
+
+    /// The rollout's grace period, while it runs.
+    pub(crate) fn grace(&self, rollout: &RolloutView<'_>) -> Option<Grace> {
+        Grace::of(self.catalog, rollout, self.ledgers.outage, self.now)
     }
 
     /// When a device last reported success.

@@ -127,7 +127,7 @@ impl<'a> Round<'a> {
             }
             Some(Coverage::All) | None => {}
         }
-        let is_frozen = self.freezes.stop(view.release(), self.now);
+        let is_frozen = self.is_suspended(view);
         let counted = self.open_counts(view);
         let judged = judge::step(view, &counted, self.now, is_frozen);
         if let Some(StepAction::Fail { reason, .. }) = &judged
@@ -149,6 +149,11 @@ impl<'a> Round<'a> {
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)
         };
         step.map(|step| view.command(step))
+    }
+
+    /// Whether the rollout may only fail: during a freeze, or a grace period.
+    pub(crate) fn is_suspended(&self, view: &RolloutView<'_>) -> bool {
+        self.freezes.stop(view.release(), self.now) || self.reports.grace(view).is_some()
     }
 
     /// A failure that the devices which the ledger still lacks cannot refute. No other step is taken before the ledger is complete.
@@ -173,6 +178,9 @@ impl<'a> Round<'a> {
     /// The next time at which it may progress or fail without new input.
     pub(crate) fn next_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         let mut instants: Vec<Timestamp> = self.freezes.edges(view.release(), self.now).collect();
+        if let Some(grace) = self.reports.grace(view) {
+            return instants.into_iter().chain([grace.until]).min();
+        }
         instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));
         instants
             .extend(self.reports.next_at(view).filter(|_| view.is_stage_open() || view.stage().is_some_and(Stage::is_adaptive)));
@@ -185,11 +193,12 @@ impl<'a> Round<'a> {
 
     /// Attaches the evidence to a verdict, if the cluster version supports it.
     fn with_evidence(&self, mut step: StepAction, counted: &StageCounts) -> StepAction {
+        let has_failed = matches!(step, StepAction::Fail { .. });
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
             && self.stores_evidence
             && evidence.is_empty()
         {
-            *evidence = counted.evidence();
+            *evidence = counted.evidence(has_failed);
         }
         step
     }

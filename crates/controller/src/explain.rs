@@ -10,8 +10,9 @@ use tidegate_model::{
 use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
 use crate::failure::Failure;
-use crate::gate::Verdict;
+use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
+use crate::grace::Grace;
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
@@ -83,7 +84,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
-    ledgers.update(catalog, health, std::iter::once(view), now, u64::MAX);
+    ledgers.update(catalog, health, std::iter::once(view), None, now, u64::MAX);
     progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, now }, release, now)
 }
 
@@ -95,9 +96,12 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     let counted = counted(&round, reports, &view);
     let targets = judge::targets(&view);
     let has_evicted = evicted(health, &view) > 0;
+    let grace = reports.grace(&view);
     let verdict_of = |domain: Option<&str>| {
         let target = targets.iter().find(|target| target.domain == domain).filter(|_| !has_evicted)?;
-        Some(target.verdict(&view, &counted.of(domain), now))
+        let verdict = target.verdict(&view, &counted.of(domain), now);
+        let is_postponed = grace.is_some() && matches!(verdict, Verdict::Pass | Verdict::Lacks(_));
+        Some(if is_postponed { Verdict::Unsettled } else { verdict })
     };
     let cells = cells(&view, &counted, &verdict_of);
     let next_at = round.next_at(&view).filter(|_| view.rollout().state == RolloutState::Active);
@@ -113,11 +117,11 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         new_codes: new_codes(health, &view),
         next_at,
         waits: Vec::new(),
-        held: held::held(reports, &view, &counted, round.freezes.stop(view.release(), now)),
+        held: held::held(reports, &view, &counted, round.is_suspended(&view)),
         stages: stages(reports, &view),
         crash_stats: health.crash_stats(view.release(), now),
     };
-    progress.waits = waits(&round, health, &view, &progress, &counted.stage);
+    progress.waits = waits(&round, health, &view, &progress, &counted.stage, grace);
     if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
     }
@@ -189,7 +193,11 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
         && evicted(reports.health, view) == 0;
     let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
     let outcomes = match ledger {
-        Some(ledger) => ledger.summary().by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect(),
+        Some(ledger) => {
+            let summary = ledger.summary();
+            let by_stage = if view.rollout().gate_failed { &summary.by_stage_with_strikes } else { &summary.by_stage };
+            by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect()
+        }
         None => reports.health.outcomes(&view.release().id),
     };
     let stage = |(index, stage): (u32, &Stage)| {
@@ -207,7 +215,7 @@ fn new_codes(health: &Health, view: &RolloutView<'_>) -> Vec<(String, u64)> {
 }
 
 /// Why a gate paused the rollout. Lists the new problems that are not acknowledged.
-fn pause_cause(health: &Health, view: &RolloutView<'_>) -> String {
+fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> String {
     let (rollout, id) = (view.rollout(), &view.release().id);
     match rollout.reason.as_str() {
         LATE_TROUBLE => "devices of a passed stage are failing".to_owned(),
@@ -220,18 +228,35 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>) -> String {
             let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
         }
-        _ => "its gate failed".to_owned(),
+        _ => failed_limit(view, counts)
+            .map_or_else(|| "its gate failed".to_owned(), |failure| format!("its gate failed ({})", Verdict::Fail(failure))),
     }
 }
 
-fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
+/// The limit that a failed gate exceeds. It is not stored, so later reports may have refuted it.
+fn failed_limit(view: &RolloutView<'_>, counts: &GateCounts) -> Option<Failure> {
+    // The stored evidence includes strikes, which the fixed limits do not count.
+    counts.adaptive.failure.or(match gate::verdict(view.stage()?.gate.as_ref()?, counts, BakeState::Open, 0) {
+        Verdict::Fail(failure) => Some(failure),
+        Verdict::Unsettled | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => None,
+    })
+}
+
+fn waits(
+    round: &Round<'_>,
+    health: &Health,
+    view: &RolloutView<'_>,
+    progress: &Progress,
+    counts: &GateCounts,
+    grace: Option<Grace>,
+) -> Vec<String> {
     let rollout = view.rollout();
     match rollout.state {
         RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
         RolloutState::Paused if rollout.gate_failed => {
             return vec![format!(
                 "paused, because {}: withdraw it, or resume with acknowledge and a reason",
-                pause_cause(health, view)
+                pause_cause(health, view, counts)
             )];
         }
         RolloutState::Paused => return vec!["paused: it waits for resume".to_owned()],
@@ -249,6 +274,12 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
         return vec![format!("capacity: {}", held.message)];
     } else if round.freezes.stop(view.release(), round.now) {
         waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
+    }
+    if let Some(Grace { until, .. }) = grace {
+        waits.push(format!(
+            "reports may have been refused: it waits until {until} for devices to resend them. Reported failures still stop it"
+        ));
+        return waits;
     }
     let Some(stage) = view.stage() else { return waits };
     if !view.is_stage_open() {

@@ -17,6 +17,8 @@ pub(crate) struct GateCounts {
     pub(crate) all: Counts,
     /// Towards settling and pass: devices of the stage that began in it.
     pub(crate) own: Counts,
+    /// Under an adaptive gate, `all` with devices on a strike as failed.
+    pub(crate) with_strikes: Option<Counts>,
     /// Failures that are due to a missed deadline.
     pub(crate) overdue: u64,
     /// Devices without an outcome that reported progress recently. Failures are reported sooner than successes, so these count
@@ -40,6 +42,13 @@ pub(crate) struct GateCounts {
     pub(crate) is_growing: bool,
     /// What the tests of an adaptive gate say.
     pub(crate) adaptive: Assessment,
+}
+
+impl GateCounts {
+    /// The outcomes on which a failure rests.
+    pub(crate) fn against(&self) -> Counts {
+        self.with_strikes.map_or(self.all, |counts| Counts { silent: self.all.silent, ..counts })
+    }
 }
 
 /// The current state of a group of devices.
@@ -90,10 +99,11 @@ impl StageCounts {
         }
     }
 
-    /// The evidence to store with a verdict.
-    pub(crate) fn evidence(&self) -> Evidence {
-        let cells = self.cells.iter().map(|(domain, counts)| (domain.clone(), counts.all));
-        Evidence { stage: self.stage.all, cells: cells.filter(|(_, counted)| *counted != Counts::default()).collect() }
+    /// The evidence to store with a verdict. Strikes can fail an adaptive gate, so a failure includes them.
+    pub(crate) fn evidence(&self, has_failed: bool) -> Evidence {
+        let of = |counts: &GateCounts| if has_failed { counts.against() } else { counts.all };
+        let cells = self.cells.iter().map(|(domain, counts)| (domain.clone(), of(counts)));
+        Evidence { stage: of(&self.stage), cells: cells.filter(|(_, counted)| *counted != Counts::default()).collect() }
     }
 
     /// Counts a new problem once for the stage and once per reporting cell.

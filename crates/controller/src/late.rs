@@ -31,8 +31,12 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
         ..Outcomes::default()
     };
     // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
-    let of_adaptive =
-        counted.stage.adaptive.failure.filter(|_| view.rollout().stage_state == StageState::Passed).map(|_| counted.stage.all);
+    let of_adaptive = counted
+        .stage
+        .adaptive
+        .failure
+        .filter(|_| view.rollout().stage_state == StageState::Passed)
+        .map(|_| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
     let evidence = Evidence { stage, ..Evidence::default() };
     Some(StepAction::Fail { domain: None, reason: LATE_TROUBLE.to_owned(), evidence })

@@ -51,6 +51,8 @@ pub(crate) struct Summary {
     pub(crate) population: Population,
     /// Their outcomes, by the stage in which each began.
     pub(crate) by_stage: BTreeMap<u32, Counts>,
+    /// The same, with devices on a strike as failed.
+    pub(crate) by_stage_with_strikes: BTreeMap<u32, Counts>,
     /// The population of each cell.
     pub(crate) cell_populations: BTreeMap<String, Population>,
     /// Devices that may be on the roster, whether or not they are.
@@ -83,9 +85,15 @@ struct Entries {
 }
 
 impl Ledger {
-    pub(crate) fn new(rules: Rules, now: Timestamp) -> Self {
-        let entries =
-            Entries { now, current: BTreeMap::new(), scheduled: BTreeMap::new(), wakeups: BTreeMap::new(), latest_past: None };
+    /// Deadlines apply up to `as_of`; leases begin at `now`.
+    pub(crate) fn new(rules: Rules, as_of: Timestamp, now: Timestamp) -> Self {
+        let entries = Entries {
+            now: as_of,
+            current: BTreeMap::new(),
+            scheduled: BTreeMap::new(),
+            wakeups: BTreeMap::new(),
+            latest_past: None,
+        };
         Self {
             rules,
             labels: Labels::default(),
@@ -111,8 +119,9 @@ impl Ledger {
         self.candidates.needs_refill()
     }
 
-    /// Starts an update at `now`.
-    pub(crate) fn begin(&mut self, now: Timestamp) {
+    /// Starts an update at `now`, which will advance to `as_of`.
+    pub(crate) fn begin(&mut self, as_of: Timestamp, now: Timestamp) {
+        self.entries.now = self.entries.now.min(as_of);
         self.leases.now = now;
     }
 

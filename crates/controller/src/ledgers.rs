@@ -15,6 +15,7 @@ use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
 use crate::diff::{changed_keys, changed_members};
 use crate::fleet::Fleet;
+use crate::grace::{Grace, Outage};
 use crate::health::Health;
 use crate::health::tables::{Changes, TableId};
 use crate::ledger::{Change, Ledger, Rules};
@@ -26,6 +27,7 @@ use crate::stale::Stale;
 pub(crate) struct Ledgers {
     catalog: Catalog,
     health: Health,
+    pub(crate) outage: Option<Outage>,
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
     /// Device rows read so far.
     pub(crate) rows_read: u64,
@@ -80,6 +82,7 @@ impl Ledgers {
         catalog: &Catalog,
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
+        outage: Option<Outage>,
         now: Timestamp,
         scan_rows_max: u64,
     ) -> Stale {
@@ -105,13 +108,14 @@ impl Ledgers {
                 let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
+                let as_of = Grace::of(catalog, &view, outage, now).map_or(now, |grace| grace.since.min(now));
                 if let Some(mut tracked) =
-                    before.remove(id).filter(|tracked| has_same_table && tracked.is_usable_at(now) && has_same_rules(tracked))
+                    before.remove(id).filter(|tracked| has_same_table && tracked.is_usable_at(as_of) && has_same_rules(tracked))
                 {
-                    tracked.ledger.begin(now);
+                    tracked.begin(as_of, now);
                     kept.insert(id.clone(), tracked);
                 } else if let Some(rules) = rules() {
-                    built.insert(id.clone(), Tracked::new(rules, now));
+                    built.insert(id.clone(), Tracked::new(rules, as_of, now));
                 }
             }
             if let Some((old, changes)) = old.filter(|_| !kept.is_empty()) {
@@ -122,15 +126,16 @@ impl Ledgers {
             self.by_product.insert(product.clone(), kept);
         }
         (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
+        self.outage = outage;
         if scan_rows_max > 0 {
             self.scan(Budget(scan_rows_max));
         }
         for (id, tracked) in self.by_product.values_mut().flatten() {
-            if tracked.ledger.advance(now) {
+            if tracked.ledger.advance(tracked.as_of) {
                 stale.insert(id);
             }
         }
-        stale
+        if outage == previous.outage { stale } else { Stale::All }
     }
 
     fn scan(&mut self, mut budget: Budget) {

@@ -108,6 +108,14 @@ pub const STALL_FALSE_ALARMS: f64 = 0.05;
 pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
 /// The percentage of its quota below which a product's rollouts continue.
 pub const QUOTA_RESUME_PERCENT: u64 = 85;
+/// A shorter outage gets no grace period: nodes retry a report for this long, which covers a change of leader.
+pub const OUTAGE_MIN: Span = Span::from_secs(5);
+/// The grace period is this multiple of the outage, because the agent doubles its backoff.
+pub const GRACE_PER_OUTAGE: u64 = 2;
+/// The longest grace period. Devices that resend later may miss their deadline.
+pub const GRACE_MAX: Span = Span::from_secs(5 * 60);
+/// How long a refused report takes to return: the agent's first backoff of up to 30 s, which exceeds `Retry-After`, and its delivery.
+pub const RESEND_DELAY_MAX: Span = Span::from_secs(35);
 /// A product with at most this many devices has its outcomes counted by a scan, with exact times.
 pub const TALLY_EXACT_DEVICES_MAX: u64 = 10_000;
 /// In a larger one, a device that misses its deadline is reported as silent up to this much later.

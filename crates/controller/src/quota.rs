@@ -9,10 +9,14 @@ use tidegate_model::{
 
 use crate::event::{Event, EventKind};
 use crate::health::{Attribution, Health};
-use crate::limits::{HOLDS_MAX, QUOTA_RESUME_PERCENT};
+use crate::limits::{HOLDS_MAX, QUOTA_RESUME_PERCENT, RESEND_DELAY_MAX};
 use crate::rollout_view::RolloutView;
 
 const HOLD_PREFIX: &str = "fleet-full";
+/// The reason of a hold that ended while outcomes were missing. It is stored, and compared by [`awaits_resends_since`].
+const AWAITS_RESENDS: &str = "device reports were refused, so the gate allows time to resend them";
+/// The reason of any other ended hold.
+const EXTENDS_DEADLINE: &str = "device reports were refused, so the deadline of this stage is extended";
 
 tidegate_model::named_enum! {
     /// What a product refuses. Each level includes the previous ones.
@@ -100,24 +104,35 @@ pub(crate) fn silence_limit(catalog: &Catalog, release: &Release, deadline: Span
     (hold.body.until.is_some() && release.rollout.frozen_since.is_none()).then(|| deadline.plus(release.rollout.stage_paused))
 }
 
+/// When the rollout's hold was lifted in its current stage, if devices may have had reports to resend.
+pub(crate) fn awaits_resends_since(catalog: &Catalog, release: &Release) -> Option<Timestamp> {
+    // Spares the hash of the id in the usual case.
+    own_holds(catalog).next()?;
+    let hold = &catalog.holds().get(&hold_id(&release.id))?.body;
+    hold.until.filter(|until| hold.reason == AWAITS_RESENDS && release.rollout.stage_opened_at.is_some_and(|at| at <= *until))
+}
+
+fn own_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
+    let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
+    catalog.holds().range(first..).take_while(|(id, _)| is_quota_hold(id)).map(|(_, stored)| &stored.body)
+}
+
 /// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is
 /// limited to the release, so every released node, edge and SDK obeys it. A rollout without a gate, such as an urgent fix, continues.
-pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Vec<Command> {
+pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
     let is_above = |product: &ProductId, percent| is_log_full || quota_percent(state, health, product) >= percent;
     let needs_hold = |id: &ReleaseId, percent| {
         catalog.releases().get(id).is_some_and(|stored| {
             matches!(stored.body.rollout.state, RolloutState::Active | RolloutState::Paused)
                 && is_above(&stored.body.product, percent)
-                && RolloutView::of(catalog, stored).policy.stages.iter().any(|stage| stage.gate.is_some())
+                && RolloutView::of(catalog, stored).has_gate()
         })
     };
-    let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
-    let own = catalog.holds().range(first..).take_while(|(id, _)| is_quota_hold(id));
-    let ended = own.map(|(_, stored)| &stored.body).filter(|hold| {
+    let ended = own_holds(catalog).filter(|hold| {
         hold.release.as_ref().is_some_and(|release| hold_id(release) == hold.id && !needs_hold(release, QUOTA_RESUME_PERCENT))
     });
-    let mut commands: Vec<Command> = ended.filter_map(|hold| lift(state, hold)).collect();
+    let mut commands: Vec<Command> = ended.filter_map(|hold| lift(catalog, health, hold, now)).collect();
     if catalog.products().keys().any(|product| is_above(product, SHED_REPORTS_PERCENT)) {
         let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && held(catalog, id).is_none();
         let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
@@ -127,23 +142,33 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool) -> Ve
     commands
 }
 
-/// Lifts a hold. If it has suspended a deadline, it stays as an ended hold for the rest of the stage, because [`silence_limit`] needs it.
-fn lift(state: &State, hold: &Hold) -> Option<Command> {
-    let catalog = state.catalog();
-    let extends_deadline = hold.release.as_ref().and_then(|id| catalog.releases().get(id)).is_some_and(|stored| {
-        let rollout = &stored.body.rollout;
-        let has_stood_still = rollout.frozen_since.is_some() || rollout.stage_paused > Span::ZERO;
-        (rollout.state == RolloutState::Paused || (rollout.state == RolloutState::Active && has_stood_still))
-            && RolloutView::of(catalog, stored).stage().and_then(|stage| stage.gate.as_ref()?.deadline).is_some()
-    });
-    if !extends_deadline {
-        return Some(Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None }));
+/// Lifts a hold. It stays as an ended hold while [`awaits_resends_since`] or [`silence_limit`] needs it.
+fn lift(catalog: &Catalog, health: &Health, hold: &Hold, now: Timestamp) -> Option<Command> {
+    let delete = || Some(Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None }));
+    let Some(stored) = hold.release.as_ref().and_then(|id| catalog.releases().get(id)) else { return delete() };
+    let (release, rollout) = (&stored.body, &stored.body.rollout);
+    let is_active = rollout.state == RolloutState::Active;
+    let has_stood_still = rollout.frozen_since.is_some() || rollout.stage_paused > Span::ZERO;
+    let extends_deadline = (rollout.state == RolloutState::Paused || (is_active && has_stood_still))
+        && RolloutView::of(catalog, stored).stage().and_then(|stage| stage.gate.as_ref()?.deadline).is_some();
+    let awaits_resends = match hold.until {
+        None => lacks_outcomes(health, release),
+        Some(_) => awaits_resends_since(catalog, release).is_some_and(|since| now < since.plus(RESEND_DELAY_MAX)),
+    };
+    if !(extends_deadline || (is_active && awaits_resends)) {
+        return delete();
     }
     hold.until.is_none().then(|| {
-        let reason = "device reports were refused, so the deadline of this stage is extended".to_owned();
-        let spec = HoldSpec { until: Some(state.log_time()), reason, ..hold.wanted() };
+        let reason = if awaits_resends { AWAITS_RESENDS } else { EXTENDS_DEADLINE }.to_owned();
+        let spec = HoldSpec { until: Some(now), reason, ..hold.wanted() };
         Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
     })
+}
+
+/// Whether a device was offered the release or is installing it. Refusals are not replicated, so this stands for them.
+fn lacks_outcomes(health: &Health, release: &Release) -> bool {
+    health.offers(&release.product, &release.id).is_some_and(|offers| offers.iter().any(|(_, devices)| devices > 0))
+        || health.outcomes(&release.id).values().any(|outcomes| outcomes.running > 0)
 }
 
 fn hold(release: &Release, is_log_full: bool) -> Document {

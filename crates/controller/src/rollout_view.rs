@@ -57,6 +57,11 @@ impl<'a> RolloutView<'a> {
         self.rollout().stage_opened_at.map(|at| at.plus(self.rollout().stage_paused))
     }
 
+    /// Whether any of its stages has a gate.
+    pub(crate) fn has_gate(&self) -> bool {
+        self.policy.stages.iter().any(|stage| stage.gate.is_some())
+    }
+
     /// True if there is no stage after this one.
     pub(crate) fn is_in_last_stage(&self) -> bool {
         self.index().saturating_add(1) >= self.policy.stages.len()

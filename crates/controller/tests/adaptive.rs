@@ -247,3 +247,12 @@ fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
     let counts = &outcomes.counts[0];
     assert_eq!((counts.succeeded, counts.failed, counts.silent), (2, 2, 3));
 }
+
+#[test]
+fn a_gate_that_fails_on_strikes_shows_them_as_failures() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
+    take(&mut runner, 0..10, &[Failed]);
+    let progress = runner.expect("r1", PAUSED).explain("r1");
+    assert_eq!([progress.counts.failed, progress.stages[0].outcomes.failed, progress.counts.running], [10, 10, 0]);
+    assert!(progress.waits[0].contains("(too many devices fail their first attempt or crash)"), "{:?}", progress.waits);
+}

@@ -6,6 +6,7 @@ mod domains;
 mod evidence;
 mod fixed_point;
 mod gates;
+mod grace;
 mod held;
 mod incremental;
 mod inference;

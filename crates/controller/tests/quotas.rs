@@ -15,7 +15,7 @@ fn set_limits(runner: &mut Runner, overrides: FleetLimitOverrides) {
 }
 
 /// Sets the quota so that the product uses this much of it.
-fn fill(runner: &mut Runner, percent: u64) -> Shedding {
+pub fn fill(runner: &mut Runner, percent: u64) -> Shedding {
     let quota_bytes = Some(runner.health.usage(&os()).bytes * 100 / percent);
     set_limits(runner, FleetLimitOverrides { quota_bytes, ..FleetLimitOverrides::default() });
     Shedding::of(&runner.state, &runner.health, &os())

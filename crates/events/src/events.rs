@@ -23,6 +23,7 @@ use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
 use crate::fleet_store::DiskUsage;
 use crate::limits::REGISTER_STALENESS_MAX;
+use crate::outages::Outages;
 use crate::records::Records;
 use crate::registers;
 use crate::shared_controller::SharedController;
@@ -43,6 +44,7 @@ pub struct Events {
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
     pub(crate) shed: ShedCounter,
+    pub(crate) outages: Outages,
     pub(crate) controller: SharedController,
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,
@@ -123,6 +125,7 @@ impl Events {
                 // Taken out, so that a panic or a failed read leaves a new controller and not a half-updated one.
                 let mut controller = std::mem::take(&mut *shared);
                 controller.scan_rows_max = Some(SCAN_ROWS_MAX);
+                controller.outage = service.latest_outage(now);
                 let result = work(&mut controller, state, health, now);
                 (controller, result)
             })?;

@@ -158,5 +158,9 @@ pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
+/// Interval between checks whether the event log takes reports.
+pub const OUTAGE_PROBE_INTERVAL: Duration = Duration::from_millis(500);
+/// It does if its proof of freshness is at most this old. With an older one, the check requests a probe.
+pub const OUTAGE_PROOF_AGE_MAX: Duration = Duration::from_millis(1_500);
 /// Interval between checks for a changed quota or a full disk.
 pub const CAPACITY_INTERVAL: Duration = Duration::from_secs(1);

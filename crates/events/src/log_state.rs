@@ -17,4 +17,6 @@ pub(crate) struct LogState {
     pub(crate) erasures: Erasures,
     /// The greatest time at which an applied entry was proposed.
     pub(crate) log_time: Timestamp,
+    /// The times of the two entries around the latest gap that may have been an outage. Snapshots omit it.
+    pub(crate) gap: Option<(Timestamp, Timestamp)>,
 }

@@ -72,6 +72,12 @@ impl Records {
         read(Registers(&self.current().health))
     }
 
+    /// The time of the last entry or, if a gap between entries has ended since `started_at`, when that gap began.
+    pub(crate) fn quiet_since(&self, started_at: Timestamp) -> Timestamp {
+        let state = self.current();
+        state.gap.filter(|(_, ended_at)| *ended_at >= started_at).map_or(state.log_time, |(began_at, _)| began_at)
+    }
+
     fn current(&self) -> Arc<LogState> {
         Arc::clone(&lock(&self.current))
     }

@@ -21,7 +21,7 @@ use crate::loader::Loader;
 use crate::records::Records;
 use crate::state::Growth;
 use crate::{
-    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members,
+    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, outages,
     peer_requests, propose, retention, scrub, usage,
 };
 
@@ -101,6 +101,7 @@ impl EventsBuilder {
             archive,
             fleet_usage,
             sightings,
+            outages: outages::Outages::new(replica.now()),
             replica,
             discards,
             shed: Default::default(),
@@ -121,6 +122,7 @@ impl EventsBuilder {
         tasks.spawn("event indexing", indexing::run(handle()));
         tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
         tasks.spawn("fleet capacity", usage::watch_capacity(handle()));
+        tasks.spawn("event log outages", outages::watch(handle()));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));

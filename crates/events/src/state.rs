@@ -163,6 +163,9 @@ impl LogState {
     /// No limit is checked here: the nodes that admit and propose a report have done that.
     fn execute(&mut self, index: u64, entry: Entry) -> Executed {
         let Entry { at, events, sightings, clearances, finished, webhooks, registers, removals } = entry;
+        if at.since(self.log_time) >= tidegate_controller::limits::OUTAGE_MIN {
+            self.gap = Some((self.log_time, at));
+        }
         // Log time is monotonic across leaders.
         self.log_time = self.log_time.max(at);
         let (at, health) = (self.log_time, &mut self.health);

@@ -211,4 +211,9 @@ impl Standing {
             Self::Waiting | Self::Deferred | Self::InProgress | Self::Stalled { .. } | Self::Lost { .. } | Self::Retrying => None,
         }
     }
+
+    /// The same, if a strike counts as a failure.
+    pub(crate) const fn ending_with_strikes(self) -> Option<Ending> {
+        if matches!(self, Self::Retrying | Self::Crashed) { Some(Ending::Failed) } else { self.ending() }
+    }
 }

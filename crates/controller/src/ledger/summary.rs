@@ -45,6 +45,11 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             Entry::Standing { group, model, scope, began_in, standing, site_hour } => {
                 let tried = devices * u64::from(!matches!(standing, Standing::Waiting | Standing::Deferred));
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
+                add_outcomes(
+                    sums.summary.by_stage_with_strikes.entry(began_in).or_default(),
+                    standing.ending_with_strikes(),
+                    tried,
+                );
                 sums.standing(
                     group,
                     model.map_or("", |model| labels.text(model)),
@@ -114,6 +119,9 @@ impl Sums<'_> {
         if is_untried {
             return;
         }
+        self.each_target(group, |counts| {
+            add_outcomes(counts.with_strikes.get_or_insert_default(), standing.ending_with_strikes(), devices);
+        });
         let (is_overdue, is_new_failure) = (standing == Standing::Silent, standing != Standing::Acknowledged);
         self.attempt(Attempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
         if ending.is_none() {

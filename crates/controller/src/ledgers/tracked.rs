@@ -40,12 +40,20 @@ pub(super) struct Tracked {
     pub(super) attempts: Cursor,
     /// Counted devices that run the release, or have an open offer of it.
     pub(super) exposed: u64,
+    /// The time up to which the ledger applies deadlines. It stands still during a grace period.
+    pub(super) as_of: Timestamp,
 }
 
 impl Tracked {
-    pub(super) fn new(rules: Rules, now: Timestamp) -> Self {
-        let (ledger, start) = (Box::new(Ledger::new(rules, now)), Cursor::At(min_key()));
-        Self { ledger, outsiders: BTreeSet::new(), devices: start.clone(), attempts: start, exposed: 0 }
+    pub(super) fn new(rules: Rules, as_of: Timestamp, now: Timestamp) -> Self {
+        let (ledger, start) = (Box::new(Ledger::new(rules, as_of, now)), Cursor::At(min_key()));
+        Self { ledger, outsiders: BTreeSet::new(), devices: start.clone(), attempts: start, exposed: 0, as_of }
+    }
+
+    /// Starts an update at `now`.
+    pub(super) fn begin(&mut self, as_of: Timestamp, now: Timestamp) {
+        self.as_of = as_of;
+        self.ledger.begin(as_of, now);
     }
 
     pub(super) fn is_complete(&self) -> bool {

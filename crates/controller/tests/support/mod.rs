@@ -217,7 +217,7 @@ impl Runner {
         }
         let (state, health, now) = (&self.state, &self.health, self.now);
         let mut new = Controller::default();
-        new.is_log_full = self.controller.is_log_full;
+        (new.is_log_full, new.outage) = (self.controller.is_log_full, self.controller.outage);
         let commands = self.controller.due(state, health, now);
         // A new controller starts the leases of slots again, so only the counts can be compared.
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(Stage::reassigns_slots));

@@ -28,7 +28,7 @@ impl Sliced {
         inputs: (&State, &Health, Timestamp),
     ) {
         let (state, health, now) = inputs;
-        self.controller.is_log_full = complete.is_log_full;
+        (self.controller.is_log_full, self.controller.outage) = (complete.is_log_full, complete.outage);
         let commands = self.controller.due(state, health, now);
         let scanning: Vec<ReleaseId> = self.controller.scanning().cloned().collect();
         for command in &commands {

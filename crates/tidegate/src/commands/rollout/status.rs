@@ -180,11 +180,15 @@ fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
         let counts = counts.unwrap_or_default();
         let verdict = if verdict.is_empty() { String::new() } else { format!("; gate: {verdict}") };
         format!(
-            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} silent{verdict}",
+            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} not started{verdict}",
             counts.attempted, counts.succeeded, counts.failed, counts.rolled_back, counts.running, counts.silent
         )
     };
-    let mut out = vec![line("devices", &progress.counts, &progress.verdict)];
+    // A finished stage without a gate is not counted, and its zeros would contradict the bars.
+    let is_uncounted = progress.counts.unwrap_or_default() == RolloutCounts::default()
+        && progress.verdict.is_empty()
+        && progress.stages.iter().any(|stage| stage.counts.is_some_and(|counts| counts.attempted > 0));
+    let mut out = Vec::from_iter((!is_uncounted).then(|| line("devices", &progress.counts, &progress.verdict)));
     for cell in &progress.cells {
         out.push(line(&format!("cell {} {}", cell.domain, cell.state), &cell.counts, &cell.verdict));
     }

@@ -1,0 +1,83 @@
+//! After the cluster took no reports, rollouts wait for devices to resend them.
+
+use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_controller::Outage;
+use tidegate_model::{Gate, Span};
+
+use crate::adaptive::{built_in, take, with_fleet};
+use crate::quotas::fill;
+use crate::support::{HOUR, Runner, after, canary, release_id};
+
+const RUNNING: &str = "Active canary RUNNING";
+const PAUSED: &str = "Paused canary - GATE_FAILED";
+
+/// Two devices that are installing, under a gate that fails if one of them is silent for an hour.
+fn installing() -> Runner {
+    let gate = Gate { deadline: Some(Span::from_secs(HOUR)), max_failures: Some(1), min_sample: 10, ..Gate::default() };
+    let mut runner = with_fleet(canary("r1", gate), 20);
+    runner.reported(0..2, "r1", Installing);
+    runner
+}
+
+/// No controller runs between these times.
+fn outage(runner: &mut Runner, from: u64, to: u64) -> &mut Runner {
+    runner.at(from).now = after(to);
+    let previous = runner.controller.outage;
+    runner.controller.outage = Outage::ending(after(to), Span::from_secs(to - from)).map(|outage| outage.after(previous));
+    runner.settle();
+    runner
+}
+
+#[test]
+fn a_deadline_that_ends_in_an_outage_waits_for_twice_its_length_within_a_limit() {
+    for (length, grace) in [(20, 40), (HOUR, 300)] {
+        let (mut runner, end) = (installing(), HOUR - 10 + length);
+        outage(&mut runner, HOUR - 10, end).at(end + grace - 1).expect("r1", RUNNING);
+        let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r1"), runner.now).unwrap();
+        assert_eq!(progress.counts.failed, 0);
+        assert!(progress.waits[0].contains(&format!("until {}", after(end + grace))), "{:?}", progress.waits);
+        runner.clone().reported(0..2, "r1", Succeeded).at(end + HOUR).expect("r1", RUNNING);
+        runner.at(end + grace).expect("r1", PAUSED);
+    }
+}
+
+#[test]
+fn a_reported_failure_does_not_wait() {
+    outage(&mut installing(), 10, 100).reported(0..1, "r1", Failed).expect("r1", PAUSED);
+}
+
+#[test]
+fn a_leader_change_delays_nothing() {
+    outage(&mut installing(), HOUR - 1, HOUR + 1).expect("r1", PAUSED);
+}
+
+#[test]
+fn a_flapping_cluster_postpones_a_deadline_only_for_a_time() {
+    let mut runner = installing();
+    for (round, from) in (HOUR - 5..HOUR + 400).step_by(15).enumerate() {
+        outage(&mut runner, from, from + 10);
+        if round == 10 {
+            runner.expect("r1", RUNNING);
+        }
+    }
+    runner.expect("r1", PAUSED);
+}
+
+#[test]
+fn a_roster_grows_only_after_refused_reports_could_be_resent() {
+    let mut runner = Runner::with(built_in());
+    // Large enough for the smallest quota.
+    runner.sees(0..100, &[("note", &"x".repeat(1_000))]);
+    let canaries = Vec::from_iter(take(&mut runner, 0..100, &[Installing]));
+    canaries[4..].iter().for_each(|device| _ = runner.notes(*device, "r1", Succeeded, ""));
+    fill(&mut runner, 100);
+    // After the soak, and before the other four stall, which would stop the growth anyway.
+    let lifted = HOUR + HOUR / 2;
+    fill(runner.at(lifted), 10);
+    let progress = runner.at(lifted + 34).explain("r1");
+    assert_eq!((progress.admitted, progress.held), (10, None));
+    assert!(runner.clone().at(lifted + 35).explain("r1").admitted > 10);
+    canaries[..4].iter().for_each(|device| _ = runner.notes(*device, "r1", RolledBackLocally, ""));
+    runner.settle();
+    assert_eq!(runner.expect("r1", PAUSED).explain("r1").admitted, 10);
+}

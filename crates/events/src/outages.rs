@@ -1,0 +1,63 @@
+//! Finds out when the event log took no reports. Every node does, because any of them may lead the controller next.
+
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use tidegate_controller::Outage;
+use tidegate_model::{Span, Timestamp};
+use tidegate_platform::BootTime;
+
+use crate::events::Events;
+use crate::limits::{OUTAGE_PROBE_INTERVAL, OUTAGE_PROOF_AGE_MAX};
+
+/// What this node has observed since it started.
+pub(crate) struct Outages {
+    started_at: Timestamp,
+    observed: Mutex<Observed>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Observed {
+    /// When the event log last had a majority, and this node had its entries.
+    available_at: Option<BootTime>,
+    ended: Option<Outage>,
+}
+
+impl Outages {
+    pub(crate) fn new(started_at: Timestamp) -> Self {
+        Self { started_at, observed: Mutex::default() }
+    }
+
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.observed.lock().expect("no panic happens under this lock")
+    }
+}
+
+pub(crate) async fn watch(service: Arc<Events>) {
+    loop {
+        let freshness = service.log.freshness().into_owned();
+        if !service.uses_log() || (service.is_loaded() && freshness.ensure_fresh(OUTAGE_PROOF_AGE_MAX).await.is_ok()) {
+            let ended = service.latest_outage(service.replica.now());
+            let observed = Observed { available_at: Some(service.replica.platform.clock.boot()), ended };
+            if std::mem::replace(&mut *service.outages.observed(), observed).ended != ended {
+                service.records.notify_changed();
+            }
+        }
+        tokio::time::sleep(OUTAGE_PROBE_INTERVAL).await;
+    }
+}
+
+impl Events {
+    /// The latest outage. One that still lasts ends at `now`, so the controller need not wait for [`watch`].
+    pub(crate) fn latest_outage(&self, now: Timestamp) -> Option<Outage> {
+        if !self.uses_log() {
+            return None;
+        }
+        let Observed { available_at, ended } = *self.outages.observed();
+        let length = available_at.map_or_else(
+            // Only the log tells what happened before the start, and it cannot tell an idle cluster from a stopped one.
+            || now.since(self.records.quiet_since(self.outages.started_at)),
+            |at| Span::from_millis(self.replica.platform.clock.boot().since(at).as_millis().try_into().unwrap_or(u64::MAX)),
+        );
+        Outage::ending(now, length).map(|outage| outage.after(ended)).or(ended)
+    }
+}

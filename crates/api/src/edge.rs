@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
+use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop, with_full_quota};
 use tidegate_eligibility::Stamp;
 use tidegate_events::Events;
 use tidegate_gateway::{DeviceToken, Gateway};
@@ -100,7 +100,10 @@ impl Origin for EdgeOrigin {
         let mut tokens: Vec<DeviceToken> = authorizations.iter().map(|authorization| DeviceToken::new(authorization)).collect();
         // Older edges forward no tokens.
         tokens.resize(events.len(), DeviceToken::default());
-        self.events.record_device_events(events, |index| &tokens[index]).await.map_err(to_status)
+        self.events.record_device_events(events, |index| &tokens[index]).await.map_err(|error| match &error {
+            RequestError::QuotaFull(product) => with_full_quota(to_status(RequestError::QuotaFull(product.clone())), product),
+            _ => to_status(error), // The status code is all that an edge needs.
+        })
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {

@@ -31,7 +31,7 @@ pub use follow_error::FollowError;
 pub use full_snapshot::FullSnapshot;
 pub use origin::{Origin, StampedCatalog};
 pub use replica::{Replica, VerifiedCatalog};
-pub use reporter::{ReportError, Reporter};
+pub use reporter::{ReportError, Reporter, with_full_quota};
 pub use roots::Roots;
 pub use scope::Scope;
 pub use serve::Snapshots;

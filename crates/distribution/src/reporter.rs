@@ -13,6 +13,9 @@ use tonic::{Code, Request, Response, Status};
 use crate::limits::{CALL_TIMEOUT, REPORT_CONNECTION_AGE_MAX};
 use crate::upstream::{StreamError, Upstreams};
 
+/// The metadata of a `RESOURCE_EXHAUSTED` that names the product whose quota is the cause. Older builds neither send nor read it.
+const QUOTA_FULL_KEY: &str = "tidegate-quota-full";
+
 /// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReportError {
@@ -28,12 +31,32 @@ pub enum ReportError {
     /// The upstream is overloaded.
     #[error("too many events are in flight")]
     Busy,
+    /// A product has no room for some of the events.
+    #[error("product {product} is near or over its fleet quota")]
+    QuotaFull {
+        /// Its id.
+        product: String,
+    },
     /// No upstream responded. The call may have succeeded; retried events are deduplicated.
     #[error("no upstream is available: {reason}")]
     Unreachable {
         /// The last error.
         reason: String,
     },
+}
+
+/// Marks the refusal of a report, so that the edge gets [`ReportError::QuotaFull`].
+#[must_use]
+pub fn with_full_quota(mut status: Status, product: &str) -> Status {
+    if let Ok(product) = product.parse() {
+        status.metadata_mut().insert(QUOTA_FULL_KEY, product);
+    }
+    status
+}
+
+fn exhausted(status: &Status) -> ReportError {
+    let product = status.metadata().get(QUOTA_FULL_KEY).and_then(|product| product.to_str().ok());
+    product.map_or(ReportError::Busy, |product| ReportError::QuotaFull { product: product.to_owned() })
 }
 
 fn found<T>(result: Result<T, ReportError>) -> Result<Option<T>, ReportError> {
@@ -117,7 +140,7 @@ impl Reporter {
                         return Some(Err(ReportError::Invalid { reason: status.message().to_owned() }));
                     }
                     Err(status) if status.code() == Code::NotFound => return Some(Err(ReportError::NotFound)),
-                    Err(status) if status.code() == Code::ResourceExhausted => return Some(Err(ReportError::Busy)),
+                    Err(status) if status.code() == Code::ResourceExhausted => return Some(Err(exhausted(&status))),
                     Err(status) => {
                         reason = StreamError::from(status).to_string();
                         self.fail_over(number).await;

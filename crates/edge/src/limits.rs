@@ -38,3 +38,5 @@ pub const STALENESS_MAX: Duration = Duration::from_secs(3_600);
 pub const PROBE_MIN: Duration = Duration::from_millis(20);
 /// Bytes of a piece per request: small enough to cross a slow link within the timeout.
 pub const PIECE_PART_BYTES: u32 = 256 * 1024;
+/// The least time between two warnings that a quota refuses events.
+pub const QUOTA_WARNING_INTERVAL: Duration = Duration::from_secs(60);

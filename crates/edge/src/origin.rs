@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
+use tidegate_distribution::{Batch, FollowError, Origin, ReportError, Scope, StampedCatalog, Stop, with_full_quota};
 use tidegate_gateway::EventLogError;
 use tidegate_model::Timestamp;
 use tidegate_pieces::Unavailable;
@@ -79,8 +79,10 @@ impl Origin for EdgeOrigin {
         }
         self.shared.record(report).await.map_err(|refused| match refused {
             EventLogError::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
-            EventLogError::Busy | EventLogError::QuotaFull { .. } => {
-                Status::resource_exhausted("too many events are in flight, or a fleet quota is full")
+            EventLogError::Busy => Status::resource_exhausted(ReportError::Busy.to_string()),
+            EventLogError::QuotaFull { product } => {
+                let message = ReportError::QuotaFull { product: product.clone() }.to_string();
+                with_full_quota(Status::resource_exhausted(message), &product)
             }
             EventLogError::Unavailable | EventLogError::Unsupported => Status::unavailable("cannot ingest events now"),
         })

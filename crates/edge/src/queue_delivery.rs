@@ -1,6 +1,6 @@
 //! Forwards the event queue upstream. A refusal delays neither other products nor reports of a higher priority.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_distribution::ReportError;
 use tidegate_gateway::event_rules::EventPriority;
@@ -33,31 +33,49 @@ impl DeliveryPass {
         send: &impl Fn(ReportRequest) -> F,
     ) -> Result<bool, DeliveryError> {
         let mut has_sent = false;
-        for product in queue.products().await {
+        'products: for product in queue.products().await {
             let refused = self.refused.get(&product).copied();
             let (selected, reports) = queue.oldest(|of, priority| of == product && Some(priority) > refused).await?;
-            let Some(priority) = selected.iter().map(|part| part.priority).max() else { continue };
-            has_sent = true;
-            let batch = join(reports.into_iter().flat_map(events));
-            let count = batch.events.len();
-            match send_valid(batch, send).await {
-                Ok(invalid) => {
-                    if let Some(reason) = invalid.first() {
-                        tracing::warn!(product, count = invalid.len(), reason, "the upstream rejected queued events");
-                    }
-                    queue.metrics.rejected.inc_by(invalid.len() as u64);
-                    queue.remove(&selected).await?;
-                    tracing::info!(product, count = count - invalid.len(), "forwarded queued events");
-                }
-                Err(ReportError::Busy) => {
-                    tracing::debug!(product, ?priority, "the upstream refused queued events");
-                    self.refused.insert(product, priority);
-                }
-                Err(error) => return Err(error.into()),
+            if selected.is_empty() {
+                continue;
             }
+            has_sent = true;
+            let (mut count, mut invalid) = (0, Vec::new());
+            for (priority, batch) in batches(selected.iter().map(|part| part.priority).zip(reports).collect()) {
+                count += batch.events.len();
+                match send_valid(batch, send).await {
+                    Ok(reasons) => invalid.extend(reasons),
+                    Err(ReportError::Busy | ReportError::QuotaFull { .. }) => {
+                        tracing::debug!(product, ?priority, "the upstream refused queued events");
+                        self.refused.insert(product, priority);
+                        continue 'products;
+                    }
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            if let Some(reason) = invalid.first() {
+                tracing::warn!(product, count = invalid.len(), reason, "the upstream rejected queued events");
+            }
+            queue.metrics.rejected.inc_by(invalid.len() as u64);
+            queue.remove(&selected).await?;
+            tracing::info!(product, count = count - invalid.len(), "forwarded queued events");
         }
         Ok(has_sent)
     }
+}
+
+/// Joins reports into batches, each with its priority. A failure report carries its whole batch into the reserve of the quota, so the
+/// reports of devices without one get their own.
+fn batches(reports: Vec<(EventPriority, ReportRequest)>) -> Vec<(EventPriority, ReportRequest)> {
+    let failures = reports.iter().filter(|(priority, _)| *priority == EventPriority::Failure);
+    let failed: BTreeSet<String> = failures.flat_map(|(_, report)| &report.events).map(|event| event.device.clone()).collect();
+    let (with_failures, others): (Vec<_>, Vec<_>) =
+        reports.into_iter().partition(|(_, report)| report.events.iter().any(|event| failed.contains(&event.device)));
+    let batch = |reports: Vec<(EventPriority, ReportRequest)>| {
+        let priority = reports.iter().map(|(priority, _)| *priority).max()?;
+        Some((priority, join(reports.into_iter().flat_map(|(_, report)| events(report)))))
+    };
+    [others, with_failures].into_iter().filter_map(batch).collect()
 }
 
 /// Sends all valid events of a batch, and returns why each of the others is invalid.
@@ -73,7 +91,7 @@ async fn send_valid<F: Future<Output = Result<(), ReportError>>>(
     for event in events(batch) {
         match send(join([event.clone()])).await {
             Ok(()) => valid.push(event),
-            Err(ReportError::Busy) => {
+            Err(ReportError::Busy | ReportError::QuotaFull { .. }) => {
                 is_any_refused = true;
                 valid.push(event);
             }
@@ -107,7 +125,7 @@ mod tests {
             ready(if report.events.iter().any(|event| event.event_id == "bad") {
                 Err(ReportError::Invalid { reason: "must be registered".to_owned() })
             } else if is_shed && report.events.iter().any(|event| event.product == "full") {
-                Err(ReportError::Busy)
+                Err(ReportError::QuotaFull { product: "full".to_owned() })
             } else {
                 let mut accepted = accepted.borrow_mut();
                 let ids = report.events.into_iter().map(|event| event.event_id);
@@ -145,6 +163,19 @@ mod tests {
         assert_eq!(deliver(&queue, Some(EventPriority::Progress)).await, ["c"]);
         assert_eq!(deliver(&queue, Some(EventPriority::Heartbeat)).await, ["b"; 500]);
         assert_eq!(deliver(&queue, None).await, ["a"; 500]);
+    }
+
+    #[tokio::test]
+    async fn a_failure_carries_no_report_of_another_device() {
+        let directory = tempfile::tempdir().unwrap();
+        let queue = open(directory.path());
+        let mut other = report(&["full installing a"]);
+        other.events[0].device = "other".to_owned();
+        for report in [other, report(&["full failed b"])] {
+            queue.push(&report).await.unwrap();
+        }
+        assert_eq!(deliver(&queue, Some(EventPriority::Progress)).await, ["b"]);
+        assert_eq!(deliver(&queue, None).await, ["a"]);
     }
 
     #[tokio::test]

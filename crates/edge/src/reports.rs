@@ -12,10 +12,11 @@ use tidegate_gateway::{Delivery, EventLogError, IngestCounts, Sightings};
 use tidegate_model::Timestamp;
 use tidegate_platform::Platform;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, Sighting};
-use tokio::sync::{OnceCell, watch};
+use tokio::sync::{Mutex, OnceCell, watch};
+use tokio::time::Instant;
 
 use crate::event_queue::{EventQueue, QueueError};
-use crate::limits::DELIVERY_INTERVAL;
+use crate::limits::{DELIVERY_INTERVAL, QUOTA_WARNING_INTERVAL};
 use crate::metrics::QueueMetrics;
 use crate::queue_delivery::{DeliveryError, DeliveryPass};
 use crate::report_parts::by_product;
@@ -29,6 +30,7 @@ pub(crate) struct Reports {
     queue: OnceCell<Arc<EventQueue>>,
     queue_metrics: QueueMetrics,
     is_offline: AtomicBool,
+    quota_warned_at: Mutex<Option<Instant>>,
     /// Sightings to forward.
     pub(crate) sightings: Sightings,
 }
@@ -42,6 +44,7 @@ impl Reports {
             queue: OnceCell::new(),
             queue_metrics,
             is_offline: AtomicBool::new(false),
+            quota_warned_at: Mutex::default(),
             sightings: Sightings::default(),
         }
     }
@@ -63,12 +66,13 @@ impl Reports {
         may_queue: &impl Fn(&ReportRequest) -> bool,
     ) -> Result<IngestCounts, EventLogError> {
         if !self.is_offline.load(Ordering::Relaxed) {
-            match self.reporter.report(&report).await {
+            match self.forward(&report).await {
                 Ok(counts) => return Ok(counts),
                 Err(ReportError::Invalid { reason }) => {
                     return Err(EventLogError::Invalid { field: "events".to_owned(), rule: reason });
                 }
                 Err(ReportError::Busy) => return Err(EventLogError::Busy),
+                Err(ReportError::QuotaFull { product }) => return Err(EventLogError::QuotaFull { product }),
                 Err(error @ (ReportError::Unreachable { .. } | ReportError::NotFound)) => {
                     if !self.is_offline.swap(true, Ordering::Relaxed) {
                         tracing::warn!(%error, "queueing events on disk");
@@ -92,6 +96,18 @@ impl Reports {
         })?;
         let queued = report.events.len().try_into().unwrap_or(u32::MAX);
         Ok(IngestCounts { queued, ..IngestCounts::default() })
+    }
+
+    async fn forward(&self, report: &ReportRequest) -> Result<IngestCounts, ReportError> {
+        let result = self.reporter.report(report).await;
+        if let Err(error @ ReportError::QuotaFull { .. }) = &result {
+            let mut warned_at = self.quota_warned_at.lock().await;
+            if warned_at.is_none_or(|at| at.elapsed() >= QUOTA_WARNING_INTERVAL) {
+                *warned_at = Some(Instant::now());
+                tracing::warn!(%error, "the upstream refuses events");
+            }
+        }
+        result
     }
 
     /// Relays a device request to a node.
@@ -144,8 +160,7 @@ impl Reports {
 
     /// Forwards all queued events that the upstream accepts now.
     async fn drain(&self, queue: &EventQueue) -> Result<(), DeliveryError> {
-        let send =
-            |report: ReportRequest| async move { self.reporter.report(&report).await.map(|counts| self.count_discarded(counts)) };
+        let send = |report: ReportRequest| async move { self.forward(&report).await.map(|counts| self.count_discarded(counts)) };
         let mut pass = DeliveryPass::default();
         loop {
             let has_sent = pass.round(queue, &send).await?;
@@ -193,7 +208,9 @@ impl Reports {
         tracing::debug!(%error, "cannot forward sightings");
         match error {
             ReportError::Invalid { .. } => Delivery::Rejected,
-            ReportError::Busy | ReportError::NotFound | ReportError::Unreachable { .. } => Delivery::Failed,
+            ReportError::Busy | ReportError::QuotaFull { .. } | ReportError::NotFound | ReportError::Unreachable { .. } => {
+                Delivery::Failed
+            }
         }
     }
 }
@@ -208,7 +225,7 @@ async fn record_by_product_if_busy<F: Future<Output = Result<IngestCounts, Event
         return record(report).await;
     }
     match record(report.clone()).await {
-        Err(EventLogError::Busy) => {}
+        Err(EventLogError::Busy | EventLogError::QuotaFull { .. }) => {}
         result => return result,
     }
     let mut total = Ok(IngestCounts::default());
@@ -276,15 +293,16 @@ mod tests {
     #[tokio::test]
     async fn a_refused_product_keeps_no_other_in_the_same_request_from_being_recorded() {
         let recorded = RefCell::new(Vec::new());
+        let full = || EventLogError::QuotaFull { product: "full".to_owned() };
         let record = |report: ReportRequest| {
             if report.events.iter().any(|event| event.product == "full") {
-                return ready(Err(EventLogError::Busy));
+                return ready(Err(full()));
             }
             recorded.borrow_mut().push(report);
             ready(Ok(IngestCounts::default()))
         };
         let mixed = report(&["app failed a", "full running b", "os succeeded c", "app failed d"]);
-        assert_eq!(record_by_product_if_busy(mixed, record).await, Err(EventLogError::Busy));
+        assert_eq!(record_by_product_if_busy(mixed, record).await, Err(full()));
         assert_eq!(recorded.into_inner(), [report(&["app failed a", "app failed d"]), report(&["os succeeded c"])]);
     }
 

@@ -37,14 +37,17 @@ impl EventService {
         recorded.inspect(|counts| self.check_service.metrics().events_ingested(*counts)).map_err(|refused| self.refused(refused))
     }
 
+    /// The refusal of anything that a product has no room for.
+    pub(crate) fn quota_full(&self, product: String) -> Refusal {
+        Refusal::QuotaFull { product, retry_after_s: self.check_service.retry_soon_s() + QUOTA_RETRY_AFTER_S }
+    }
+
     fn refused(&self, refused: EventLogError) -> Refusal {
         let retry_after_s = self.check_service.retry_soon_s();
         let refusal = match refused {
             EventLogError::Invalid { field, rule } => Refusal::InvalidRequest { field: Some(field), rule },
             EventLogError::Busy => Refusal::TooManyEvents { retry_after_s },
-            EventLogError::QuotaFull { product } => {
-                Refusal::QuotaFull { product, retry_after_s: retry_after_s + QUOTA_RETRY_AFTER_S }
-            }
+            EventLogError::QuotaFull { product } => self.quota_full(product),
             EventLogError::Unavailable => Refusal::EventsUnavailable { retry_after_s },
             EventLogError::Unsupported => Refusal::NotFound,
         };

@@ -22,6 +22,7 @@ use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, head_only, header, respond, tagged};
 use crate::routes::require_method;
+use crate::source::EventLogError;
 
 /// The default poll interval.
 const SLEEP_S: u64 = 300;
@@ -341,7 +342,10 @@ impl Device<'_, '_> {
             return Ok(true);
         }
         let write = RegisterWrite { key: self.register.clone(), expected_revision, value: device.encode_to_vec().into() };
-        self.handler.checks.source().write_register(write).await.map_err(|_| BUSY)
+        self.handler.checks.source().write_register(write).await.map_err(|error| match error {
+            EventLogError::QuotaFull { product } => self.handler.events.quota_full(product),
+            EventLogError::Invalid { .. } | EventLogError::Busy | EventLogError::Unavailable | EventLogError::Unsupported => BUSY,
+        })
     }
 
     /// Updates the device's state with compare-and-set, and returns the last result of `work`.

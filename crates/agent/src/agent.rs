@@ -20,7 +20,7 @@ use crate::download::Downloads;
 use crate::health::wait_healthy;
 use crate::limits::{CLOCK_STEP_MS, RESPONSE_TIMEOUT, SLEEP_MAX};
 use crate::machine::{Batch, CheckContext, Exit, ExitStatus, FetchFailure, Machine, Probe, Wanted};
-use crate::messages::{CheckRequest, CheckResponse, Target};
+use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target};
 use crate::process::{ChildSpec, Running, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
 use crate::share;
@@ -205,6 +205,10 @@ impl Agent {
         self.machine.saving(now);
         match self.dir.save(self.machine.state()) {
             Ok(()) => {
+                let is_new = |event: &&Event| event.kind == Kind::Succeeded && !self.saved.events.contains(event);
+                for event in self.machine.state().events.iter().filter(is_new) {
+                    tracing::info!(release = event.target.name(), "update succeeded");
+                }
                 self.saved = self.machine.state().clone();
                 true
             }

@@ -158,7 +158,7 @@ fn malformed_fleet_limits_are_usage_errors() {
         ("--quota 2GiB", "--cluster-default"),
         ("--product app --cluster-default", "cannot be used with"),
         ("--product app --quota off", "--quota: \"off\" must be a size"),
-        ("--product app --quota 63KiB", "--quota: \"63KiB\" must be 64 KiB to 1 PiB"),
+        ("--product app --quota 64KB", "--quota: \"64KB\" must be 64 KiB to 1 PiB, but is 62.5 KiB"),
         ("--cluster-default --device-retention 1y", "--device-retention: \"1y\" must be a duration in the units d, h,"),
         ("--cluster-default --attempt-retention 0s", "must be 1s to 36600d"),
     ] {

@@ -7,7 +7,9 @@ use super::Finding;
 /// Warns about a held rollout.
 pub fn of_held(release: &Release) -> Option<Finding> {
     let (id, held) = (&release.id, release.rollout.held()?);
-    Some(Finding::warning("rollout", format!("{id} is held: {held}"), format!("tidegate rollout status {id}")))
+    // The reader is already there.
+    let found = format!("{id} is held: {held}").replace(": see `tidegate doctor`", "");
+    Some(Finding::warning("rollout", found, format!("tidegate rollout status {id}")))
 }
 
 #[cfg(test)]
@@ -25,6 +27,8 @@ mod tests {
             of_held(&release).map(|finding| finding.found)
         };
         assert_eq!(found(RolloutState::Active, "NO_OFFERS: 0 of 3").as_deref(), Some("r1 is held: NO_OFFERS: 0 of 3"));
+        let flag = "NO_OFFERS: no room: see `tidegate doctor`";
+        assert_eq!(found(RolloutState::Active, flag).as_deref(), Some("r1 is held: NO_OFFERS: no room"));
         assert_eq!(found(RolloutState::Draft, "AFTER_WITHDRAWN"), None);
     }
 }

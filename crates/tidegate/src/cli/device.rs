@@ -67,6 +67,9 @@ pub struct Forget {
     /// Leave an empty, decommissioned record of each device, so that it cannot become known again
     #[arg(long)]
     pub decommission: bool,
+    /// Only count the keys that belong to seen or registered devices
+    #[arg(long)]
+    pub dry_run: bool,
     /// Skip the confirmation; implied without a terminal
     #[arg(short = 'y', long)]
     pub yes: bool,

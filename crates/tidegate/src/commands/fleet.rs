@@ -168,6 +168,11 @@ async fn change(client: &Client, arguments: &Limits) -> Outcome {
         };
         match client.cluster_update_settings(&change, &client.request_id()).await {
             Err(error) if error.code() == "CONFLICT" && arguments.expected_version.is_none() && attempts < ATTEMPTS_MAX => {}
+            // The message repeats the only field.
+            Err(tidegate_client::Error::Refused(refusal)) if matches!(&refusal.fields[..], [field] if refusal.message.contains(&field.rule)) =>
+            {
+                return Err(Failure::Refused(format!("{}: {}", refusal.code, refusal.message)));
+            }
             response => return Ok(response.map(drop)?),
         }
     }
@@ -191,7 +196,9 @@ fn edited(mut overrides: FleetLimitOverrides, arguments: &Limits) -> Outcome<Fle
         "device_retention" => ("--device-retention", &arguments.device_retention),
         _ => ("--attempt-retention", &arguments.attempt_retention),
     };
-    Err(Failure::usage(Invalid::new(flag, typed.as_ref().unwrap_or(&invalid.value), invalid.rule.as_str())))
+    let size = overrides.quota_bytes.filter(|_| flag == "--quota").map(|bytes| format!(", but is {}", Size(bytes)));
+    let rule = format!("{}{}", invalid.rule, size.unwrap_or_default());
+    Err(Failure::usage(Invalid::new(flag, typed.as_ref().unwrap_or(&invalid.value), rule.as_str())))
 }
 
 /// `None` inherits the retention.

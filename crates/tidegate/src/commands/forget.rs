@@ -1,12 +1,14 @@
 //! `device forget`: erases devices, and says what that covers.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 
-use tidegate_client::Client;
+use futures_util::{StreamExt as _, stream};
 use tidegate_client::admin::v1::ForgottenDevice;
+use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
-use tidegate_model::{DeviceKey, ProductId};
+use tidegate_model::{DeviceKey, ObjectRef, ProductId};
 use tidegate_planning::plural;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -14,13 +16,15 @@ use crate::cli::Output;
 use crate::cli::device::Forget;
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
-use crate::output::{map, note, print_documents, text};
+use crate::output::{map, note, number, print, print_documents, text};
 use crate::{confirm, files, names, progress};
 
 /// Rows of table output. The rest are only counted.
 const ROWS_MAX: usize = 10;
 /// Keys that the warning about unmatched keys names.
 const UNMATCHED_NAMES_MAX: usize = 5;
+/// Concurrent lookups of a dry run.
+const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 
 const COVERED: &str = "reported data is erased from the disks of running nodes within 24 hours, and from a stopped node within 24 hours of its return";
 const NOT_COVERED: &str = "not erased: backups, exports, webhooks already sent, and what operators wrote (audit log, history of device records, rosters)";
@@ -31,6 +35,9 @@ const KNOWN_AGAIN: &str =
 pub async fn forget(client: &Client, output: Output, arguments: &Forget) -> Outcome {
     let product = names::product(client, arguments.product.as_deref()).await?;
     let keys = distinct_keys(arguments, &product)?;
+    if arguments.dry_run {
+        return count_known(client, output, &product, &keys).await;
+    }
     if !arguments.yes {
         let count = plural(keys.len(), "device");
         confirm::ask(&format!(
@@ -64,26 +71,56 @@ fn distinct_keys(arguments: &Forget, product: &ProductId) -> Outcome<Vec<DeviceK
     Ok(distinct.into_iter().collect())
 }
 
+/// Prints how many of the keys are those of seen or registered devices.
+async fn count_known(client: &Client, output: Output, product: &ProductId, keys: &[DeviceKey]) -> Outcome {
+    // A missing product would look like unknown devices.
+    client.get(&ObjectRef::Product(product.clone()), Consistency::Linearizable).await?;
+    let lookups = stream::iter(keys).map(|key| client.known_device(product, key, Consistency::Linearizable));
+    let mut lookups = pin!(lookups.buffer_unordered(LOOKUPS_IN_FLIGHT_MAX));
+    let (mut known, mut unknown, mut throttle) = (0_u64, 0_u64, progress::Throttle::new());
+    while let Some(found) = lookups.next().await {
+        match found {
+            Ok(_) => known += 1,
+            Err(error) if error.code() == "NOT_FOUND" => unknown += 1,
+            Err(error) => return Err(error.into()),
+        }
+        if throttle.is_due() {
+            note(format!("looking up: {} of {}", known + unknown, plural(keys.len(), "key")));
+        }
+    }
+    print(output, &map([("known", number(known)), ("unknown", number(unknown))]), &[("known", "known"), ("unknown", "unknown")]);
+    note("dry run: nothing was erased");
+    Ok(())
+}
+
 /// Erases in as many calls as it takes. After an error or SIGINT, says how far it came.
 async fn erase(client: &Client, product: &ProductId, keys: &[DeviceKey], decommission: bool) -> Outcome<Vec<ForgottenDevice>> {
     let count = plural(keys.len(), "key");
     if keys.len() > FORGOTTEN_DEVICES_MAX {
         note(format!("forgetting: 0 of {count}"));
     }
-    // The call in flight may have taken effect too.
-    let unfinished = |done: &[ForgottenDevice]| {
-        let erased = plural(done.iter().filter(|device| was_found(device)).count(), "device");
-        format!("erased at least {erased} ({} of {count} done); run the command again to finish", done.len())
+    let interrupted = |done: &[ForgottenDevice], in_flight| {
+        Failure::Local(anyhow::anyhow!("interrupted: {}", unfinished(done, in_flight, keys.len(), decommission)))
     };
     let mut interrupt = signal(SignalKind::interrupt()).map_err(anyhow::Error::new)?;
-    let (mut devices, mut throttle) = (Vec::new(), progress::Throttle::new());
+    let (mut devices, mut throttle, mut is_interrupted) = (Vec::new(), progress::Throttle::new(), false);
     for chunk in keys.chunks(FORGOTTEN_DEVICES_MAX) {
-        let response = tokio::select! {
-            response = client.forget_devices(product, chunk, decommission) => response,
-            _ = interrupt.recv() => return Err(Failure::Local(anyhow::anyhow!("interrupted: {}", unfinished(&devices)))),
+        if is_interrupted {
+            return Err(interrupted(&devices, 0));
+        }
+        let mut call = pin!(client.forget_devices(product, chunk, decommission));
+        let response = loop {
+            tokio::select! {
+                response = &mut call => break response,
+                _ = interrupt.recv() => {}
+            }
+            if std::mem::replace(&mut is_interrupted, true) {
+                return Err(interrupted(&devices, chunk.len()));
+            }
+            note("waiting for the call in flight; interrupt again to exit at once");
         };
         if response.is_err() && !devices.is_empty() {
-            note(unfinished(&devices));
+            note(unfinished(&devices, chunk.len(), keys.len(), decommission));
         }
         devices.extend(response?);
         if throttle.is_due() {
@@ -91,6 +128,15 @@ async fn erase(client: &Client, product: &ProductId, keys: &[DeviceKey], decommi
         }
     }
     Ok(devices)
+}
+
+/// How far a run came. The call for `in_flight` keys may have taken effect too.
+fn unfinished(done: &[ForgottenDevice], in_flight: usize, key_count: usize, decommission: bool) -> String {
+    let erased = plural(done.iter().filter(|device| was_found(device)).count(), "device");
+    let decommissioned = if decommission { format!(" and decommissioned {}", done.len()) } else { String::new() };
+    let perhaps = if in_flight > 0 { format!(", and perhaps {in_flight} more") } else { String::new() };
+    let keys = plural(key_count, "key");
+    format!("erased {erased}{decommissioned} ({} of {keys} done{perhaps}); run the command again to finish", done.len())
 }
 
 fn was_found(device: &ForgottenDevice) -> bool {
@@ -136,6 +182,13 @@ fn summary(devices: &[ForgottenDevice], product: &ProductId, decommission: bool)
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unfinished_run_names_decommissioned_keys_and_those_in_flight() {
+        let done = [ForgottenDevice::default(), ForgottenDevice { was_seen: true, ..ForgottenDevice::default() }];
+        let message = unfinished(&done, 3, 9, true);
+        assert!(message.starts_with("erased 1 device and decommissioned 2 (2 of 9 keys done, and perhaps 3 more)"), "{message}");
+    }
 
     #[test]
     fn the_summary_counts_only_devices_of_which_something_was_found() {

@@ -51,7 +51,13 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
         return delete_cascading(client, output, arguments, reference).await;
     }
     let id = request_id(client, &arguments.request)?;
-    let written = client.delete(&reference, arguments.expected_version, &id).await?;
+    let written = match client.delete(&reference, arguments.expected_version, &id).await {
+        Err(error) if error.code() == "IN_USE" && kind == ObjectKind::Product => {
+            let hint = format!("to delete it with all of its objects: tidegate delete product {} --cascade", reference.id());
+            return Err(Failure::Refused(format!("{}\n  {hint}", Failure::from(error))));
+        }
+        result => result?,
+    };
     let gone = map([("kind", text(kind.as_str())), ("id", text(reference.id())), ("effect", text("deleted"))]);
     if output == Output::Table {
         print(output, &gone, &[("object", "kind"), ("id", "id"), ("effect", "effect")]);
@@ -201,6 +207,8 @@ fn columns(kind: ObjectKind) -> &'static [(&'static str, &'static str)] {
             ("product", "product"),
             ("hold", "hold"),
             ("scope", "scope"),
+            ("release", "release"),
+            ("bundle", "bundle"),
             ("until", "until"),
             ("rev", "status.version"),
         ],

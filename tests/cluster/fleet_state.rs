@@ -117,14 +117,27 @@ async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_o
     site.wait_for_status("app", "running", 429).await;
     assert_eq!(site.report("app", "installing", 1).await, 202);
     site.wait_for_reason("OFFER_LATEST").await;
+    let outcome = |device: &str, kind: &str| json!({"event_id": format!("{device} {kind}"), "product": "app", "device": device, "release": "r1", "kind": kind});
+    let send = async |events: Value| site.cluster.device(0).report(&events, TIMEOUT).await.expect("the node answers").status;
+    assert_eq!(send(json!([outcome("early", "installing"), outcome("late", "installing")])).await, 202);
+    // These would take more than a third of the quota.
+    assert_eq!(send((0..500).map(|number| outcome(&format!("new-{number}"), "installing")).collect()).await, 429);
+    let percent = site.json("fleet usage --product app").await[0]["used_percent"].as_u64().expect("a number");
+    assert!((90..=92).contains(&percent), "a large request is stored up to its level, not to {percent}%");
 
     site.use_percent(93, "reports").await;
+    assert_eq!(send(json!([outcome("early", "succeeded")])).await, 202);
     site.wait_for_status("app", "installing", 429).await;
     assert_eq!(site.report("app", "failed", 1).await, 202);
     site.wait_for_reason("HOLD_FREEZE").await;
     let event = json!([{"event_id": "refused", "product": "app", "device": "new", "release": "r1", "kind": "installing"}]);
-    let refusal = site.cluster.device(0).report(&event, TIMEOUT).await.expect("the node answers").body.to_string();
-    assert!(refusal.contains("product app is near or over its fleet quota"), "{refusal}");
+    let edge = Edge::start(site.cluster.folder.path(), "edge-1", &site.cluster.endpoints(), &[]);
+    edge.wait_for_reason(&check_request("app", "d0", "r0"), "HOLD_FREEZE", TIMEOUT).await;
+    for mut device in [site.cluster.device(0), Device::new(&edge.device)] {
+        let refusal = device.report(&event, TIMEOUT).await.expect("it answers").body.to_string();
+        assert!(refusal.contains("product app is near or over its fleet quota"), "{refusal}");
+    }
+    assert!(site.try_run("get holds").await.1.contains(" r1 "), "the hold shows its release");
     let (code, findings, _) = site.try_run("doctor").await;
     assert!(code == Some(1) && findings.contains("tidegate fleet limits --product app --quota "), "{findings}");
 
@@ -135,6 +148,12 @@ async fn a_full_product_sheds_failures_last_freezes_its_rollout_and_affects_no_o
         let why = "held: REPORTS_REFUSED: device reports are refused, because product app is near or over its fleet quota";
         assert!(stdout.contains(why) || stderr.contains(why), "{command}: {stdout}{stderr}");
     }
+
+    site.use_percent(96, "reports").await;
+    assert_eq!(send(json!([outcome("late", "succeeded")])).await, 429);
+    site.cluster.device(0).check(&check_request("app", "late", "r1"), TIMEOUT).await.expect("the node answers");
+    site.wait_for_metrics("an inferred success is refused too", |page| page.contains(r#"kind="inferred""#)).await;
+    assert_eq!(site.report("app", "failed", 1).await, 202);
 
     site.use_percent(100, "failures").await;
     site.wait_for_status("app", "failed", 429).await;
@@ -209,6 +228,7 @@ async fn a_forgotten_device_leaves_every_query() {
     let event = json!([{"event_id": "e", "product": "app", "device": "erase-me", "release": "r1", "kind": "succeeded"}]);
     assert_eq!(site.cluster.device(0).report(&event, TIMEOUT).await.expect("the node answers").status, 202);
 
+    assert_eq!(site.json("device forget erase-me typo --product app --dry-run").await, json!({"known": 1, "unknown": 1}));
     let erased = json!([
         {"key": "erase-me", "seen": true, "registered": true, "decommissioned": false, "holds": ["repair"], "overrides": ["lab"]}
     ]);
@@ -243,7 +263,13 @@ async fn deleting_a_product_frees_its_fleet_state_and_reaches_watchers_and_edges
     site.wait_for_metrics("the event id is counted", |page| !page.contains("\ntidegate_event_log_ids 0\n")).await;
 
     site.cluster.apply(RELEASED).await;
-    for (command, error) in [("delete product other", "IN_USE"), ("delete product app --cascade", "while release r1 is ACTIVE")] {
+    let (_, _, stderr) = site.try_run("fleet limits --product other --device-retention 1d").await;
+    assert_eq!(stderr.matches("the active_window of product other").count(), 1, "{stderr}");
+    for (command, error) in [
+        ("delete product other", "IN_USE"),
+        ("delete product other", "product other --cascade"),
+        ("delete product app --cascade", "while release r1 is ACTIVE"),
+    ] {
         let (code, _, stderr) = site.try_run(command).await;
         assert!(code != Some(0) && stderr.contains(error), "{stderr}");
     }

@@ -96,7 +96,10 @@ async fn event_ids_fill_a_quota() {
     let _permit = permit::exclusive().await;
     let mut site = Site::start(3, GATED).await;
     let step = async || {
-        site.report("full", "installing", 500).await;
+        // A larger request could be stored in part, and then be refused.
+        for _ in 0..25 {
+            site.report("full", "installing", 20).await;
+        }
     };
     site.fill(256 << 10, step).await;
     site.assert_full_across_restart().await;
@@ -108,9 +111,11 @@ async fn attempts_fill_a_quota() {
     let mut site = Site::start(3, GATED).await;
     let attempts = Cell::new(0);
     let step = async || {
-        let events = (0..50).map(|_| site.event("full", &site.name(), "full-2", "installing")).collect();
-        if site.send(events).await == 202 {
-            attempts.set(attempts.get() + 50);
+        for _ in 0..5 {
+            let events = (0..10).map(|_| site.event("full", &site.name(), "full-2", "installing")).collect();
+            if site.send(events).await == 202 {
+                attempts.set(attempts.get() + 10);
+            }
         }
     };
     site.fill(256 << 10, step).await;
@@ -137,6 +142,9 @@ async fn hawkbit_state_fills_a_quota() {
     site.assert_full_across_restart().await;
 
     assert!(!site.gets_action("full", "new").await, "there is no room for another action");
+    let (mut device, attributes) = (site.cluster.device(0), json!({"data": {"board": "a"}}).to_string());
+    let refusal = device.send(Method::PUT, "/full/controller/v1/new/configData", &[], attributes, TIMEOUT).await;
+    assert_eq!(refusal.expect("the node is alive").body["title"], "quota exceeded");
     let offered = offered.into_inner();
     assert!(offered.len() > 100, "only {} devices got an action", offered.len());
     for key in offered {

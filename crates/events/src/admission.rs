@@ -7,17 +7,19 @@ use prost::Message as _;
 use tidegate_controller::health::Attribution;
 use tidegate_gateway::admission::{Discard, Sender, admit};
 use tidegate_gateway::{Delivery, DeviceToken, DropReason, IngestCounts, event_rules};
-use tidegate_model::{Catalog, DeviceKey};
+use tidegate_model::{Catalog, DeviceKey, Timestamp};
 use tidegate_proto::admin::v1::RecordInstallEventResponse;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::Sighting;
 use tidegate_proto::peer::v1 as wire;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
+use tokio::time::Instant;
 
 use crate::convert;
 use crate::events::Events;
 use crate::limits::SIGHTING_BYTES_MAX;
-use crate::shedding::check_events;
+use crate::shedding::PendingEvents;
 
 impl Events {
     /// Records events from the device port of this node or an edge. `token_of` returns the token of the event at an index.
@@ -55,17 +57,34 @@ impl Events {
                     Err(reason) => discarded.push((event, Attribution::of(catalog, &parsed, now), reason)),
                 }
             }
-            self.records.with_replicated(|health| check_events(&published.state, health, &admitted, now, &self.shed))?;
         }
-        let admitted: Vec<InstallEvent> = admitted.into_iter().map(|(event, _)| event).collect();
-        let wire::TakenIn { accepted, duplicates, unattributed, .. } =
-            if admitted.is_empty() { wire::TakenIn::default() } else { self.replicate_events(admitted, now).await? };
+        let stored = self.store_within_quotas(PendingEvents::new(admitted), now).await?;
         // Counted only now: after an error the sender repeats the whole request.
         for (event, about, reason) in &discarded {
             self.discards.count_event(event, about.as_ref().map(|about| &about.release), *reason, now);
         }
         let discarded = discarded.len().try_into().unwrap_or(u32::MAX);
-        Ok(RecordInstallEventResponse { accepted, duplicates, unattributed, discarded })
+        Ok(RecordInstallEventResponse { discarded, ..stored })
+    }
+
+    /// After an error some of the events may be stored. They are duplicates when the sender repeats the request.
+    async fn store_within_quotas(&self, mut pending: PendingEvents, now: Timestamp) -> Result<RecordInstallEventResponse> {
+        let mut total = RecordInstallEventResponse::default();
+        while !pending.is_empty() {
+            let slice = {
+                let published = self.replica.snapshots.load();
+                self.records.with_replicated(|health| pending.next_slice(&published.state, health, now, &self.shed))?
+            };
+            let stored = self.replicate_events(slice, now).await?;
+            total.accepted += stored.accepted;
+            total.duplicates += stored.duplicates;
+            total.unattributed += stored.unattributed;
+            if !pending.is_empty() {
+                // The next slice depends on what this one has added.
+                self.log.read_index(Instant::now() + PEER_TIMEOUT).await.map_err(|_| RequestError::NoLeader)?;
+            }
+        }
+        Ok(total)
     }
 
     /// Records the admitted sightings of checks. Successes, rollbacks and silence are inferred from them, so they are evidence too.

@@ -48,6 +48,14 @@ pub const REGISTER_STALENESS_MAX: Duration = Duration::from_millis(250);
 pub const SHARED_REGISTERS_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// The percentage of a product's quota from which the leader refuses its events, even if the receiving node has admitted them.
 pub const QUOTA_OVERRUN_PERCENT: u64 = 200;
+/// The percentage of a product's quota from which even the successes of recorded attempts are refused. The rest is for failure reports.
+pub const SHED_SUCCESSES_PERCENT: u64 = 95;
+/// The percentage of a quota by which one request may pass its level. A request that could go further is stored in slices.
+pub const SLICE_OVERRUN_PERCENT: u64 = 2;
+/// What admission expects an event id and an outcome to add to a product's size.
+pub const OUTCOME_GROWTH_BYTES: u64 = 56;
+/// What admission expects a new device or attempt to add, without its key.
+pub const ROW_GROWTH_BYTES: u64 = 72;
 /// Digests that a node retains, one per entry. Nodes that are further apart are not compared.
 pub const DIGESTS_MAX: usize = 512;
 /// Devices in one removal.

@@ -93,7 +93,7 @@ impl<'a> Draft<'a> {
                 Some(event) if event.kind == EventKind::Succeeded => {
                     unreported.push(TimedSighting { sighting: sighting.clone(), checked_at })
                 }
-                other => self.inferred.extend(other),
+                other => self.inferred.extend(other.filter(|event| budget.admit_inferred(event, self.at))),
             }
             self.entry.sightings.push(codec::sighting_out(sighting));
         }
@@ -186,9 +186,10 @@ impl Events {
             let (entry, _) = {
                 let (at, catalog, health) = (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
                 let mut draft = Draft::new(at, catalog, &health);
-                draft.inferred.extend(
-                    checks.iter_mut().filter_map(|check| health.reconcile(catalog, &mut check.sighting, check.checked_at, at)),
-                );
+                let mut budget = SightingBudget::new(&published.state, &health, &self.shed);
+                let implied =
+                    checks.iter_mut().filter_map(|check| health.reconcile(catalog, &mut check.sighting, check.checked_at, at));
+                draft.inferred.extend(implied.filter(|event| budget.admit_inferred(event, at)));
                 draft.finish()
             };
             if !entry.events.is_empty() && self.propose(&entry).await.is_err() {

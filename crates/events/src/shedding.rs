@@ -1,25 +1,28 @@
 //! Refuses the reports of a product that nears its quota. `tidegate_controller::Shedding` has the levels.
 //!
-//! The node that receives a request decides, so that one product's refusal does not affect a batch with other products. A request is
-//! taken or refused as a whole, and so a quota can be exceeded by the requests in flight.
+//! The node that receives a request decides, so that one product's refusal does not affect a batch with other products. So a quota can be
+//! exceeded by the requests in flight.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use prost::Message as _;
 use tidegate_controller::health::register_owner;
-use tidegate_controller::{Event, Health, Shedding, Sighting, quota_percent};
+use tidegate_controller::{Event, EventKind, Health, Shedding, Sighting, quota_percent};
 use tidegate_gateway::event_rules::EventPriority;
 use tidegate_machine::State;
-use tidegate_model::{ProductId, Timestamp};
+use tidegate_model::{DeviceKey, ProductId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::storage::v1::{RebootGroup, RegisterWrite};
 use tidegate_replica::{RequestError, Result};
 
 use crate::discard_counter;
-use crate::limits::{QUOTA_OVERRUN_PERCENT, SHARED_REGISTERS_BYTES_MAX};
+use crate::limits::{
+    OUTCOME_GROWTH_BYTES, QUOTA_OVERRUN_PERCENT, ROW_GROWTH_BYTES, SHARED_REGISTERS_BYTES_MAX, SHED_SUCCESSES_PERCENT,
+    SLICE_OVERRUN_PERCENT,
+};
 
 /// The register of the group that FleetLock clients use unless they are configured otherwise.
 const DEFAULT_REBOOT_GROUP: &str = "reboot/default";
@@ -38,29 +41,126 @@ impl ShedCounter {
     }
 }
 
-/// Refuses a request if any of its products refuses its part. The most important event of a part decides.
-pub(crate) fn check_events(
-    state: &State,
-    health: &Health,
-    events: &[(InstallEvent, Event)],
-    at: Timestamp,
-    shed: &ShedCounter,
-) -> Result<()> {
-    let mut parts: BTreeMap<&ProductId, Vec<&(InstallEvent, Event)>> = BTreeMap::new();
-    events.iter().for_each(|event| parts.entry(&event.1.product).or_default().push(event));
-    for (product, part) in parts {
-        let (refused_from, kind) = match EventPriority::of(part.iter().map(|(event, _)| event)) {
-            EventPriority::Heartbeat => (Shedding::Heartbeats, "heartbeat"),
-            EventPriority::Progress => (Shedding::Reports, "report"),
-            EventPriority::Failure => (Shedding::Failures, "failure"),
-        };
-        let level = Shedding::of(state, health, product);
-        if level >= refused_from && !part.iter().any(|(_, event)| level.admits_success(state.catalog(), health, event, at)) {
-            shed.count(product.as_str(), kind, part.len());
-            return Err(RequestError::QuotaFull(product.to_string()));
+/// The events of one request that are not stored yet.
+///
+/// A request that could take its product far past a level is stored in slices, until the level is reached. Refusing it as a whole would
+/// leave the usage below the level: no hold would be set, and a sender that cannot split it would never get through.
+pub(crate) struct PendingEvents {
+    events: Vec<(InstallEvent, Event)>,
+    /// The most important event of each product decides for all its events.
+    priorities: BTreeMap<ProductId, EventPriority>,
+}
+
+impl PendingEvents {
+    pub(crate) fn new(events: Vec<(InstallEvent, Event)>) -> Self {
+        let mut priorities = BTreeMap::new();
+        for run in events.chunk_by(|one, next| one.1.product == next.1.product) {
+            let highest = priorities.entry(run[0].1.product.clone()).or_insert(EventPriority::Heartbeat);
+            *highest = EventPriority::of(run.iter().map(|(event, _)| event)).max(*highest);
         }
+        Self { events, priorities }
     }
-    Ok(())
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
+    /// Takes the events to store next, at least one of each product that is left. Fails if a product has room for none.
+    pub(crate) fn next_slice(
+        &mut self,
+        state: &State,
+        health: &Health,
+        at: Timestamp,
+        shed: &ShedCounter,
+    ) -> Result<Vec<InstallEvent>> {
+        let mut is_taken = vec![false; self.events.len()];
+        for (product, priority) in &self.priorities {
+            let part = self.events.iter().map(|(_, event)| event).enumerate().filter(|(_, event)| event.product == *product);
+            let part: Vec<(usize, &Event)> = part.collect();
+            let room = Room::of(state, health, product);
+            let fitting = room.select(*priority, &part, |event| ends_attempt(state, health, event, at));
+            if fitting.is_empty() && !part.is_empty() {
+                let kind = match priority {
+                    EventPriority::Heartbeat => "heartbeat",
+                    EventPriority::Progress => "report",
+                    EventPriority::Failure => "failure",
+                };
+                shed.count(product.as_str(), kind, part.len());
+                return Err(RequestError::QuotaFull(product.to_string()));
+            }
+            fitting.into_iter().for_each(|index| is_taken[index] = true);
+        }
+        let mut is_taken = is_taken.into_iter();
+        Ok(self.events.extract_if(.., |_| is_taken.next() == Some(true)).map(|(event, _)| event).collect())
+    }
+}
+
+/// A product's size and quota.
+#[derive(Clone, Copy)]
+struct Room {
+    bytes: u64,
+    quota_bytes: u64,
+}
+
+impl Room {
+    fn of(state: &State, health: &Health, product: &ProductId) -> Self {
+        Self { bytes: health.usage(product).bytes, quota_bytes: state.fleet_limits(product).quota_bytes }
+    }
+
+    fn admits(self, priority: EventPriority) -> bool {
+        let refused_from = match priority {
+            EventPriority::Heartbeat => Shedding::Heartbeats,
+            EventPriority::Progress => Shedding::Reports,
+            EventPriority::Failure => Shedding::Failures,
+        };
+        Shedding::at(self.bytes, self.quota_bytes) < refused_from
+    }
+
+    /// Whether it admits the success of a recorded attempt.
+    const fn admits_success(self) -> bool {
+        self.bytes < self.share(SHED_SUCCESSES_PERCENT)
+    }
+
+    const fn share(self, percent: u64) -> u64 {
+        self.quota_bytes.saturating_mul(percent) / 100
+    }
+
+    /// The indexes of those events of the product that may be stored at once.
+    fn select(self, priority: EventPriority, events: &[(usize, &Event)], ends_attempt: impl Fn(&Event) -> bool) -> Vec<usize> {
+        if self.admits(priority) {
+            // A failure report carries its whole request.
+            let level = if priority == EventPriority::Failure { u64::MAX } else { priority.share_of(self.quota_bytes) };
+            return self.fill(level, events.iter());
+        }
+        if !self.admits_success() {
+            return Vec::new();
+        }
+        // A success carries only the events of its own device.
+        let devices: BTreeSet<&DeviceKey> =
+            events.iter().filter(|(_, event)| ends_attempt(event)).map(|(_, event)| &event.device).collect();
+        self.fill(self.share(SHED_SUCCESSES_PERCENT), events.iter().filter(|(_, event)| devices.contains(&event.device)))
+    }
+
+    /// The indexes of the first events, which end close to `level` bytes even if each adds a device and an attempt.
+    fn fill<'a>(self, level: u64, events: impl Iterator<Item = &'a (usize, &'a Event)>) -> Vec<usize> {
+        let (mut bytes, end) = (self.bytes, level.saturating_add(self.share(SLICE_OVERRUN_PERCENT)));
+        let fits = |(_, event): &&(usize, &Event)| {
+            let before = bytes;
+            bytes += OUTCOME_GROWTH_BYTES + 2 * row_bytes(event);
+            before <= end
+        };
+        events.take_while(fits).map(|(index, _)| *index).collect()
+    }
+}
+
+/// Whether the event is a success that ends a recorded attempt.
+fn ends_attempt(state: &State, health: &Health, event: &Event, at: Timestamp) -> bool {
+    Shedding::Reports.admits_success(state.catalog(), health, event, at)
+}
+
+/// About what a new device or attempt takes.
+fn row_bytes(event: &Event) -> u64 {
+    ROW_GROWTH_BYTES + event.device.as_str().len() as u64
 }
 
 /// The leader's check of forwarded events, in case the forwarding node's evidence is far behind.
@@ -94,12 +194,12 @@ fn is_reserved(write: &RegisterWrite) -> bool {
         || RebootGroup::decode(&write.value[..]).is_ok_and(|group| group.slots > 0)
 }
 
-/// Admits the sightings of one batch, on the leader.
+/// Admits the sightings of one batch and the events that they imply, on the leader.
 pub(crate) struct SightingBudget<'a> {
     state: &'a State,
     health: &'a Health,
     shed: &'a ShedCounter,
-    /// The size of each product, including the sightings so far.
+    /// The size of each product, including what was admitted so far.
     bytes: BTreeMap<ProductId, u64>,
 }
 
@@ -125,5 +225,26 @@ impl<'a> SightingBudget<'a> {
         let Some(Sighting { attributes, tags, .. }) = self.health.last_sighting(product, &sighting.device) else { return false };
         (sighting.attributes, sighting.tags) = (attributes, tags);
         true
+    }
+
+    /// Whether to record an inferred success or rollback. It has the level of a reported one, so that a gate does not count successes while
+    /// failure reports are refused. A later sighting repeats a refused one.
+    pub(crate) fn admit_inferred(&mut self, event: &Event, at: Timestamp) -> bool {
+        let stored = Room::of(self.state, self.health, &event.product);
+        let bytes = self.bytes.entry(event.product.clone()).or_insert(stored.bytes);
+        let room = Room { bytes: *bytes, ..stored };
+        let (is_admitted, new_row_bytes) = if event.kind != EventKind::Succeeded {
+            (room.admits(EventPriority::Failure), 0)
+        } else if ends_attempt(self.state, self.health, event, at) {
+            (room.admits_success(), 0)
+        } else {
+            (room.admits(EventPriority::Progress), row_bytes(event))
+        };
+        if is_admitted {
+            *bytes += OUTCOME_GROWTH_BYTES + new_row_bytes;
+        } else {
+            self.shed.count(event.product.as_str(), "inferred", 1);
+        }
+        is_admitted
     }
 }

@@ -91,7 +91,7 @@ fn is_judged(view: &RolloutView<'_>) -> bool {
 /// The inputs of one controller round.
 pub(crate) struct Round<'a> {
     pub(crate) catalog: &'a Catalog,
-    reports: &'a DeviceReports<'a>,
+    pub(crate) reports: &'a DeviceReports<'a>,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,
     /// Whether the cluster version supports evidence in verdicts.

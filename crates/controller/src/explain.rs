@@ -121,7 +121,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         stages: stages(reports, &view),
         crash_stats: health.crash_stats(view.release(), now),
     };
-    progress.waits = waits(&round, health, &view, &progress, &counted.stage, grace);
+    progress.waits = waits(&round, &view, &progress, &counted.stage);
     if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
     }
@@ -242,21 +242,14 @@ fn failed_limit(view: &RolloutView<'_>, counts: &GateCounts) -> Option<Failure> 
     })
 }
 
-fn waits(
-    round: &Round<'_>,
-    health: &Health,
-    view: &RolloutView<'_>,
-    progress: &Progress,
-    counts: &GateCounts,
-    grace: Option<Grace>,
-) -> Vec<String> {
+fn waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
     let rollout = view.rollout();
     match rollout.state {
         RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
         RolloutState::Paused if rollout.gate_failed => {
             return vec![format!(
                 "paused, because {}: withdraw it, or resume with acknowledge and a reason",
-                pause_cause(health, view, counts)
+                pause_cause(round.reports.health, view, counts)
             )];
         }
         RolloutState::Paused => return vec!["paused: it waits for resume".to_owned()],
@@ -275,7 +268,7 @@ fn waits(
     } else if round.freezes.stop(view.release(), round.now) {
         waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
     }
-    if let Some(Grace { until, .. }) = grace {
+    if let Some(Grace { until, .. }) = round.reports.grace(view) {
         waits.push(format!(
             "reports may have been refused: it waits until {until} for devices to resend them. Reported failures still stop it"
         ));

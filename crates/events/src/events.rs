@@ -23,7 +23,7 @@ use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
 use crate::fleet_store::DiskUsage;
 use crate::limits::REGISTER_STALENESS_MAX;
-use crate::outages::Outages;
+use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::registers;
 use crate::shared_controller::SharedController;

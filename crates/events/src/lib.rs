@@ -39,6 +39,7 @@ mod log_state;
 mod members;
 mod news;
 pub mod offline;
+mod outage_record;
 mod outages;
 mod peer_requests;
 mod progress;

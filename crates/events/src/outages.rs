@@ -1,36 +1,13 @@
 //! Finds out when the event log took no reports. Every node does, because any of them may lead the controller next.
 
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use tidegate_controller::Outage;
 use tidegate_model::{Span, Timestamp};
-use tidegate_platform::BootTime;
 
 use crate::events::Events;
 use crate::limits::{OUTAGE_PROBE_INTERVAL, OUTAGE_PROOF_AGE_MAX};
-
-/// What this node has observed since it started.
-pub(crate) struct Outages {
-    started_at: Timestamp,
-    observed: Mutex<Observed>,
-}
-
-#[derive(Clone, Copy, Default)]
-struct Observed {
-    /// When the event log last had a majority, and this node had its entries.
-    available_at: Option<BootTime>,
-    ended: Option<Outage>,
-}
-
-impl Outages {
-    pub(crate) fn new(started_at: Timestamp) -> Self {
-        Self { started_at, observed: Mutex::default() }
-    }
-
-    fn observed(&self) -> MutexGuard<'_, Observed> {
-        self.observed.lock().expect("no panic happens under this lock")
-    }
-}
+use crate::outage_record::Observed;
 
 pub(crate) async fn watch(service: Arc<Events>) {
     loop {

@@ -18,6 +18,7 @@ use crate::events::Events;
 use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStore};
 use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
+use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::state::Growth;
 use crate::{
@@ -101,7 +102,7 @@ impl EventsBuilder {
             archive,
             fleet_usage,
             sightings,
-            outages: outages::Outages::new(replica.now()),
+            outages: Outages::new(replica.now()),
             replica,
             discards,
             shed: Default::default(),

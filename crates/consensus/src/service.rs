@@ -407,6 +407,7 @@ impl Startup {
         let spawner = &self.platform.spawner;
         let api = Arc::new(Api {
             raft: core.raft.clone(),
+            health: Arc::clone(&core.health),
             gate: Arc::clone(&core.gate),
             rounds: Arc::clone(&core.rounds),
             peer_clocks: Arc::clone(&core.peer_clocks),
@@ -435,7 +436,7 @@ impl Startup {
             faults: self.faults,
         };
         spawner.spawn("peer-listener", Box::pin(serve));
-        spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(core.health.stopping())));
+        spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(Arc::clone(&core.health))));
         spawner.spawn("consensus-metrics", Box::pin(watchers::follow_metrics(Arc::clone(core))));
         spawner.spawn("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
         spawner.spawn("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));

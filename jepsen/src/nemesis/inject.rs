@@ -86,6 +86,11 @@ impl Nemesis {
 
     fn inject_disks(&mut self, active: &mut Active) -> Result<(), Skipped> {
         let step = active.step;
+        if step.fault == Fault::PowerLoss {
+            // A node exits when its disk is cut, which can be seconds before the fault is recorded.
+            self.starting.extend(&active.hosts);
+            self.connect(0);
+        }
         for host in active.hosts.clone() {
             match step.fault {
                 Fault::DiskSlow => {

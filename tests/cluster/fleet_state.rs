@@ -294,6 +294,8 @@ async fn deleting_a_product_frees_its_fleet_state_and_reaches_watchers_and_edges
         }
     };
     assert!(changes.len() == 6 && changes.iter().all(|change| matches!(change, CatalogChange::Remove(_))), "{changes:?}");
+    // A sighting that it still has would count for the new product.
+    drop(edge);
     let is_freed =
         |page: &str| page.contains("\ntidegate_event_log_ids 0\n") && !page.contains(r#"tidegate_fleet_bytes{product="other"}"#);
     site.wait_for_metrics("the product's state is freed", is_freed).await;

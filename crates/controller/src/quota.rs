@@ -61,7 +61,7 @@ impl Shedding {
         }
     }
 
-    /// Whether an event is a success that ends a recorded attempt, and is taken. It ranks as a failure does: otherwise a gate would
+    /// Whether an event is a success that ends a recorded attempt, and is taken. It outranks other reports: otherwise a gate would
     /// count only the failures of the devices that were already installing, and take the others for silent.
     #[must_use]
     pub fn admits_success(self, catalog: &Catalog, health: &Health, event: &Event, at: Timestamp) -> bool {

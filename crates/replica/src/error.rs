@@ -51,7 +51,7 @@ pub enum RequestError {
     /// The node is overloaded. The request was not executed.
     #[error("too many requests in flight; the request was not executed")]
     Busy,
-    /// A product has no room for these reports. None was stored.
+    /// A product has no room for these reports. The first of them may have been stored.
     #[error("product {0} is near or over its fleet quota: see `tidegate fleet usage`")]
     QuotaFull(String),
     /// The disk is nearly full.

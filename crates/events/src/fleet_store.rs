@@ -65,13 +65,18 @@ impl FleetStore {
 
     /// An empty store for a new run of the event log. Blocks while it deletes the files of earlier runs and processes.
     pub(crate) fn for_run(&self, fault: Arc<RunFault>) -> Self {
-        if self.platform.vfs.exists(&self.directory).unwrap_or(true)
+        if self.has_directory()
             && let Err(error) = self.platform.vfs.remove_dir_all(&self.directory)
         {
             tracing::warn!(%error, path = %self.directory.display(), "cannot delete the previous fleet store");
         }
         self.usage.0.store(0, Ordering::Relaxed);
         Self { fault, ..self.successor() }
+    }
+
+    /// Whether an earlier run has created files.
+    pub(crate) fn has_directory(&self) -> bool {
+        self.platform.vfs.exists(&self.directory).unwrap_or(true)
     }
 
     pub(crate) fn has_failed(&self) -> bool {

@@ -40,6 +40,12 @@ pub struct Run {
 }
 
 impl Loader {
+    /// Whether the fleet outgrew its memory in the node's last run. Loading it then keeps a core and the disk busy.
+    #[must_use]
+    pub fn is_fleet_large(&self) -> bool {
+        self.fleet.has_directory()
+    }
+
     /// Begins a run. The previous one must have failed, and its group must be gone.
     #[must_use]
     pub fn begin(self: &Arc<Self>) -> Run {

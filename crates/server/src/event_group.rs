@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::launcher::{Launcher, RaftGroup};
 use crate::limits::{
-    FLEET_CANCEL_TIMEOUT, FLEET_PROGRESS_INTERVAL, FLEET_QUICK_RESTART_DELAY_MAX, FLEET_RESTART_DELAY_MAX,
-    FLEET_RESTART_DELAY_MIN,
+    FLEET_CANCEL_TIMEOUT, FLEET_LOAD_DEFERRAL_MAX, FLEET_PROGRESS_INTERVAL, FLEET_QUICK_RESTART_DELAY_MAX,
+    FLEET_RESTART_DELAY_MAX, FLEET_RESTART_DELAY_MIN, READY_POLL_INTERVAL,
 };
 use crate::threads::TrackingSpawner;
 
@@ -35,11 +35,17 @@ struct Supervisor<L> {
 }
 
 impl EventGroup {
-    pub(crate) fn start<L: Launcher>(loader: Loader, launcher: Weak<L>, peers: Arc<Router>) -> Self {
+    /// Starts loading when `may_load` resolves.
+    pub(crate) fn start<L: Launcher>(
+        loader: Loader,
+        launcher: Weak<L>,
+        peers: Arc<Router>,
+        may_load: impl Future<Output = ()> + Send + 'static,
+    ) -> Self {
         let (spawner, (stop, stopping)) = (Arc::clone(&loader.platform.spawner), watch::channel(false));
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&spawner)));
         let supervisor = Supervisor { loader: Arc::new(loader), launcher, peers, threads, stop: stopping };
-        spawner.spawn("event log supervisor", Box::pin(supervisor.supervise()));
+        spawner.spawn("event log supervisor", Box::pin(supervisor.supervise(may_load)));
         Self { stop }
     }
 
@@ -51,7 +57,12 @@ impl EventGroup {
 }
 
 impl<L: Launcher> Supervisor<L> {
-    async fn supervise(self) {
+    async fn supervise(self, may_load: impl Future<Output = ()>) {
+        tokio::select! {
+            biased;
+            () = self.stopping() => return,
+            () = may_load => {}
+        }
         let mut backoff = Backoff::new(FLEET_RESTART_DELAY_MIN, FLEET_RESTART_DELAY_MAX);
         loop {
             let (run, loading_since) = (self.loader.begin(), Instant::now());
@@ -133,6 +144,14 @@ impl<L: Launcher> Supervisor<L> {
     }
 }
 
+/// Lets the node get ready for checks before a large load competes for its disk and cores. A node without a quorum never does.
+pub(crate) async fn defer_until(is_ready: impl Fn() -> bool) {
+    let deadline = Instant::now() + FLEET_LOAD_DEFERRAL_MAX;
+    while !is_ready() && Instant::now() < deadline {
+        sleep(READY_POLL_INTERVAL).await;
+    }
+}
+
 /// The delay before the next run. Only a slow load justifies a long one, which keeps the node from loading all the time.
 fn restart_delay(backoff: &mut Backoff, load_time: Duration) -> Duration {
     backoff.next_delay().min(load_time.max(FLEET_QUICK_RESTART_DELAY_MAX))
@@ -150,6 +169,16 @@ async fn watch_loading(run: &Run) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_load_waits_for_readiness_but_not_forever() {
+        let (soon, never) = (READY_POLL_INTERVAL * 3, FLEET_LOAD_DEFERRAL_MAX * 100);
+        for (ready_after, expected) in [(Duration::ZERO, Duration::ZERO), (soon, soon), (never, FLEET_LOAD_DEFERRAL_MAX)] {
+            let began = Instant::now();
+            defer_until(|| began.elapsed() >= ready_after).await;
+            assert_eq!(began.elapsed(), expected);
+        }
+    }
 
     #[test]
     fn the_restart_delay_grows_long_only_after_slow_loads() {

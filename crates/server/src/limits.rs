@@ -30,8 +30,12 @@ pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 pub const WRITE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the log and journal threads. Then the process exits anyway.
 pub const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a start waits for the fleet state. Then the node serves checks, and loading continues.
+/// How long a start waits for the state of a small fleet. Then the node serves checks, and loading continues.
 pub const FLEET_LOAD_WAIT: Duration = Duration::from_millis(50);
+/// How long the load of a large fleet waits for the node to serve checks. Then it begins anyway.
+pub const FLEET_LOAD_DEFERRAL_MAX: Duration = Duration::from_secs(1);
+/// Interval at which it tests that.
+pub const READY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval at which a node logs that its fleet state is still loading.
 pub const FLEET_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// How long shutdown waits for a cancelled load of the fleet state. Then it is abandoned.

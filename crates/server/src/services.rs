@@ -13,7 +13,7 @@ use tidegate_store::Journal;
 use tidegate_webhooks::{Dispatcher, Webhooks};
 
 use crate::config::Config;
-use crate::event_group::EventGroup;
+use crate::event_group::{EventGroup, defer_until};
 use crate::failure::{Failure, StartFailure};
 use crate::launcher::{Launcher, RaftGroup};
 use crate::limits::FLEET_LOAD_WAIT;
@@ -87,7 +87,9 @@ impl Services {
         };
         let (events, loader) =
             EventsBuilder::open(events_config, Arc::clone(&replica), records, &settings, with_network(log_network));
-        let event_group = EventGroup::start(loader, Arc::downgrade(launcher), Arc::clone(&log_peers));
+        let (is_fleet_large, own) = (loader.is_fleet_large(), Arc::clone(&replica));
+        let may_load = defer_until(move || !is_fleet_large || own.is_ready());
+        let event_group = EventGroup::start(loader, Arc::downgrade(launcher), Arc::clone(&log_peers), may_load);
         let events = events.start(&config_peers, &log_peers, &tasks);
         payloads.start(events.log.clone(), [&config_peers, &log_peers], &tasks);
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
@@ -103,7 +105,9 @@ impl Services {
             repairs: Repairs::default(),
             certificates,
         }));
-        let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
+        if !is_fleet_large {
+            let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
+        }
         replica.set_open(true);
         Ok(Self { replica, events, payloads, admin, membership, webhooks, backups, config_group, event_group, tasks })
     }

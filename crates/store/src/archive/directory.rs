@@ -108,7 +108,8 @@ impl Directory {
         let len = self.files.len(&path)?;
         let mut cursor = match name {
             Name::Sealed { first, end, at_ms } => {
-                self.source(self.open(name)?, 0, first, len)?;
+                // Only the header is read, because the node serves no check yet.
+                self.source(self.open(name)?, 0, first, len.min(HEADER as u64))?;
                 return Ok(Some(FileInfo { name, end, at_ms, len }));
             }
             // Not even its header was written.

@@ -26,6 +26,8 @@ const COUNT_INTERVAL: Duration = Duration::from_secs(1);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// The deadline of one attempt to read from a node that is catching up. It limits the client's backoff.
 const CATCH_UP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Nodes that use at most this many cores together are idle.
+const IDLE_CORES_MAX: f64 = 0.3;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Three running nodes.
@@ -95,6 +97,22 @@ impl Nodes {
         let product = ProductId::new(&devices::product_id(0))?;
         let read = async || Ok(client.known_devices(&product, &filter, 1, Consistency::Linearizable).await.map(drop)?);
         poll(timeout, POLL_INTERVAL, read).await.with_context(|| format!("node {} has not loaded the fleet state", node + 1))
+    }
+
+    /// Waits until the nodes have finished their background work. They share their cores, which those of a real cluster do not.
+    pub async fn wait_until_idle(&self) {
+        let cpu = || self.usage().into_iter().flatten().map(|usage| usage.cpu).sum::<Duration>();
+        let attempt = async || {
+            let before = cpu();
+            tokio::time::sleep(COUNT_INTERVAL).await;
+            let cores = cpu().saturating_sub(before).div_duration_f64(COUNT_INTERVAL);
+            ensure!(cores <= IDLE_CORES_MAX, "the nodes use {cores:.1} cores");
+            Ok(())
+        };
+        eprintln!("waiting until the nodes are idle");
+        if let Err(error) = poll(TIMEOUT, Duration::ZERO, attempt).await {
+            eprintln!("warning: {error:#}");
+        }
     }
 
     /// The known devices, summed over the products.

@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The deadline of each step of the pause.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(300);
 /// The deadline of each step of a restart.
-const RESTART_TIMEOUT: Duration = Duration::from_secs(1_200);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// A figure is the median of this many samples.
 const SAMPLES: usize = 5;
 /// No further sample starts after this time.
@@ -88,8 +88,9 @@ pub async fn pause(nodes: &Nodes, fleet: Fleet) -> anyhow::Result<Duration> {
     Ok(sent.elapsed())
 }
 
-/// Kills and starts a follower, and sends it `probe`.
+/// Kills and starts a follower of an idle cluster, and sends it `probe`.
 pub async fn restart(nodes: &mut Nodes, probe: &[u8]) -> anyhow::Result<Restart> {
+    nodes.wait_until_idle().await;
     let (node, sampling_began) = (nodes.follower().await?, Instant::now());
     let (mut checks, mut loads) = (Vec::new(), Vec::new());
     while checks.len() < SAMPLES && (checks.is_empty() || sampling_began.elapsed() < SAMPLING_TIME_MAX) {

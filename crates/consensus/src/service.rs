@@ -4,12 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use openraft::{Config, SnapshotPolicy};
-use tidegate_platform::{Listener, Platform, causes};
+use tidegate_platform::{Listener, Platform, RuntimeSpawner, Spawner as _, causes};
 use tidegate_store as store;
 use tidegate_store::LogStore as _;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::Instant;
 
 use crate::application::Application;
@@ -50,6 +51,8 @@ pub struct Service {
     handle: Handle,
     local_addr: SocketAddr,
     health: Arc<Health>,
+    /// The runtime that consensus runs on.
+    runtime: RuntimeSpawner,
     /// Becomes true when the log's driver has ended.
     log_ended: watch::Receiver<bool>,
     /// Holds the directory lock until the log is closed.
@@ -196,8 +199,11 @@ impl Service {
         }
         self.health.stop();
         let mut log_ended = self.log_ended;
+        // openraft's shutdown must not be canceled, or the calls in flight panic. The caller's runtime may end before this one.
+        let (shutdown, (running, stopped)) = (self.handle.port.shutdown(), oneshot::channel::<()>());
+        self.runtime.spawn("consensus-shutdown", Box::pin(shutdown.map(|()| drop(running))));
         let end = async {
-            self.handle.port.shutdown().await;
+            let _ = stopped.await;
             // Keep the directory locked until the log writer has finished or is gone.
             let _ = log_ended.wait_for(|ended| *ended).await;
         };
@@ -329,7 +335,7 @@ impl Startup {
         let freshness = core.freshness.clone();
         let recovery = Recovery::new(Arc::clone(&self.platform.clock), freshness.clone(), self.settings.max_staleness, found);
         let handle = Handle { port, freshness, recovery };
-        Ok(Service { handle, local_addr, health, log_ended, data_dir: opened.data_dir })
+        Ok(Service { handle, local_addr, health, runtime: RuntimeSpawner::current(), log_ended, data_dir: opened.data_dir })
     }
 
     fn identity(&self, store_uuid: u128, local_addr: SocketAddr) -> Identity {
@@ -407,7 +413,6 @@ impl Startup {
         let spawner = &self.platform.spawner;
         let api = Arc::new(Api {
             raft: core.raft.clone(),
-            health: Arc::clone(&core.health),
             gate: Arc::clone(&core.gate),
             rounds: Arc::clone(&core.rounds),
             peer_clocks: Arc::clone(&core.peer_clocks),
@@ -436,7 +441,7 @@ impl Startup {
             faults: self.faults,
         };
         spawner.spawn("peer-listener", Box::pin(serve));
-        spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(Arc::clone(&core.health))));
+        spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(core.health.stopping())));
         spawner.spawn("consensus-metrics", Box::pin(watchers::follow_metrics(Arc::clone(core))));
         spawner.spawn("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
         spawner.spawn("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));

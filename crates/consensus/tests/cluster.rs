@@ -4,9 +4,11 @@
 
 use crate::support;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use tidegate_consensus::{ChangeError, MemberKind, NotDelivered, Priority, ProposeError, Retention, RpcError, Target, limits};
 use tidegate_platform::{Clock as _, SystemClock};
 use tidegate_proto::peer::v1 as wire;
@@ -57,6 +59,21 @@ async fn a_stopped_leader_is_replaced_and_rejoins() {
     cluster.start(first).await;
     cluster.applied_everywhere(proposed.index, 15).await;
     cluster.assert_equal_ledgers();
+}
+
+/// One thread, so that the core handles neither call before both have begun.
+#[tokio::test]
+async fn a_canceled_shutdown_fails_the_proposals_in_flight() {
+    let mut cluster = Cluster::empty(Retention::production(), BTreeMap::new());
+    cluster.add(1).await;
+    let handle = cluster.handle(1);
+    handle.initialize(vec![cluster.discover(cluster.nodes[&1].port).await]).await.unwrap();
+    eventually("a working leader", 15, async || handle.propose(numbered(1), Priority::Ordinary, in_secs(5)).await.ok()).await;
+
+    let mut proposal = Box::pin(handle.propose(numbered(2), Priority::Ordinary, in_secs(15)));
+    assert!(proposal.as_mut().now_or_never().is_none());
+    assert!(cluster.stop(1).now_or_never().is_none());
+    assert!(matches!(proposal.await, Err(ProposeError::UnknownOutcome)));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -144,10 +144,9 @@ impl<Rt: Runtime> Core<Rt> {
         };
         self.counters.proposals.increment();
         let _urgent = (priority == Priority::Emergency).then(|| self.peers.urgency.begin());
-        let write = self.health.unless_failed(self.raft.client_write(Payload(payload)));
-        match tokio::time::timeout_at(deadline, write).await.ok().flatten() {
-            Some(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data.0 }),
-            Some(Err(RaftError::APIError(error))) => Err(match error {
+        match tokio::time::timeout_at(deadline, self.raft.client_write(Payload(payload))).await {
+            Ok(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data.0 }),
+            Ok(Err(RaftError::APIError(error))) => Err(match error {
                 // Refused before it was appended.
                 ClientWriteError::ForwardToLeader(forward) => ProposeError::NotLeader { leader: forward.leader_id },
                 ClientWriteError::LogEntryDiscarded(_)
@@ -155,7 +154,7 @@ impl<Rt: Runtime> Core<Rt> {
                 | ClientWriteError::PreconditionFailed(_) => ProposeError::UnknownOutcome,
             }),
             // The entry may have reached the others before this node failed, or may yet be committed.
-            Some(Err(RaftError::Fatal(_))) | None => Err(ProposeError::UnknownOutcome),
+            Ok(Err(RaftError::Fatal(_))) | Err(_) => Err(ProposeError::UnknownOutcome),
         }
     }
 

@@ -8,9 +8,8 @@ use std::time::Duration;
 use openraft::LinearizerOption;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, oneshot, watch};
 
-use super::health::Health;
 use super::live_counters::LiveCounters;
 use super::machine::Machine;
 use super::types::Raft;
@@ -73,14 +72,13 @@ impl<Rt: Runtime> Rounds<Rt> {
         true
     }
 
-    /// Serves requests until the node stops or fails. Runs on the consensus runtime, so that a round needs no further thread
+    /// Serves requests until `stop` becomes true. Runs on the consensus runtime, so that a round needs no further thread
     /// switches.
-    pub(crate) async fn run(self: Arc<Self>, health: Arc<Health>) {
-        let mut stop = health.stopping();
+    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => {}
-            _ = health.unless_failed(self.serve()) => {}
+            () = self.serve() => {}
         }
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
         // Dropping the senders fails all waiters.

@@ -20,7 +20,6 @@ use super::server::Certificate;
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::limits::RPC_BYTES_MAX;
-use crate::node::health::Health;
 use crate::node::installer::Installer;
 use crate::node::machine::Machine;
 use crate::node::record::MemberRecords;
@@ -32,7 +31,6 @@ use crate::runtime::Runtime;
 /// The peer service of one node.
 pub(crate) struct Api<Rt: Runtime> {
     pub(crate) raft: Raft<Rt, Machine>,
-    pub(crate) health: Arc<Health>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) rounds: Arc<Rounds<Rt>>,
     pub(crate) peer_clocks: Arc<PeerClocks>,
@@ -79,14 +77,6 @@ fn appends<Rt: Runtime>(
 }
 
 impl<Rt: Runtime> Api<Rt> {
-    async fn call<T: Send, E: std::fmt::Display + Send>(
-        &self,
-        call: impl Future<Output = Result<T, E>> + Send,
-    ) -> Result<T, Status> {
-        let result = self.health.unless_failed(Rt::scope(self.seed(), call)).await;
-        result.ok_or_else(|| stopped("it has failed"))?.map_err(stopped)
-    }
-
     fn admit(&self, route: Option<&wire::Route>, extensions: &Extensions, trust: Trust) -> Result<u64, Status> {
         let certificate = extensions.get::<Certificate>().and_then(|certificate| certificate.0.as_ref());
         self.gate.admit(route, certificate, trust).map_err(|refused| Status::failed_precondition(refused.to_string()))
@@ -139,7 +129,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let append = message.append.ok_or(CodecError::Missing { field: "append" }).map_err(malformed)?;
         let append = append_in::<Rt>(append).map_err(malformed)?;
-        let response = self.call(self.raft.append_entries(append)).await?;
+        let response = Rt::scope(self.seed(), self.raft.append_entries(append)).await.map_err(stopped)?;
         let outcome = match response {
             AppendEntriesResponse::Success => Outcome::Success(wire::Success {}),
             AppendEntriesResponse::PartialSuccess(matched) => {
@@ -156,7 +146,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let mut rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
         rpc.leadership_transfer = message.is_transfer;
-        let response = self.call(self.raft.vote(rpc)).await?;
+        let response = Rt::scope(self.seed(), self.raft.vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::VoteResponse {
             ballot: Some(vote_out(&response.vote)),
             is_granted: response.vote_granted,
@@ -168,7 +158,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let (_, extensions, message) = request.into_parts();
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
-        let response = self.call(self.raft.pre_vote(rpc)).await?;
+        let response = Rt::scope(self.seed(), self.raft.pre_vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::PreVoteResponse {
             ballot: Some(vote_out(&response.vote)),
             is_granted: response.vote_granted,
@@ -185,7 +175,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let from = vote_in(message.from).map_err(malformed)?;
         let rpc = TransferLeaderRequest::new(from, message.to, message.last.map(log_id_in));
-        let response = self.call(self.raft.handle_transfer_leader(rpc)).await?;
+        let response = Rt::scope(self.seed(), self.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
         let outcome = match response {
             Ok(()) => Outcome::Success(wire::Success {}),
             Err(TransferLeaderError::VoteChanged { expected, actual }) => Outcome::BallotChanged(wire::BallotChanged {

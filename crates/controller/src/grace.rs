@@ -3,9 +3,9 @@
 //! A missing report then says nothing about a device, and a missing failure nothing about a release. So during a grace period the
 //! rollout's ledger stays at the time at which reports stopped, and the rollout takes no step except to fail.
 
-use tidegate_model::{Catalog, RolloutState, Span, Timestamp};
+use tidegate_model::{Catalog, Release, RolloutState, Span, Timestamp};
 
-use crate::limits::{GRACE_MAX, GRACE_PER_OUTAGE, OUTAGE_MIN, RESEND_DELAY_MAX};
+use crate::limits::{BACKOFF_MAX, BACKOFF_PER_OUTAGE, FLAPPING_MAX, OUTAGE_MIN, RESEND_DELAY_MAX};
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
@@ -16,6 +16,8 @@ pub struct Outage {
     to: Timestamp,
     /// The end of its first part, if it consists of several.
     recovered_at: Timestamp,
+    /// When all agents have retried.
+    resent_by: Timestamp,
 }
 
 /// The grace period of one rollout.
@@ -30,34 +32,48 @@ impl Outage {
     /// The last `length` before `to`; `None` if that is too short to have lost reports.
     #[must_use]
     pub fn ending(to: Timestamp, length: Span) -> Option<Self> {
-        (length >= OUTAGE_MIN).then(|| Self { from: before(to, length), to, recovered_at: to })
+        (length >= OUTAGE_MIN).then(|| Self { from: before(to, length), to, recovered_at: to, resent_by: resent_by(to, length) })
     }
 
     /// Extends `previous` if devices had no time to resend in between. That is bounded, so that deadlines pass in a flapping cluster.
     #[must_use]
     pub fn after(self, previous: Option<Self>) -> Self {
         let continues = |previous: &Self| {
-            self.from < previous.to.plus(RESEND_DELAY_MAX)
-                && self.from < previous.recovered_at.plus(GRACE_MAX)
-                && previous.to <= self.to
+            let is_bounded = self.from < previous.recovered_at.plus(FLAPPING_MAX) || self.resent_by <= previous.resent_by;
+            self.from < previous.resent_by && is_bounded && previous.to <= self.to
         };
-        previous.filter(continues).map_or(self, |previous| Self { to: self.to, ..previous })
+        let extend = |previous: Self| Self { to: self.to, resent_by: self.resent_by.max(previous.resent_by), ..previous };
+        previous.filter(continues).map_or(self, extend)
     }
+}
+
+/// When an agent that has backed off during the `length` before `to` has retried.
+fn resent_by(to: Timestamp, length: Span) -> Timestamp {
+    to.plus(length.times(BACKOFF_PER_OUTAGE).min(BACKOFF_MAX)).plus(RESEND_DELAY_MAX)
+}
+
+/// Whether an outage would give any rollout a grace period.
+#[must_use]
+pub fn is_any_rollout_gated(catalog: &Catalog) -> bool {
+    catalog.releases().values().any(|stored| is_underway(&stored.body) && RolloutView::of(catalog, stored).has_gate())
+}
+
+const fn is_underway(release: &Release) -> bool {
+    matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused)
 }
 
 impl Grace {
     /// The grace period that is running at `now`, after `outage` or after the rollout's quota hold.
     pub(crate) fn of(catalog: &Catalog, view: &RolloutView<'_>, outage: Option<Outage>, now: Timestamp) -> Option<Self> {
         let rollout = view.rollout();
-        if !matches!(rollout.state, RolloutState::Active | RolloutState::Paused) || !view.has_gate() {
+        if !is_underway(view.release()) || !view.has_gate() {
             return None;
         }
         // A clock that was set back must not prolong it.
         let after_outage = outage.filter(|outage| outage.to <= now).and_then(|outage| {
             let since = outage.from.max(rollout.stage_opened_at?);
             let length = Some(outage.to.since(since)).filter(|length| *length >= OUTAGE_MIN)?;
-            let wait = length.times(GRACE_PER_OUTAGE).min(view.period().clamp(RESEND_DELAY_MAX, GRACE_MAX));
-            Some(Self { since, until: outage.to.plus(wait) })
+            Some(Self { since, until: outage.resent_by.min(resent_by(outage.to, length)) })
         });
         let after_hold = quota::awaits_resends_since(catalog, view.release()).map(|lifted_at| {
             // When the hold began is not stored, but it is a part of the time for which the stage stood still.

@@ -52,7 +52,7 @@ pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use failure::Failure;
 pub use gate::Verdict;
 pub use gate_counts::Counts;
-pub use grace::Outage;
+pub use grace::{Outage, is_any_rollout_gated};
 pub use health::{Attribution, CrashStats, Finished, Health, ReportedRelease, VersionChange};
 pub use isolation::held as held_values;
 pub use judge::{EMPTY_STAGE, GATE_FAILED, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};

@@ -110,10 +110,12 @@ pub const REGISTER_BYTES_MAX: usize = 64 * 1024;
 pub const QUOTA_RESUME_PERCENT: u64 = 85;
 /// A shorter outage gets no grace period: nodes retry a report for this long, which covers a change of leader.
 pub const OUTAGE_MIN: Span = Span::from_secs(5);
-/// The grace period is this multiple of the outage, because the agent doubles its backoff.
-pub const GRACE_PER_OUTAGE: u64 = 2;
-/// The longest grace period. Devices that resend later may miss their deadline.
-pub const GRACE_MAX: Span = Span::from_secs(5 * 60);
+/// The agent doubles its backoff, less up to half for jitter. So its delay can grow by this multiple of an outage.
+pub const BACKOFF_PER_OUTAGE: u64 = 2;
+/// The agent's longest backoff. Devices that resend later may miss their deadline.
+pub const BACKOFF_MAX: Span = Span::from_secs(3_600);
+/// For how long after an outage further ones prolong its grace period.
+pub const FLAPPING_MAX: Span = Span::from_secs(5 * 60);
 /// How long a refused report takes to return: the agent's first backoff of up to 30 s, which exceeds `Retry-After`, and its delivery.
 pub const RESEND_DELAY_MAX: Span = Span::from_secs(35);
 /// A product with at most this many devices has its outcomes counted by a scan, with exact times.

@@ -29,16 +29,24 @@ fn outage(runner: &mut Runner, from: u64, to: u64) -> &mut Runner {
 }
 
 #[test]
-fn a_deadline_that_ends_in_an_outage_waits_for_twice_its_length_within_a_limit() {
-    for (length, grace) in [(20, 40), (HOUR, 300)] {
+fn a_deadline_that_ends_in_an_outage_waits_for_the_longest_backoff_of_an_agent() {
+    for (length, grace) in [(20, 75), (240, 515), (HOUR, HOUR + 35)] {
         let (mut runner, end) = (installing(), HOUR - 10 + length);
         outage(&mut runner, HOUR - 10, end).at(end + grace - 1).expect("r1", RUNNING);
         let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r1"), runner.now).unwrap();
         assert_eq!(progress.counts.failed, 0);
         assert!(progress.waits[0].contains(&format!("until {}", after(end + grace))), "{:?}", progress.waits);
-        runner.clone().reported(0..2, "r1", Succeeded).at(end + HOUR).expect("r1", RUNNING);
+        runner.clone().reported(0..2, "r1", Succeeded).at(end + grace).expect("r1", RUNNING);
         runner.at(end + grace).expect("r1", PAUSED);
     }
+}
+
+#[test]
+fn a_short_outage_does_not_end_the_grace_period_of_a_long_one() {
+    let (mut runner, end) = (installing(), HOUR + 590);
+    outage(&mut runner, HOUR - 10, end);
+    outage(&mut runner, end + 400, end + 410).at(end + 1_234).expect("r1", RUNNING);
+    runner.at(end + 1_235).expect("r1", PAUSED);
 }
 
 #[test]

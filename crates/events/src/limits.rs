@@ -170,5 +170,9 @@ pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
 pub const OUTAGE_PROBE_INTERVAL: Duration = Duration::from_millis(500);
 /// It does if its proof of freshness is at most this old. With an older one, the check requests a probe.
 pub const OUTAGE_PROOF_AGE_MAX: Duration = Duration::from_millis(1_500);
+/// While a rollout has a gate, the leader logs an empty entry after this long without one.
+pub const KEEP_ALIVE_IDLE_MIN: Span = Span::from_secs(25);
+/// Interval at which it tests that.
+pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between checks for a changed quota or a full disk.
 pub const CAPACITY_INTERVAL: Duration = Duration::from_secs(1);

@@ -72,6 +72,11 @@ impl Records {
         read(Registers(&self.current().health))
     }
 
+    /// The time of the last entry.
+    pub(crate) fn log_time(&self) -> Timestamp {
+        self.current().log_time
+    }
+
     /// The time of the last entry or, if a gap between entries has ended since `started_at`, when that gap began.
     pub(crate) fn quiet_since(&self, started_at: Timestamp) -> Timestamp {
         let state = self.current();

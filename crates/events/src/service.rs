@@ -124,6 +124,7 @@ impl EventsBuilder {
         tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
         tasks.spawn("fleet capacity", usage::watch_capacity(handle()));
         tasks.spawn("event log outages", outages::watch(handle()));
+        tasks.spawn("event log keep-alive", outages::keep_alive(handle()));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));

@@ -70,7 +70,7 @@ pub(crate) struct Trials {
     /// Its attempts by their progress, except those that are `crashing`.
     pub(crate) tally: Tally,
     pub(crate) crashing: OrdSet<DeviceKey>,
-    last_outcome_at: Option<Timestamp>,
+    last_report_at: Option<Timestamp>,
     /// Codes of failures.
     codes: OrdMap<String, Reports>,
     /// Totals of `table`.
@@ -81,8 +81,8 @@ pub(crate) struct Trials {
 
 impl Trials {
     fn new(product: ProductId, bundle: BundleId, table: TableId) -> Self {
-        let (rows, tally, crashing, last_outcome_at, codes, totals, forgotten) = Default::default();
-        Self { product, bundle, table, rows, tally, crashing, last_outcome_at, codes, totals, forgotten }
+        let (rows, tally, crashing, last_report_at, codes, totals, forgotten) = Default::default();
+        Self { product, bundle, table, rows, tally, crashing, last_report_at, codes, totals, forgotten }
     }
 }
 

@@ -151,6 +151,15 @@ fn attempts_expire_only_when_finished_and_by_a_setting_or_the_quota() {
 }
 
 #[test]
+fn attempts_without_an_outcome_are_retained_too() {
+    let mut runner = rollout(Gate { min_sample: 10, ..Gate::default() });
+    runner.reported(0..2, "r1", Installing).act("r1", WITHDRAW);
+    let attempt_retention = Some(Retention::For(Span::from_secs(HOUR)));
+    set_limits(&mut runner, FleetLimitOverrides { attempt_retention, ..FleetLimitOverrides::default() });
+    assert_eq!([HOUR - 1, HOUR].map(|secs| expired_attempts(&runner.state, &runner.health, after(secs)).len()), [0, 1]);
+}
+
+#[test]
 fn an_inactive_device_expires_unless_it_returns_first() {
     let mut runner = Runner::new();
     runner.sees(0..3, &[]).at(HOUR).sees(2..3, &[]);

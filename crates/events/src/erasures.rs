@@ -40,6 +40,11 @@ impl Erasures {
         self.generation
     }
 
+    /// Whether the device has an erasure that has not expired at `at`.
+    pub(crate) fn has(&self, product: &str, device: &str, at: Timestamp) -> bool {
+        self.erased_at_ms.get(&hash(product, device)).is_some_and(|at_ms| is_live(*at_ms, at))
+    }
+
     /// The number of erasures that have not expired at `at`.
     pub(crate) fn count_live(&self, at: Timestamp) -> usize {
         self.erased_at_ms.values().filter(|at_ms| is_live(**at_ms, at)).count()

@@ -1,29 +1,60 @@
 //! Erases devices and deleted products from the replicated state. `scrub` then erases them from each node's disk.
 
+use std::sync::Arc;
+
 use tidegate_machine::settings::FLEET_LIMITS;
+use tidegate_model::limits::ERASURES_MAX;
 use tidegate_model::{DeviceKey, ProductId};
 use tidegate_proto::peer::v1::Evidence;
 use tidegate_proto::storage::v1::Removal;
 use tidegate_replica::{RequestError, Result};
+use tidegate_store::archive::KeyQuery;
 
 use crate::events::Events;
-use crate::limits::{ERASURES_MAX, REMOVAL_DEVICES_MAX};
+use crate::limits::{REMOVAL_DEVICES_MAX, UNMATCHED_ERASURES_MAX};
 
 impl Events {
     /// Erases all that these devices have reported. Totals remain. Repeating it is harmless.
     pub async fn forget_devices(&self, product: &ProductId, devices: Vec<DeviceKey>) -> Result<()> {
         self.replica.require_version(FLEET_LIMITS)?;
         self.ensure_loaded().await?;
-        let refused = |rule: String| Err(RequestError::field("devices", devices.len().to_string(), rule));
         if devices.len() > REMOVAL_DEVICES_MAX {
-            return refused(format!("must be at most {REMOVAL_DEVICES_MAX}"));
+            return Err(RequestError::field(
+                "devices",
+                devices.len().to_string(),
+                format!("must be at most {REMOVAL_DEVICES_MAX}"),
+            ));
         }
-        if self.records.erasures().count_live(self.replica.now()) + devices.len() > ERASURES_MAX {
-            return refused(format!("at most {ERASURES_MAX} can be forgotten in 90 days: set a device retention instead"));
+        let (erasures, now) = (self.records.erasures(), self.replica.now());
+        let names = |devices: &[DeviceKey]| devices.iter().map(DeviceKey::to_string).collect::<Vec<_>>();
+        let (all, live) = (names(&devices), erasures.count_live(now));
+        // Another node may retain events that this one does not, so every key is erased while there is plenty of room.
+        let devices = if live < UNMATCHED_ERASURES_MAX { all.clone() } else { names(&self.with_data(product, devices).await?) };
+        let added = devices.iter().filter(|device| !erasures.has(product.as_str(), device, now)).count();
+        if added > 0 && live + added > ERASURES_MAX {
+            let rule = format!(
+                "exceed the limit: the cluster has forgotten {live} of at most {ERASURES_MAX} devices in 90 days. Wait, or delete the product"
+            );
+            return Err(RequestError::field("keys", format!("{added} more devices"), rule));
         }
-        let devices: Vec<String> = devices.iter().map(DeviceKey::to_string).collect();
-        self.erase(Removal { product: product.to_string(), devices: devices.clone(), ..Removal::default() }).await?;
-        self.forget_discards(product, &devices).await
+        if !devices.is_empty() {
+            self.erase(Removal { product: product.to_string(), devices, ..Removal::default() }).await?;
+        }
+        self.forget_discards(product, &all).await
+    }
+
+    /// Those of the devices that have state, or may have archived events.
+    async fn with_data(&self, product: &ProductId, mut devices: Vec<DeviceKey>) -> Result<Vec<DeviceKey>> {
+        self.sync_registers().await?;
+        let (product, health, archive) = (product.clone(), self.evidence(), Arc::clone(&self.archive));
+        let select = move || {
+            let query = |device: &DeviceKey| KeyQuery::new(device.as_str().as_bytes(), Some(product.as_str().as_bytes()));
+            devices.retain(|device| health.has_device(&product, device) || archive.store.may_contain(query(device)));
+            devices
+        };
+        let devices = self.replica.blocking("devices to forget", select).await?;
+        self.require_loaded()?;
+        Ok(devices)
     }
 
     /// Erases the state of those of these products that do not exist.

@@ -60,8 +60,8 @@ pub const ROW_GROWTH_BYTES: u64 = 72;
 pub const DIGESTS_MAX: usize = 512;
 /// Devices in one removal.
 pub const REMOVAL_DEVICES_MAX: usize = 1_000;
-/// Erasures that have not expired. Further ones are refused.
-pub const ERASURES_MAX: usize = 1_000_000;
+/// Beyond this many erasures that have not expired, a key gets one only if this node has data of it.
+pub const UNMATCHED_ERASURES_MAX: usize = 100_000;
 /// How long an erasure is remembered for the nodes that have not yet deleted its events.
 pub const ERASURE_LIFETIME: Span = Span::from_days(90);
 /// How often a purge of the fleet store looks whether the readers of older versions have finished.

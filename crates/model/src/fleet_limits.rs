@@ -16,7 +16,7 @@ pub struct FleetLimits {
     pub quota_bytes: u64,
     /// Devices that were not seen for this long are forgotten; `None` keeps them forever.
     pub device_retention: Option<Span>,
-    /// Attempts of a finished release are dropped this long after its last outcome; `None` keeps them forever.
+    /// Attempts of a finished release are dropped this long after its last report; `None` keeps them forever.
     pub attempt_retention: Option<Span>,
 }
 

@@ -68,3 +68,6 @@ pub const SHED_REPORTS_PERCENT: u64 = 90;
 pub const RETENTION_MS_MIN: u64 = 1_000;
 /// Devices that one call may forget. More are refused.
 pub const FORGOTTEN_DEVICES_MAX: usize = 1_000;
+
+/// Devices that a cluster forgets in 90 days. Further ones are refused.
+pub const ERASURES_MAX: usize = 1_000_000;

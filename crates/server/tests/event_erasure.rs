@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use tidegate_events::Events;
+use tidegate_events::limits::UNMATCHED_ERASURES_MAX;
 use tidegate_model::{DeviceKey, ProductId};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::device_service_client::DeviceServiceClient;
@@ -88,4 +89,25 @@ async fn a_forgotten_device_leaves_queries_at_once_and_every_file_after_a_scrub(
         assert_eq!(files_with(marker, &files), Vec::<PathBuf>::new(), "{marker}");
     }
     assert!(!files_with("kept message", &files.join("archive")).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keys_that_match_nothing_leave_room_for_real_devices() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
+    let node = start(config(1, dir.path(), port, &[("cluster.bootstrap", format!("127.0.0.1:{port}").as_str())])).await;
+    ready(&node).await;
+    let (clients, events, os) = (Clients::to(&node).await, &node.services().events, ProductId::new("os").unwrap());
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    clients.record(vec![event("e1", KEY, MESSAGE)]).await.unwrap();
+    assert_eq!(positions(events, Some(KEY)).await.0, [1]);
+
+    let typos = |first: usize| (first..first + 1_000).map(|number| DeviceKey::new(&format!("typo-{number}")).unwrap()).collect();
+    for first in (0..UNMATCHED_ERASURES_MAX + 3_000).step_by(1_000) {
+        events.forget_devices(&os, typos(first)).await.unwrap();
+    }
+    assert_eq!(events.records.erasures().generation(), UNMATCHED_ERASURES_MAX as u64 / 1_000, "the last calls stored nothing");
+    events.forget_devices(&os, vec![DeviceKey::new(KEY).unwrap()]).await.unwrap();
+    assert_eq!(positions(events, Some(KEY)).await, (vec![], 1));
+    node.shutdown().await;
 }

@@ -19,7 +19,7 @@ pub struct Finished {
 }
 
 impl Health {
-    /// Releases whose attempts no gate watches any more, each with its product and the time of its last outcome.
+    /// Releases whose attempts no gate watches any more, each with its product and the time of its last report.
     pub(crate) fn finished<'a>(
         &'a self,
         catalog: &'a Catalog,
@@ -28,7 +28,7 @@ impl Health {
             let state = catalog.releases().get(release).map(|release| release.body.rollout.state);
             let is_watched = matches!(state, Some(RolloutState::Active | RolloutState::Paused));
             let is_deleted = state.is_none();
-            let finished = || (Finished { release: release.clone(), is_deleted }, &trials.product, trials.last_outcome_at);
+            let finished = || (Finished { release: release.clone(), is_deleted }, &trials.product, trials.last_report_at);
             (is_deleted || !is_watched && trials.rows.attempts > 0).then(finished)
         })
     }
@@ -87,6 +87,12 @@ impl Health {
             trials.forgotten.note(None, Counted::of(&trial));
             self.put_attempt((release, key), Some(&trial), None, None);
         }
+    }
+
+    /// Whether anything is stored about a device. One with an attempt has a row too.
+    #[must_use]
+    pub fn has_device(&self, product: &ProductId, key: &DeviceKey) -> bool {
+        self.device(product, key).is_some() || self.register(&device_register(product, key)).is_some()
     }
 
     /// Whether anything is stored about a product.

@@ -95,7 +95,8 @@ impl Health {
             (_, Some(_)) | (None, None) => {}
         }
         if let Some(new) = &new {
-            trials.last_outcome_at = trials.last_outcome_at.max(new.outcomes.last().map(|outcome| outcome.ingested.at));
+            let ended_at = new.outcomes.last().map(|outcome| outcome.ingested.at);
+            trials.last_report_at = trials.last_report_at.max(ended_at).max(new.reported_at).max(new.began_at);
             seen.into_iter().for_each(|seen| seen.link(release, trials.table, new));
         }
         let (table, product) = (trials.table, trials.product.clone());

@@ -1993,7 +1993,7 @@ pub struct FleetLimitOverrides {
     /// Of devices that are not seen. A product's must be at least its active_window.
     #[prost(message, optional, tag = "2")]
     pub device_retention: ::core::option::Option<Retention>,
-    /// Of the attempts of a completed or rolled-back release, after its last outcome.
+    /// Of the attempts of a completed or rolled-back release, after its last report.
     #[prost(message, optional, tag = "3")]
     pub attempt_retention: ::core::option::Option<Retention>,
 }

@@ -43,6 +43,20 @@ impl Archive {
         matches
     }
 
+    /// False only if no retained record matches.
+    #[must_use]
+    pub fn may_contain(&self, query: KeyQuery) -> bool {
+        let mut next = 0;
+        while let Some(from) = self.first_retained(next) {
+            let Matches { blocks, end } = self.search(from, query, 1);
+            if !blocks.is_empty() || end == from {
+                return true;
+            }
+            next = end;
+        }
+        false
+    }
+
     /// Advances `matches` within one file; `false` if it did not reach the end.
     fn search_file(
         &self,

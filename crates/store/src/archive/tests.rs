@@ -251,6 +251,18 @@ fn a_search_reads_only_blocks_with_the_key_and_stops_at_a_gap() {
 }
 
 #[test]
+fn a_key_is_ruled_out_only_if_all_files_were_searched() {
+    let vfs = FaultVfs::new();
+    let archive = open_with_keys(&vfs);
+    archive.append(&block(0..10)).unwrap();
+    archive.append(&block(40..50)).unwrap();
+    let may_contain = |archive: &Archive, key: &[u8]| archive.may_contain(KeyQuery::new(key, None));
+    assert!(may_contain(&archive, b"42"), "it lies behind a gap");
+    assert!(!may_contain(&archive, b"77"));
+    assert!(may_contain(&open_with_keys(&vfs.kill()), b"77"), "the keys of open files are lost");
+}
+
+#[test]
 fn missing_and_corrupt_key_files_hide_no_record_and_are_rebuilt() {
     let vfs = FaultVfs::new();
     append_four_files(&open(&vfs));

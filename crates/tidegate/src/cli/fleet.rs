@@ -31,7 +31,7 @@ pub struct Limits {
     /// Forget devices that were not seen for this long, e.g. 180d; at least the product's active_window
     #[arg(long, value_name = "DURATION|off|default", requires = "scope")]
     pub device_retention: Option<String>,
-    /// Drop the per-device attempts of a finished release this long after its last outcome, e.g. 90d
+    /// Drop the per-device attempts of a finished release this long after its last report, e.g. 90d
     #[arg(long, value_name = "DURATION|off|default", requires = "scope")]
     pub attempt_retention: Option<String>,
     /// Require this revision of the cluster's settings (compare-and-set)

@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use tidegate_client::admin::v1::ForgottenDevice;
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
-use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
+use tidegate_model::limits::{ERASURES_MAX, FORGOTTEN_DEVICES_MAX};
 use tidegate_model::{DeviceKey, ObjectRef, ProductId};
 use tidegate_planning::plural;
 use tokio::signal::unix::{SignalKind, signal};
@@ -26,6 +26,7 @@ const UNMATCHED_NAMES_MAX: usize = 5;
 /// Concurrent lookups of a dry run.
 const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 
+const REPEAT: &str = "run the command again to finish";
 const COVERED: &str = "reported data is erased from the disks of running nodes within 24 hours, and from a stopped node within 24 hours of its return";
 const NOT_COVERED: &str = "not erased: backups, exports, webhooks already sent, and what operators wrote (audit log, history of device records, rosters)";
 const KNOWN_AGAIN: &str =
@@ -35,6 +36,12 @@ const KNOWN_AGAIN: &str =
 pub async fn forget(client: &Client, output: Output, arguments: &Forget) -> Outcome {
     let product = names::product(client, arguments.product.as_deref()).await?;
     let keys = distinct_keys(arguments, &product)?;
+    if keys.len() > ERASURES_MAX {
+        let count = plural(keys.len(), "key");
+        return Err(Failure::Local(anyhow::anyhow!(
+            "got {count}, but a cluster forgets at most {ERASURES_MAX} devices in 90 days"
+        )));
+    }
     if arguments.dry_run {
         return count_known(client, output, &product, &keys).await;
     }
@@ -100,7 +107,7 @@ async fn erase(client: &Client, product: &ProductId, keys: &[DeviceKey], decommi
         note(format!("forgetting: 0 of {count}"));
     }
     let interrupted = |done: &[ForgottenDevice], in_flight| {
-        Failure::Local(anyhow::anyhow!("interrupted: {}", unfinished(done, in_flight, keys.len(), decommission)))
+        Failure::Local(anyhow::anyhow!("interrupted: {}; {REPEAT}", unfinished(done, in_flight, keys.len(), decommission)))
     };
     let mut interrupt = signal(SignalKind::interrupt()).map_err(anyhow::Error::new)?;
     let (mut devices, mut throttle, mut is_interrupted) = (Vec::new(), progress::Throttle::new(), false);
@@ -119,8 +126,9 @@ async fn erase(client: &Client, product: &ProductId, keys: &[DeviceKey], decommi
             }
             note("waiting for the call in flight; interrupt again to exit at once");
         };
-        if response.is_err() && !devices.is_empty() {
-            note(unfinished(&devices, chunk.len(), keys.len(), decommission));
+        if let Some(error) = response.as_ref().err().filter(|_| !devices.is_empty()) {
+            let advice = if error.code() == "INVALID_REQUEST" { String::new() } else { format!("; {REPEAT}") };
+            note(unfinished(&devices, chunk.len(), keys.len(), decommission) + &advice);
         }
         devices.extend(response?);
         if throttle.is_due() {
@@ -136,7 +144,7 @@ fn unfinished(done: &[ForgottenDevice], in_flight: usize, key_count: usize, deco
     let decommissioned = if decommission { format!(" and decommissioned {}", done.len()) } else { String::new() };
     let perhaps = if in_flight > 0 { format!(", and perhaps {in_flight} more") } else { String::new() };
     let keys = plural(key_count, "key");
-    format!("erased {erased}{decommissioned} ({} of {keys} done{perhaps}); run the command again to finish", done.len())
+    format!("erased {erased}{decommissioned} ({} of {keys} done{perhaps})", done.len())
 }
 
 fn was_found(device: &ForgottenDevice) -> bool {

@@ -331,7 +331,7 @@ fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
         more => format!("{more} more healthy devices pass it"),
     };
     let excluded = match (failed + counts.all.running, succeeded) {
-        (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded)),
+        (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded).max(0.1)),
         _ => String::new(), // Outcomes are missing, or the failures show the rate.
     };
     Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))

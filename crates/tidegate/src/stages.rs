@@ -54,7 +54,7 @@ fn outcomes(stage: &StageProgress) -> String {
         summary.push_str(&format!(", {} in progress", counts.running));
     }
     if let Some(bound) = stage.excluded_ppm {
-        summary.push_str(&format!("; failure rate below {:.1}% (95% confidence)", f64::from(bound) / 1e4));
+        summary.push_str(&format!("; failure rate below {:.1}% (95% confidence)", (f64::from(bound) / 1e4).max(0.1)));
     }
     summary
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use tidegate_machine::{Code, State, apply};
 use tidegate_model::{
-    Catalog, CellState, CohortId, Command, DeviceKey, Exposure, Policy, Position, Ramp, Release, RolloutState, Span, Spec,
+    Catalog, CellState, CohortId, Command, DeviceKey, Entry, Exposure, Policy, Position, Ramp, Release, RolloutState, Span, Spec,
     Timestamp, Transition, Verb,
 };
 
 use crate::world::{
-    GENESIS, PUBLISH, START, WITHDRAW, beginning, cohort_id, document, entry, log, moves, release, release_id, run, stage,
+    GENESIS, Move, PUBLISH, START, WITHDRAW, beginning, cohort_id, document, entry, log, moves, release, release_id, run, stage,
     transition,
 };
 
@@ -63,6 +63,46 @@ fn check_graph(state: &State) -> Result<(), TestCaseError> {
     Ok(())
 }
 
+/// The state after each command of `entry`. A prefix of a batch that is invalid by itself has no state.
+fn states_within(before: &State, index: u64, entry: &Entry) -> Vec<State> {
+    let after = |command: Command| {
+        let mut state = before.clone();
+        apply(&mut state, index, &Entry { command, ..entry.clone() }).result.is_ok().then_some(state)
+    };
+    let Some(last) = after(entry.command.clone()) else { return Vec::new() };
+    let commands = if let Command::Batch(commands) = &entry.command { &commands[..] } else { &[] };
+    (1..commands.len()).filter_map(|count| after(Command::Batch(commands[..count].to_vec()))).chain([last]).collect()
+}
+
+/// Checks the former latest release right after the command that replaced it: a later command of the batch may pause it.
+fn check_succession(moves: &[Move]) -> Result<(), TestCaseError> {
+    let latest = |state: &State, number| graph(state.catalog(), &cohort_id(number)).1.first().map(|release| release.id.clone());
+    let log = log(moves);
+    for ((index, entry), (mut before, _)) in log.iter().zip(run(&log).1) {
+        for after in states_within(&before, *index, entry) {
+            for number in 0..2 {
+                if let Some(former) = latest(&before, number).filter(|former| Some(former) != latest(&after, number).as_ref()) {
+                    let release = &after.catalog().releases().get(&former).unwrap().body;
+                    prop_assert!(limits_nobody(after.catalog(), release, after.log_time()), "{} limits somebody", former);
+                }
+            }
+            before = after;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn p_38_allows_a_batch_to_pause_the_release_that_it_replaced() {
+    let batch = Command::Batch(vec![transition(6, PUBLISH), transition(2, Verb::Pause)]);
+    let to_everybody = Command::Apply(vec![document(Spec::Policy(Policy::implicit(release_id(2))))]);
+    let moves = [to_everybody, transition(2, PUBLISH), batch].map(|command| Move { secs: 0, who: "ops", command });
+    let (last, _) = run(&log(&moves));
+    let replaced = &last.catalog().releases().get(&release_id(2)).unwrap().body;
+    assert_eq!((replaced.rollout.state, &replaced.next), (RolloutState::Paused, &Some(release_id(6))));
+    check_succession(&moves).unwrap();
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
 
@@ -76,22 +116,10 @@ proptest! {
         check_graph(&last)?;
     }
 
-    /// P-38: whoever becomes the latest follows one that limited nobody, or that was withdrawn in the same entry.
+    /// P-38: a new latest release follows one that limited nobody, or that was withdrawn in the same command.
     #[test]
     fn p_38_no_latest_after_a_constrained_one(moves in moves(80)) {
-        let (last, steps) = run(&log(&moves));
-        let afters = steps.iter().skip(1).map(|(before, _)| before).chain([&last]);
-        for ((before, _), after) in steps.iter().zip(afters) {
-            for number in 0..2 {
-                let former = graph(before.catalog(), &cohort_id(number)).1.first().map(|release| release.id.clone());
-                let latest = graph(after.catalog(), &cohort_id(number)).1.first().map(|release| release.id.clone());
-                if let (Some(former), true) = (&former, former != latest) {
-                    // In one entry it may have been completed, withdrawn or widened first: judged as it stands now.
-                    let now = &after.catalog().releases().get(former).unwrap().body;
-                    prop_assert!(limits_nobody(after.catalog(), now, after.log_time()), "{} limits somebody", former);
-                }
-            }
-        }
+        check_succession(&moves)?;
     }
 
     /// P-37, P-39: ROLLED_BACK is for ever, COMPLETED only ends in it, stages and what they passed with only grow, and a

@@ -6,7 +6,7 @@ use std::io;
 
 use bytes::Bytes;
 
-/// The replicated application. Every method is called from one task, in log order.
+/// The replicated application. Its methods are called one at a time, in log order, but not always on the same thread.
 pub trait Application: Send + 'static {
     /// Applies one normal entry; returns the response bytes for its proposer. Pure: it cannot fail locally, and may
     /// read neither clock nor randomness.

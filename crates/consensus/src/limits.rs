@@ -132,6 +132,9 @@ pub const APPLY_BATCH_ENTRIES_MAX: usize = 1_024;
 /// Bytes of entries applied between two publications. The last entry may exceed this.
 pub const APPLY_BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// A larger batch is applied on its own thread: it can take longer than an election timeout, and heartbeats must continue.
+pub const APPLY_INLINE_BYTES_MAX: usize = 16 * 1024;
+
 /// Timeout of a scrub, which includes building a snapshot. Then it fails, and may be repeated.
 pub const SCRUB_TIMEOUT: Duration = Duration::from_secs(3_600);
 

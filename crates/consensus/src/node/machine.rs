@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::mem::take;
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
-use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
+use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, RaftSnapshotBuilder};
 use tokio::sync::watch;
 
@@ -15,7 +16,8 @@ use super::live_counters::LiveCounters;
 use super::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
 use super::types::{ApplyResponse, Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
 use crate::application::{Application, Frozen, InstallError};
-use crate::limits::{APPLY_BATCH_BYTES_MAX, APPLY_BATCH_ENTRIES_MAX};
+use crate::limits::{APPLY_BATCH_BYTES_MAX, APPLY_BATCH_ENTRIES_MAX, APPLY_INLINE_BYTES_MAX};
+use crate::loading::Loading;
 use crate::runtime::Runtime;
 
 /// The application and its Raft metadata.
@@ -94,11 +96,23 @@ impl Machine {
         &mut **slot.as_mut().expect("openraft makes one call at a time, and installing puts the application back")
     }
 
-    /// Publishes the applied state, then responds to the proposers.
-    async fn finish_batch<Rt: Runtime>(&mut self, responders: &mut Vec<(ApplyResponder<Types<Rt>>, Bytes)>) -> io::Result<()> {
+    /// Applies and publishes a batch with `bytes` of payloads, then responds to the proposers.
+    async fn apply_batch<Rt: Runtime>(&mut self, batch: Vec<EntryResponder<Types<Rt>>>, bytes: usize) -> io::Result<()> {
+        let (entries, responders): (Vec<Entry>, Vec<_>) = batch.into_iter().unzip();
+        let loading = Arc::clone(&self.files.loading);
+        let work = move |application: &mut dyn Application| {
+            let responses = entries.iter().map(|entry| apply_entry(application, entry, &loading)).collect::<io::Result<Vec<_>>>();
+            (entries, responses)
+        };
+        let (entries, responses) =
+            if bytes > APPLY_INLINE_BYTES_MAX { self.run_blocking("apply", work).await? } else { work(self.application()) };
+        let responses = responses?;
+        entries.iter().for_each(|entry| self.record_applied(entry));
         self.publish().await?;
-        for (responder, response) in responders.drain(..) {
-            responder.send(ApplyResponse(response));
+        for (responder, response) in responders.into_iter().zip(responses) {
+            if let Some(responder) = responder {
+                responder.send(ApplyResponse(response));
+            }
         }
         Ok(())
     }
@@ -132,19 +146,13 @@ impl Machine {
         Ok(done)
     }
 
-    fn apply_one(&mut self, entry: &Entry) -> Bytes {
-        let response = match &entry.payload {
-            EntryPayload::Blank => Bytes::new(),
-            EntryPayload::Normal(payload) => self.application().apply(entry.log_id.index, &payload.0),
-            EntryPayload::Membership(membership) => {
-                self.retired.follow(self.membership.membership(), membership);
-                self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
-                Bytes::new()
-            }
-        };
+    fn record_applied(&mut self, entry: &Entry) {
+        if let EntryPayload::Membership(membership) = &entry.payload {
+            self.retired.follow(self.membership.membership(), membership);
+            self.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+        }
         self.applied = Some(entry.log_id);
         self.counters.entries_applied.increment();
-        response
     }
 
     /// Installs a snapshot into the application, on a blocking thread.
@@ -163,6 +171,17 @@ impl Machine {
         self.retired.0.store(Arc::new(retired));
         self.publish().await.map_err(OpenError::Read)
     }
+}
+
+/// Returns the response for the entry's proposer. Fails only if the node is stopping.
+fn apply_entry(application: &mut dyn Application, entry: &Entry, loading: &Loading) -> io::Result<Bytes> {
+    loading.check()?;
+    let response = match &entry.payload {
+        EntryPayload::Normal(payload) => application.apply(entry.log_id.index, &payload.0),
+        EntryPayload::Blank | EntryPayload::Membership(_) => Bytes::new(),
+    };
+    loading.count_entry(entry.log_id.index);
+    Ok(response)
 }
 
 /// A frozen state on its way into a snapshot file.
@@ -198,28 +217,20 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
     where
         Strm: Stream<Item = Result<EntryResponder<Types<Rt>>, io::Error>> + Unpin + Send,
     {
-        let mut responders = Vec::new();
-        let (mut unpublished, mut unpublished_bytes) = (0, 0);
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            self.files.loading.check()?;
-            let response = self.apply_one(&entry);
-            self.files.loading.count_entry(entry.log_id.index);
-            if let Some(responder) = responder {
-                responders.push((responder, response));
-            }
-            unpublished += 1;
             if let EntryPayload::Normal(payload) = &entry.payload {
-                unpublished_bytes += payload.0.len();
+                bytes += payload.0.len();
             }
-            if unpublished >= APPLY_BATCH_ENTRIES_MAX || unpublished_bytes >= APPLY_BATCH_BYTES_MAX {
-                self.finish_batch::<Rt>(&mut responders).await?;
-                (unpublished, unpublished_bytes) = (0, 0);
+            batch.push((entry, responder));
+            if batch.len() >= APPLY_BATCH_ENTRIES_MAX || bytes >= APPLY_BATCH_BYTES_MAX {
+                self.apply_batch::<Rt>(take(&mut batch), take(&mut bytes)).await?;
                 // A node that is catching up must still serve its peers.
                 tokio::task::yield_now().await;
             }
         }
-        self.finish_batch::<Rt>(&mut responders).await
+        self.apply_batch::<Rt>(batch, bytes).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
@@ -239,5 +250,55 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         let latest = self.files.latest().await?;
         Ok(latest.map(|(meta, snapshot)| Snapshot { meta, snapshot }))
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use std::sync::mpsc;
+    use std::thread::{self, ThreadId};
+
+    use futures_util::stream;
+    use tidegate_platform::TokioSpawner;
+
+    use super::*;
+    use crate::node::conformance::{Counter, empty_store};
+    use crate::node::types::{Payload, log_id};
+    use crate::runtime::Production;
+
+    /// Reports the thread that applies each index.
+    struct ThreadReporter(mpsc::Sender<(u64, ThreadId)>);
+
+    impl Application for ThreadReporter {
+        fn apply(&mut self, index: u64, _payload: &[u8]) -> Bytes {
+            self.0.send((index, thread::current().id())).unwrap();
+            Bytes::new()
+        }
+
+        fn publish(&mut self, _applied_index: u64) {}
+
+        fn freeze(&self) -> Box<dyn Frozen> {
+            Box::new(Counter(0))
+        }
+
+        fn install(&mut self, _records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
+            Ok(())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_large_batch_does_not_occupy_the_raft_thread() {
+        let ((_data_dir, _log, _writer, files), (sender, applied)) = (empty_store(Arc::new(TokioSpawner)), mpsc::channel());
+        let (mut machine, published) = Machine::open(Box::new(ThreadReporter(sender)), files, Arc::default()).await.unwrap();
+        for indexes in [1..=2, 3..=5] {
+            let payload = Payload(vec![0; APPLY_INLINE_BYTES_MAX / 2].into());
+            let entry = |index| Entry { log_id: log_id(1, index), payload: EntryPayload::Normal(payload.clone()) };
+            let entries = stream::iter(indexes.map(|index| Ok((entry(index), None))));
+            RaftStateMachine::<Types<Production>>::apply(&mut machine, entries).await.unwrap();
+        }
+        let is_inline: Vec<_> = applied.try_iter().map(|(index, thread)| (index, thread == thread::current().id())).collect();
+        assert_eq!(is_inline, [(1, true), (2, true), (3, false), (4, false), (5, false)]);
+        assert_eq!(*published.borrow(), Some(5));
     }
 }

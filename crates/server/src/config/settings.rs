@@ -155,7 +155,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "log.level",
         Kind::Text,
-        Some("info,lsm_tree=warn,openraft=warn,openraft::core::heartbeat=error"),
+        Some("info,lsm_tree=warn,openraft=warn,openraft::core::heartbeat=error,openraft::raft::responder=error"),
         "log level (error, warn, info, debug, trace or off), optionally per module, e.g. `info,tidegate_server=debug`",
     ),
     setting("log.format", Kind::Word(&["text", "json"]), Some("text"), "log format: text or json"),

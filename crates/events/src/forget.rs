@@ -31,12 +31,7 @@ impl Events {
         // Another node may retain events that this one does not, so every key is erased while there is plenty of room.
         let devices = if live < UNMATCHED_ERASURES_MAX { all.clone() } else { names(&self.with_data(product, devices).await?) };
         let added = devices.iter().filter(|device| !erasures.has(product.as_str(), device, now)).count();
-        if added > 0 && live + added > ERASURES_MAX {
-            let rule = format!(
-                "exceed the limit: the cluster has forgotten {live} of at most {ERASURES_MAX} devices in 90 days. Wait, or delete the product"
-            );
-            return Err(RequestError::field("keys", format!("{added} more devices"), rule));
-        }
+        require_room(live, added)?;
         if !devices.is_empty() {
             self.erase(Removal { product: product.to_string(), devices, ..Removal::default() }).await?;
         }
@@ -76,5 +71,30 @@ impl Events {
 
     async fn erase(&self, removal: Removal) -> Result<()> {
         self.ingest(Evidence { removals: vec![removal], ..Evidence::default() }).await.map(drop)
+    }
+}
+
+/// Refuses `added` erasures if they and the `live` ones would exceed the limit. Repeated erasures always fit.
+fn require_room(live: usize, added: usize) -> Result<()> {
+    if added == 0 || live + added <= ERASURES_MAX {
+        return Ok(());
+    }
+    let rule = format!(
+        "exceed the limit: the cluster has forgotten {live} of at most {ERASURES_MAX} devices in 90 days. Wait, or delete the product"
+    );
+    Err(RequestError::field("keys", format!("{added} more devices"), rule))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn erasures_fit_up_to_the_limit_and_can_be_repeated_beyond_it() {
+        require_room(ERASURES_MAX - 2, 2).unwrap();
+        require_room(ERASURES_MAX + 1, 0).unwrap();
+        let refusal = require_room(ERASURES_MAX - 2, 3).unwrap_err().to_string();
+        let expected = r#""3 more devices" exceed the limit: the cluster has forgotten 999998 of at most 1000000 devices"#;
+        assert!(refusal.contains(expected), "{refusal}");
     }
 }

@@ -73,7 +73,8 @@ impl Records {
     }
 
     /// The time of the last entry.
-    pub(crate) fn log_time(&self) -> Timestamp {
+    #[must_use]
+    pub fn log_time(&self) -> Timestamp {
         self.current().log_time
     }
 

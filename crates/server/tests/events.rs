@@ -9,7 +9,7 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::types::v1 as types;
 use tidegate_server::{Config, Node};
 
-use crate::nodes::{Clients, DEADLINE, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, DEADLINE, config, free_port, gated_policy, product, ready, start, until};
 
 /// Three nodes that can be stopped and started again.
 pub struct Cluster {
@@ -161,22 +161,7 @@ async fn a_repeated_check_with_the_old_release_after_a_success_is_a_rollback() {
     let clients = cluster.clients(0).await;
     // A check counts from a sixth of the bake after the success.
     let gate = types::Gate { bake_ms: 600, min_sample: 100, ..types::Gate::default() };
-    let exposure = types::Exposure { kind: Some(types::exposure::Kind::All(types::Unit {})) };
-    let stage = types::Stage {
-        name: "all".to_owned(),
-        selector: Some(types::Selector::default()),
-        exposure: Some(exposure),
-        domains: None,
-        gate: Some(gate),
-    };
-    let policy = types::Policy {
-        release: "r1".to_owned(),
-        trigger: Some(types::Trigger { kind: Some(types::trigger::Kind::Now(types::Unit {})) }),
-        stages: vec![stage],
-        on_gate_fail: types::OnGateFail::Pause.into(),
-        ..types::Policy::default()
-    };
-    clients.apply([product(2), vec![types::document::Spec::Policy(policy)]].concat(), "").await.unwrap();
+    clients.apply([product(2), vec![gated_policy("r1", gate)]].concat(), "").await.unwrap();
     clients.publish("r1").await;
     let has_row =
         |is: fn(HealthRow) -> bool| cluster.nodes[1].as_ref().unwrap().services().events.records.replicated().rows().any(is);

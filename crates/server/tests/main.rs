@@ -11,6 +11,7 @@ mod event_positions;
 mod events;
 mod fleet_backup;
 mod fleet_loading;
+mod keep_alive;
 mod new_epoch;
 mod nodes;
 mod released_data;

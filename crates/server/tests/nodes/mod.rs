@@ -180,3 +180,21 @@ pub fn release(number: u32) -> Vec<types::document::Spec> {
         }),
     ]
 }
+
+/// A policy with one stage for all devices, which pauses if `gate` fails.
+pub fn gated_policy(release: &str, gate: types::Gate) -> types::document::Spec {
+    let stage = types::Stage {
+        name: "all".to_owned(),
+        selector: Some(types::Selector::default()),
+        exposure: Some(types::Exposure { kind: Some(types::exposure::Kind::All(types::Unit {})) }),
+        domains: None,
+        gate: Some(gate),
+    };
+    types::document::Spec::Policy(types::Policy {
+        release: release.to_owned(),
+        trigger: Some(types::Trigger { kind: Some(types::trigger::Kind::Now(types::Unit {})) }),
+        stages: vec![stage],
+        on_gate_fail: types::OnGateFail::Pause.into(),
+        ..types::Policy::default()
+    })
+}

@@ -46,6 +46,7 @@ impl Client {
         let end = self.events(Some(u64::MAX), filter, 1, Consistency::Linearizable).await?.newest;
         let (mut found, mut before) = (VecDeque::new(), end);
         let mut window = limits::EVENTS_WINDOW_FIRST.max(count as u64);
+        let growth = if filter.device.is_some() { limits::DEVICE_EVENTS_WINDOW_GROWTH } else { limits::EVENTS_WINDOW_GROWTH };
         // Scan backwards in growing windows: matches may be sparse.
         while found.len() < count && before > 0 {
             let begin = before.saturating_sub(window);
@@ -54,7 +55,7 @@ impl Client {
             if is_first {
                 break;
             }
-            (before, window) = (begin, window.saturating_mul(4));
+            (before, window) = (begin, window.saturating_mul(growth));
         }
         let surplus = found.len().saturating_sub(count);
         Ok(Events { events: found.into_iter().skip(surplus).collect(), next: end, newest: end })

@@ -24,8 +24,12 @@ pub const PING_WAIT_MAX: Duration = Duration::from_secs(5);
 pub const WATCH_CHANGES_MAX: usize = 1_000_000;
 /// Consecutive reconnects without a message; then a stream fails.
 pub const WATCH_RECONNECTS_MAX: u32 = 30;
-/// Size of the first window when scanning events backwards; each further one is four times as large.
+/// Size of the first window when scanning events backwards.
 pub const EVENTS_WINDOW_FIRST: u64 = 1_000;
+/// Each further window is this many times as large.
+pub(crate) const EVENTS_WINDOW_GROWTH: u64 = 4;
+/// The same for one device's events, which nodes find by an index: a request costs more than a large window.
+pub(crate) const DEVICE_EVENTS_WINDOW_GROWTH: u64 = 200;
 /// Objects in one fetched snapshot; more fails the fetch.
 pub const SNAPSHOT_OBJECTS_MAX: u64 = 10_000_000;
 /// Page size of list calls.

@@ -24,9 +24,7 @@ use tidegate_store::{Archive, ArchiveBounds, Block, ClusterId};
 use tokio::sync::{Notify, watch};
 
 use crate::blocks::{block_of, keys_of};
-use crate::limits::{
-    ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_BYTES, READ_EVENTS,
-};
+use crate::limits::{ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_EVENTS};
 
 /// The base position of an epoch. It exceeds all positions of earlier epochs, even if an abandoned cluster kept ingesting events.
 pub(crate) fn epoch_base(epoch: u64) -> u64 {
@@ -200,8 +198,8 @@ impl EventArchive {
 
     /// Contiguous blocks, from the one that contains `position`; empty if it is missing or unreadable. They may contain erased
     /// events. Blocks on the disk.
-    pub(crate) fn read_blocks(&self, position: u64) -> Vec<EventBlock> {
-        let blocks = self.store.read(position, READ_BYTES);
+    pub(crate) fn read_blocks(&self, position: u64, bytes_max: usize) -> Vec<EventBlock> {
+        let blocks = self.store.read(position, bytes_max);
         let blocks = blocks.inspect_err(|fault| tracing::warn!(%fault, "cannot read archived events")).unwrap_or_default();
         let wanted = blocks.into_iter().take_while(|block| block.first.saturating_sub(position) < READ_EVENTS);
         wanted.map_while(|block| EventBlock::decode(block.body).ok()).collect()

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::batch::Incoming;
 use crate::blocks::blank_erased_in;
 use crate::events::Events;
+use crate::limits::READ_BYTES;
 
 /// Requests on the connections of the event log.
 pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kind) -> Handled {
@@ -33,7 +34,10 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
         question::Kind::Events(request) => {
             let archive = Arc::clone(&events.archive);
             let read = events.replica.blocking("events read", move || {
-                archive.store.first_retained(request.after.saturating_add(1)).map(|first| archive.read_blocks(first))
+                let next = request.after.saturating_add(1);
+                // After a gap, a reader only needs to learn where the events continue.
+                let read = |first| archive.read_blocks(first, if first > next { 1 } else { READ_BYTES });
+                archive.store.first_retained(next).map(read)
             });
             let mut blocks = read.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default();
             blank_erased_in(&mut blocks, &events.records.erasures());

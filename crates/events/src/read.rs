@@ -157,7 +157,7 @@ impl Events {
     /// The blocks that begin with the event after a position; never empty.
     async fn event_blocks(&self, after: u64) -> Result<Vec<EventBlock>> {
         let archive = Arc::clone(&self.archive);
-        let local = self.replica.blocking("events read", move || archive.read_blocks(after + 1)).await?;
+        let local = self.replica.blocking("events read", move || archive.read_blocks(after + 1, READ_BYTES)).await?;
         if !local.is_empty() {
             return Ok(local);
         }

@@ -52,7 +52,7 @@ impl Backends {
     /// All groups that were ever used, by name.
     async fn reboots(&self) -> Result<Vec<admin::RebootGroup>> {
         self.events.sync_registers().await?;
-        let registers: Vec<_> = self.events.records.with_registers(|registers| registers.with_prefix(KEY_PREFIX).collect());
+        let registers: Vec<_> = self.events.read_registers(|registers| registers.with_prefix(KEY_PREFIX).collect())?;
         let groups = registers.into_iter().filter_map(|(key, value)| {
             let group = RebootGroup::decode(value).ok()?;
             let slots = u32::try_from(fleet_lock::slots(&group)).unwrap_or(u32::MAX);
@@ -94,7 +94,7 @@ impl Backends {
         let key = format!("{KEY_PREFIX}{name}");
         for _ in 0..ATTEMPTS_MAX {
             self.events.sync_registers().await?;
-            let (expected_revision, value) = self.events.records.with_registers(|registers| registers.get(&key));
+            let (expected_revision, value) = self.events.read_registers(|registers| registers.get(&key))?;
             let mut group = RebootGroup::decode(value).map_err(|_| RequestError::NotConfirmed)?;
             change(&mut group)?;
             let write = RegisterWrite { key: key.clone(), expected_revision, value: group.encode_to_vec().into() };

@@ -18,26 +18,26 @@ use crate::limits::{DISCARDS_FLUSH_INTERVAL, DISCARDS_RECENT_MS};
 impl Events {
     /// The cluster-wide totals of one release.
     pub(crate) fn discards_of(&self, release: &Release) -> DiscardedReports {
-        self.stored_discards(&key(release.product.as_str(), release.id.as_str())).1
+        self.stored_discards(&key(release.product.as_str(), release.id.as_str())).unwrap_or_default().1
     }
 
     /// The cluster-wide totals that grew recently.
     pub fn recent_discards(&self) -> Vec<DiscardedReports> {
         let since_ms = self.replica.platform.clock.wall_ms() - DISCARDS_RECENT_MS;
-        self.all_discards().into_iter().filter(|total| total.last_at_ms >= since_ms).collect()
+        self.all_discards().unwrap_or_default().into_iter().filter(|total| total.last_at_ms >= since_ms).collect()
     }
 
-    fn all_discards(&self) -> Vec<DiscardedReports> {
+    fn all_discards(&self) -> Result<Vec<DiscardedReports>> {
         let decode = |(_, value): (String, bytes::Bytes)| DiscardedReports::decode(value).ok();
-        self.records.with_registers(|registers| registers.with_prefix(KEY_PREFIX).filter_map(decode).collect())
+        self.read_registers(|registers| registers.with_prefix(KEY_PREFIX).filter_map(decode).collect())
     }
 
     /// Removes the names of these devices from the totals.
     pub(crate) async fn forget_discards(&self, product: &ProductId, devices: &[String]) -> Result<()> {
         self.sync_registers().await?;
         let is_named = |total: &DiscardedReports| total.product == product.as_str() && devices.contains(&total.last_device);
-        for key in self.all_discards().into_iter().filter(is_named).map(|total| key(&total.product, &total.release)) {
-            let (expected_revision, stored) = self.stored_discards(&key);
+        for key in self.all_discards()?.into_iter().filter(is_named).map(|total| key(&total.product, &total.release)) {
+            let (expected_revision, stored) = self.stored_discards(&key)?;
             let value = DiscardedReports { last_device: String::new(), ..stored }.encode_to_vec().into();
             // After a conflict, the register names the sender of a newer report.
             self.write_register(RegisterWrite { key, expected_revision, value }).await?;
@@ -46,16 +46,19 @@ impl Events {
     }
 
     /// Revision and content of a register.
-    fn stored_discards(&self, key: &str) -> (u64, DiscardedReports) {
-        let (revision, value) = self.records.with_registers(|registers| registers.get(key));
-        (revision, DiscardedReports::decode(value).unwrap_or_default())
+    fn stored_discards(&self, key: &str) -> Result<(u64, DiscardedReports)> {
+        let (revision, value) = self.read_registers(|registers| registers.get(key))?;
+        Ok((revision, DiscardedReports::decode(value).unwrap_or_default()))
     }
 
     /// Adds the pending counts to their registers. Counts that lose a race or find no leader stay pending.
     async fn flush_discards(&self) {
         let pending = std::mem::take(&mut *self.discards.pending());
         for (key, counts) in pending {
-            let (expected_revision, stored) = self.stored_discards(&key);
+            let Ok((expected_revision, stored)) = self.stored_discards(&key) else {
+                self.discards.add(counts);
+                continue;
+            };
             let value = sum(stored, counts.clone()).encode_to_vec().into();
             if self.write_register(RegisterWrite { key, expected_revision, value }).await != Ok(true) {
                 self.discards.add(counts);
@@ -68,10 +71,11 @@ impl Events {
         if !self.replica.is_leader() || !self.replica.is_fresh() {
             return;
         }
-        for total in self.all_discards() {
+        for total in self.all_discards().unwrap_or_default() {
             if is_orphan(&total, self.replica.snapshots.load().state.catalog()) {
                 let key = key(&total.product, &total.release);
-                let write = RegisterWrite { expected_revision: self.stored_discards(&key).0, key, ..RegisterWrite::default() };
+                let Ok((expected_revision, _)) = self.stored_discards(&key) else { return };
+                let write = RegisterWrite { expected_revision, key, ..RegisterWrite::default() };
                 // The next interval retries.
                 let _is_deleted = self.write_register(write).await == Ok(true);
             }

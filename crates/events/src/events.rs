@@ -25,7 +25,7 @@ use crate::fleet_store::DiskUsage;
 use crate::limits::REGISTER_STALENESS_MAX;
 use crate::outage_record::Outages;
 use crate::records::Records;
-use crate::registers;
+use crate::registers::{self, Registers};
 use crate::shared_controller::SharedController;
 use crate::shedding::{ShedCounter, check_register};
 
@@ -173,6 +173,12 @@ impl Events {
         self.ensure_loaded().await?;
         self.log.read_index(Instant::now() + PEER_TIMEOUT).await?;
         Ok(())
+    }
+
+    /// Reads the registers. Fails if the fleet store has failed, because every register would then seem not to exist.
+    pub fn read_registers<T>(&self, read: impl FnOnce(Registers<'_>) -> T) -> Result<T> {
+        let result = self.records.with_replicated(|health| read(Registers(health)));
+        self.require_loaded().map(|()| result)
     }
 
     /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.

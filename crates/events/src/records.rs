@@ -14,7 +14,6 @@ use crate::erasures::Erasures;
 use crate::fleet_store::FleetStore;
 use crate::limits::DIGESTS_MAX;
 use crate::log_state::LogState;
-use crate::registers::Registers;
 
 /// The state after the last applied entry. A change copies what it shares with readers, so it is published only once per batch.
 #[derive(Default)]
@@ -65,11 +64,6 @@ impl Records {
     /// Reads the event log's evidence, without a clone.
     pub fn with_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
         read(&self.current().health)
-    }
-
-    /// Reads the registers.
-    pub fn with_registers<T>(&self, read: impl FnOnce(Registers<'_>) -> T) -> T {
-        read(Registers(&self.current().health))
     }
 
     /// The time of the last entry.

@@ -12,8 +12,8 @@ pub trait DeviceStateView: Send + Sync {
     /// Whether the device failed to install the bundle, and the failure was not cleared.
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool;
 
-    /// The revision and value of a register; 0 and empty if it does not exist.
-    fn register(&self, key: &str) -> (u64, Bytes);
+    /// The revision and value of a register; 0 and empty if it does not exist. `None` if it cannot be read.
+    fn register(&self, key: &str) -> Option<(u64, Bytes)>;
 }
 
 /// The consistency of a read.

@@ -314,6 +314,16 @@ async fn machines_reboot_one_after_the_other() {
 }
 
 #[tokio::test]
+async fn a_failed_read_is_not_taken_for_empty_state() {
+    let fake = Fake::new();
+    let gateway = with_all_protocols(&fake);
+    assert_eq!(reboot(&gateway, "/v1/pre-reboot", "a").await.status, 200);
+    fake.set(|script| script.do_reads_fail = true);
+    assert_eq!(reboot(&gateway, "/v1/steady-state", "a").await.status, 503, "the slot is still held, so the machine must retry");
+    assert_eq!(send(&gateway, Method::GET, DEVICE, "").await.status, 429);
+}
+
+#[tokio::test]
 async fn only_stateful_routes_are_relayed() {
     let gateway = with_all_protocols(&Fake::new()).for_relays();
     let round_trip = async |path: &str| {

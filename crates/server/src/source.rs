@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_consensus::{MemberKind, MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
-use tidegate_events::{Events, Records};
+use tidegate_events::Events;
 use tidegate_gateway::{
     DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, Payload, PayloadUnavailable, PinnedSnapshot,
     ReadConsistency, RegisterWrite, SnapshotSource, Status,
@@ -121,7 +121,7 @@ impl SnapshotSource for Source {
                 ReadConsistency::Recent => self.events.sync_registers_recent().await.ok()?,
                 ReadConsistency::Linearizable => self.events.sync_registers().await.ok()?,
             }
-            Some(Box::new(DeviceRecords(Arc::clone(&self.events.records))) as Box<dyn DeviceStateView>)
+            Some(Box::new(DeviceRecords(Arc::clone(&self.events))) as Box<dyn DeviceStateView>)
         })
     }
 
@@ -183,19 +183,19 @@ impl SnapshotSource for Source {
 }
 
 /// This node's device records. Each call reads the current state.
-struct DeviceRecords(Arc<Records>);
+struct DeviceRecords(Arc<Events>);
 
 impl DeviceStateView for DeviceRecords {
     fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
-        self.0.with_replicated(|health| health.running_release(product, device))
+        self.0.records.with_replicated(|health| health.running_release(product, device))
     }
 
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        self.0.with_replicated(|health| health.has_failed(product, device, bundle))
+        self.0.records.with_replicated(|health| health.has_failed(product, device, bundle))
     }
 
-    fn register(&self, key: &str) -> (u64, Bytes) {
-        self.0.with_registers(|registers| registers.get(key))
+    fn register(&self, key: &str) -> Option<(u64, Bytes)> {
+        self.0.read_registers(|registers| registers.get(key)).ok()
     }
 }
 

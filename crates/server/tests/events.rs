@@ -114,7 +114,8 @@ async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
             drop(std::fs::File::options().write(true).truncate(true).open(table.unwrap().path()));
         }
     }
-    assert!(service.evidence().rows().count() < before.len() && !service.evidence().is_intact());
+    let fail_a_read = || assert!(service.evidence().rows().count() < before.len() && !service.evidence().is_intact());
+    assert!(service.read_registers(|_| fail_a_read()).is_err(), "a failed read must not look like a missing register");
     assert_eq!(service.fault_count(), 1);
     assert!(node.services().replica.snapshots.is_servable(), "checks continue");
     until("the restart of the event log", || service.is_loaded()).await;

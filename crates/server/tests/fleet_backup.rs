@@ -30,15 +30,15 @@ fn events(numbers: std::ops::Range<u32>) -> Vec<InstallEvent> {
 
 /// The attempts of devices, and the register with its revision.
 fn fleet_state(node: &Node) -> (Vec<HealthRow>, (u64, Bytes)) {
-    let records = &node.services().events.records;
-    let attempts = records.replicated().rows().filter(|row| matches!(row, HealthRow::Trial(..))).collect();
-    (attempts, records.with_registers(|registers| registers.get(REGISTER)))
+    let events = &node.services().events;
+    let attempts = events.records.replicated().rows().filter(|row| matches!(row, HealthRow::Trial(..))).collect();
+    (attempts, events.read_registers(|registers| registers.get(REGISTER)).unwrap())
 }
 
 /// Replaces the register, and returns its new revision.
 async fn write_register(node: &Node, value: &'static str) -> u64 {
     let events = &node.services().events;
-    let revision = || events.records.with_registers(|registers| registers.get(REGISTER)).0;
+    let revision = || events.read_registers(|registers| registers.get(REGISTER)).unwrap().0;
     let write = RegisterWrite { key: REGISTER.to_owned(), expected_revision: revision(), value: value.into() };
     assert!(events.write_register(write).await.unwrap());
     events.sync_registers().await.unwrap();

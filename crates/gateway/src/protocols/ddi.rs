@@ -330,7 +330,7 @@ impl Device<'_, '_> {
 
     async fn load(&self, consistency: ReadConsistency) -> Result<(u64, DdiDevice, Box<dyn DeviceStateView>), Refusal> {
         let state = self.handler.checks.source().device_state(consistency).await.ok_or(BUSY)?;
-        let (revision, value) = state.register(&self.register);
+        let (revision, value) = state.register(&self.register).ok_or(BUSY)?;
         // Fields of newer builds are ignored.
         let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
         Ok((revision, device, state))

@@ -49,11 +49,8 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let now_ms = handler.checks.source().decision_now().as_millis();
     let key = format!("reboot/{}", client.group);
     for _ in 0..ATTEMPTS_MAX {
-        let Some(state) = handler.checks.source().device_state(ReadConsistency::Linearizable).await else {
-            return Ok(unavailable());
-        };
-        let (expected_revision, value) = state.register(&key);
-        drop(state);
+        let state = handler.checks.source().device_state(ReadConsistency::Linearizable).await;
+        let Some((expected_revision, value)) = state.and_then(|state| state.register(&key)) else { return Ok(unavailable()) };
         let Ok(before) = RebootGroup::decode(value) else { return Ok(unavailable()) };
         let mut group = before.clone();
         if http.route == Route::RebootUnlock {

@@ -203,6 +203,8 @@ pub struct Script {
     pub recorded: Vec<InstallEvent>,
     /// Replicated registers; `None` simulates a lost quorum.
     pub registers: Option<BTreeMap<String, (u64, Bytes)>>,
+    /// Simulates a disk error after the quorum was confirmed.
+    pub do_reads_fail: bool,
     /// Calls in their order.
     pub calls: Vec<&'static str>,
 }
@@ -256,6 +258,7 @@ impl Fake {
             events: Ok(IngestCounts::default()),
             recorded: Vec::new(),
             registers: Some(BTreeMap::new()),
+            do_reads_fail: false,
             calls: Vec::new(),
         };
         Self { script: Arc::new(Mutex::new(script)), gate: Arc::default(), probing: Arc::new(Notify::new()) }
@@ -288,8 +291,10 @@ impl DeviceStateView for Fake {
         own.next_back().is_some_and(|event| event.kind() == InstallEventKind::Failed)
     }
 
-    fn register(&self, key: &str) -> (u64, Bytes) {
-        self.script.lock().unwrap().registers.as_ref().and_then(|registers| registers.get(key).cloned()).unwrap_or_default()
+    fn register(&self, key: &str) -> Option<(u64, Bytes)> {
+        let script = self.script.lock().unwrap();
+        let registers = script.registers.as_ref().filter(|_| !script.do_reads_fail)?;
+        Some(registers.get(key).cloned().unwrap_or_default())
     }
 }
 

@@ -23,7 +23,7 @@ pub const LAWS: &[Group] = &[
         &[
             ("P-10", "Nested: for ppm a <= b, admitted(a) is a subset of admitted(b), for every salt and key."),
             ("P-11", "0 admits nobody, 1,000,000 admits everybody including keyless devices."),
-            ("P-12", "Uniform: over many random keys the admitted share is within 4 standard deviations of ppm."),
+            ("P-12", "Uniform: over many random keys the admitted share is within 6 standard deviations of ppm."),
             (
                 "P-13",
                 "Independent: with fresh salts, admission in one rollout does not predict admission in another \

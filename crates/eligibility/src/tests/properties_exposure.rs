@@ -72,13 +72,13 @@ proptest! {
         }
     }
 
-    /// P-12: over many keys the admitted share is within four standard deviations.
+    /// P-12: over many keys the admitted share is within six standard deviations. Four would fail one run in 260 by chance.
     #[test]
     fn p_12_admission_is_uniform(share in 10_000..=990_000u32, salt: [u8; 16]) {
         let count = admitted(&world(percent(share), salt), 4_000, T).len() as f64;
         let share = f64::from(share) / 1e6;
         let deviation = (4_000.0 * share * (1.0 - share)).sqrt();
-        prop_assert!((count - 4_000.0 * share).abs() <= 4.0 * deviation, "{} of 4000 at {}", count, share);
+        prop_assert!((count - 4_000.0 * share).abs() <= 6.0 * deviation, "{} of 4000 at {}", count, share);
     }
 
     /// P-13: with another salt, being admitted says nothing about being admitted.
@@ -87,8 +87,8 @@ proptest! {
         prop_assume!(a != b);
         let (first, second) = (admitted(&world(percent(500_000), a), 4_000, T), admitted(&world(percent(500_000), b), 4_000, T));
         let both = first.intersection(&second).count() as f64;
-        // A quarter is in both; four standard deviations of 4,000 draws at a quarter are 110.
-        prop_assert!((both - 1_000.0).abs() <= 110.0, "{} of 4000 in both", both);
+        // A quarter is in both; six standard deviations of 4,000 draws at a quarter are 165.
+        prop_assert!((both - 1_000.0).abs() <= 165.0, "{} of 4000 in both", both);
     }
 
     /// P-14: with the inherited salt (or roster) a superseding rollout offers to exactly the same devices.

@@ -320,7 +320,7 @@ async fn a_failed_read_is_not_taken_for_empty_state() {
     assert_eq!(reboot(&gateway, "/v1/pre-reboot", "a").await.status, 200);
     fake.set(|script| script.do_reads_fail = true);
     assert_eq!(reboot(&gateway, "/v1/steady-state", "a").await.status, 503, "the slot is still held, so the machine must retry");
-    assert_eq!(send(&gateway, Method::GET, DEVICE, "").await.status, 429);
+    assert_eq!(send_feedback(&gateway, &format!("{DEVICE}/deploymentBase/1"), "closed", "failure").await, 429);
 }
 
 #[tokio::test]

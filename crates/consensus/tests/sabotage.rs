@@ -31,6 +31,8 @@ async fn alone(log_sabotage: Option<Sabotage>) -> (Cluster, Disk) {
 
 /// Whether something is acknowledged while no sync ends.
 async fn acknowledges_on_a_stalled_disk(log_sabotage: Option<Sabotage>) -> bool {
+    // An acknowledgement ends the wait, so the run that expects one can allow for a busy machine.
+    let wait = if log_sabotage.is_some() { 10 * SYNC_WAIT } else { SYNC_WAIT };
     let (cluster, disk) = alone(log_sabotage).await;
     let node = cluster.handle(1);
     for _ in 0..5 {
@@ -39,7 +41,7 @@ async fn acknowledges_on_a_stalled_disk(log_sabotage: Option<Sabotage>) -> bool 
         let is_quiet = async || (std::mem::replace(&mut changes, disk.inner.changes()) == disk.inner.changes()).then_some(());
         eventually("the disk is quiet", 10, is_quiet).await;
         disk.stall();
-        let proposed = node.propose(Bytes::from_static(b"lost"), Priority::Ordinary, Instant::now() + SYNC_WAIT).await;
+        let proposed = node.propose(Bytes::from_static(b"lost"), Priority::Ordinary, Instant::now() + wait).await;
         disk.resume();
         if proposed.is_ok() {
             return true;

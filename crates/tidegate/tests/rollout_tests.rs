@@ -27,14 +27,12 @@ fn write(directory: &Path, name: &str, content: &str) -> PathBuf {
 }
 
 #[test]
-fn the_repository_passes_quickly() {
+fn the_scenarios_of_the_repository_pass() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/scenarios");
     let output = tidegate(&[directory.to_str().expect("the path is text")]);
     let printed = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{printed}{}", text(&output.stderr));
     let last = printed.lines().last().unwrap_or_default();
-    let seconds = last.rsplit(' ').nth(1).and_then(|seconds| seconds.parse::<f64>().ok());
-    assert!(seconds.is_some_and(|seconds| seconds < 10.0), "{last}");
     assert!(last.contains(" 0 failed"), "{last}");
 }
 

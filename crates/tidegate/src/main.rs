@@ -48,8 +48,8 @@ fn main() -> ExitCode {
         Err(error) => return fail(&Failure::Local(anyhow::Error::new(error).context("cannot start the runtime"))),
     };
     let outcome = runtime.block_on(run(&cli));
-    // After a graceful shutdown no remaining task matters.
-    runtime.shutdown_background();
+    // Remaining tasks end with the process. After a fatal error they must not be canceled: see `tidegate_process::run`.
+    std::mem::forget(runtime);
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => fail(&failure),

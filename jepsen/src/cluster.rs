@@ -21,8 +21,8 @@ use crate::network::{Host, Network, dns};
 
 /// Size of a node's dedicated disk in a short run. It is small, so that it is quick to fill.
 const DISK_MIB: u64 = 192;
-/// History, uploaded files and events take about half of this. Only the nemesis may fill a disk.
-const DISK_MIB_PER_MINUTE: u64 = 20;
+/// Only the nemesis may fill a disk. Log, history and files grow with the speed of the machine: by 25 MiB a minute on two fast cores.
+const DISK_MIB_PER_MINUTE: u64 = 100;
 
 /// Configuration of the cluster.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Chooses the proxy for a URL from `HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 
@@ -22,7 +22,8 @@ impl Proxies {
                 String::new()
             })
         });
-        let mut exempt = read("NO_PROXY").unwrap_or_default();
+        // Like curl, take a list that is set as complete, apart from `is_local`.
+        let mut exempt = read("NO_PROXY").unwrap_or_else(|| "127.0.0.0/8".to_owned());
         // The matcher applies `*` to host names only.
         if exempt.split(',').any(|entry| entry.trim() == "*") {
             exempt.push_str(",0.0.0.0/0,::/0");
@@ -38,7 +39,7 @@ impl Proxies {
 /// Whether the host would mean another machine to a proxy. This includes the endpoints of cloud credentials.
 fn is_local(url: &Url) -> bool {
     match url.ip() {
-        Some(ip) if ip.is_loopback() || ip.is_unspecified() => true,
+        Some(ip) if ip == Ipv4Addr::LOCALHOST || ip == Ipv6Addr::LOCALHOST || ip.is_unspecified() => true,
         Some(IpAddr::V4(ip)) => ip.is_link_local(),
         Some(IpAddr::V6(ip)) => ip.is_unicast_link_local() || matches!(ip.segments(), [0xfd00, 0xec2, ..]),
         None => url.host().trim_end_matches('.').rsplit('.').next() == Some("localhost"),

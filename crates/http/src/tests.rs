@@ -150,6 +150,8 @@ fn the_variables_select_the_proxy() {
         ("ALL_PROXY=p;NO_PROXY=x, .a.test", "http://b.a.test", None),
         ("ALL_PROXY=p;NO_PROXY=a.test", "http://ba.test", Some("p")),
         ("ALL_PROXY=p;no_proxy=10.0.0.0/8", "http://10.1.2.3", None),
+        ("ALL_PROXY=p;NO_PROXY=a.test", "http://127.0.0.2", Some("p")),
+        ("ALL_PROXY=p;NO_PROXY=a.test", "http://127.0.0.1", None),
         ("ALL_PROXY=p;NO_PROXY=*", "http://10.1.2.3", None),
         ("ALL_PROXY=p", "http://10.1.2.3", Some("p")),
     ] {

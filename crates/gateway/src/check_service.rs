@@ -12,7 +12,7 @@ use tidegate_model::{Catalog, Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
 
 use crate::admission::DeviceToken;
-use crate::jitter::Jitter;
+use crate::jitter::{Draw, Jitter};
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
 use crate::source::{PinnedSnapshot, SnapshotSource};
@@ -60,10 +60,25 @@ impl CheckService {
         token: DeviceToken,
         write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
     ) -> CheckFuture<'a, T> {
+        self.check_with_jitter(request, token, self.draw_jitter(), write)
+    }
+
+    pub(crate) fn draw_jitter(&self) -> Draw {
+        self.jitter.draw()
+    }
+
+    /// As [`Self::check`], with the jitter of the retry delay given.
+    pub(crate) fn check_with_jitter<'a, T: Send + 'a>(
+        &'a self,
+        request: CheckRequest,
+        token: DeviceToken,
+        jitter: Draw,
+        write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
+    ) -> CheckFuture<'a, T> {
         let first_try = self.with_decision(&request, |catalog, decided, borrowed| {
             match decided.max_staleness.filter(|_| decided.is_stale()) {
                 Some(bound) => Ok(Err(bound)),
-                None => self.encode(catalog, decided, &request, borrowed, &token, &write).map(Ok),
+                None => self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write).map(Ok),
             }
         });
         let bound = match first_try {
@@ -75,7 +90,7 @@ impl CheckService {
             self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
             self.with_decision(&request, |catalog, decided, borrowed| {
-                self.encode(catalog, decided, &request, borrowed, &token, &write)
+                self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write)
             })
         }))
     }
@@ -97,12 +112,13 @@ impl CheckService {
         &self,
         catalog: &Catalog,
         decided: &Decided<'_>,
-        request: &CheckRequest,
-        borrowed: &Request<'_>,
+        (request, borrowed): (&CheckRequest, &Request<'_>),
         token: &DeviceToken,
+        jitter: Draw,
         write: impl FnOnce(&CheckResponse<'_>) -> T,
     ) -> Result<T, Refusal> {
-        let response = decided.response(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
+        let response =
+            decided.response(self.source.node(), request.nonce.as_deref(), |after| jitter.retry_after_s(after.as_millis()));
         let response = response.map_err(|error| match error {
             NoDecision::InvalidRequest => {
                 Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }

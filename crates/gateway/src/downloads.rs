@@ -20,7 +20,7 @@ use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::limits::DOWNLOADS_MAX;
 use crate::payload::{Download, Payload, PayloadUnavailable};
-use crate::peers::{PEERS_HEADER, Peer, PeerTracker};
+use crate::peers::{DOWNLOADING_HEADER, PEERS_HEADER, Peer, PeerTracker};
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, if_none_match, of_type};
 
@@ -111,12 +111,14 @@ impl Downloads {
         let (sha256, is_list) = path.strip_suffix("/pieces").map_or((path, false), |sha256| (sha256, true));
         let (file, payload) = self.open(checks, sha256).await?;
         let peer = Peer::of(headers);
-        let peers = peer.as_ref().map(|peer| self.peers.others(sha256, peer)).unwrap_or_default();
         if is_list {
-            return Ok(pieces(&*payload, &peers));
+            let complete = peer.as_ref().map(|peer| self.peers.others(sha256, peer));
+            let downloading =
+                peer.filter(|_| headers.contains_key(DOWNLOADING_HEADER)).map(|peer| self.peers.join(sha256, &peer));
+            return Ok(pieces(&*payload, [(PEERS_HEADER, complete), (DOWNLOADING_HEADER, downloading)]));
         }
         if let Some(peer) = peer.filter(|_| *method == Method::HEAD) {
-            self.peers.add(sha256, peer);
+            self.peers.add(sha256, &peer);
         }
         let (size, tag) = (payload.size(), format!("\"{sha256}\""));
         let build = |status, length: u64, body| {
@@ -168,14 +170,16 @@ impl Downloads {
     }
 }
 
-/// The piece list of a file, and peers that have it.
-fn pieces(payload: &dyn Payload, peers: &[SocketAddr]) -> Response<Body> {
+/// The piece list of a file, and headers that list peers.
+fn pieces(payload: &dyn Payload, peers: [(HeaderName, Option<Vec<SocketAddr>>); 2]) -> Response<Body> {
     let (piece_bytes, pieces) = payload.pieces();
     let list = serde_json::json!({"size": payload.size(), "piece_bytes": piece_bytes, "pieces": pieces});
     let mut response = of_type(JSON, list.to_string());
-    if !peers.is_empty() {
-        let addresses: Vec<String> = peers.iter().map(ToString::to_string).collect();
-        response.headers_mut().insert(PEERS_HEADER, text(&addresses.join(", ")));
+    for (header, peers) in peers {
+        let addresses: Vec<String> = peers.iter().flatten().map(ToString::to_string).collect();
+        if !addresses.is_empty() {
+            response.headers_mut().insert(header, text(&addresses.join(", ")));
+        }
     }
     response
 }

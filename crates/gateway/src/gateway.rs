@@ -37,7 +37,7 @@ use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest};
 use crate::request_origin::RequestOrigin;
 use crate::routes::{self, Page, Target, require_method};
 use crate::source::SnapshotSource;
-use crate::{exposition, install_events, limits, pages, response};
+use crate::{check_batch, exposition, install_events, limits, pages, response};
 
 /// Gateway settings; see [`limits`] for what happens at each limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +76,7 @@ enum Scope {
 impl Scope {
     fn includes(self, target: Target) -> bool {
         match target {
-            Target::Check | Target::Events | Target::Download | Target::Protocol(_) => self != Self::Status,
+            Target::Check | Target::CheckBatch | Target::Events | Target::Download | Target::Protocol(_) => self != Self::Status,
             Target::Page(Page::Metrics | Page::Status | Page::Dashboard) => self != Self::Devices,
             Target::Page(Page::Live | Page::Ready | Page::Snapshot | Page::OpenApi) => true,
         }
@@ -247,6 +247,7 @@ impl Gateway {
         }
         match target {
             Target::Check => Ok(self.check(request).await),
+            Target::CheckBatch => self.with_load_shedding(pin!(self.check_batch(request))).await.unwrap_or_else(Err),
             Target::Events => self.events(request).await,
             Target::Download => self.downloads.handle(&self.check_service, parameters, request.method(), request.headers()).await,
             Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
@@ -287,6 +288,13 @@ impl Gateway {
             _ => return Err(Refusal::MethodNotAllowed { allow: routes::CHECK.allow }),
         };
         checking.await
+    }
+
+    async fn check_batch<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
+        let (coding, max) = (Coding::of(request.headers())?, limits::BATCH_BODY_BYTES_MAX);
+        let body = coding.decoded(http_check::read_body(request.body_mut(), max).await?, max)?;
+        let origin = RequestOrigin::of(request, self.options.has_tls);
+        check_batch::post(&self.check_service, &body, origin, self.clock.boot()).await
     }
 
     /// Handles a request in the protocol of another updater.

@@ -45,12 +45,17 @@ pub(crate) fn post<'a>(
     body: &[u8],
     origin: RequestOrigin<'a>,
 ) -> Result<CheckFuture<'a, CheckResult>, Refusal> {
+    require_shallow(body)?;
+    let request = tidegate_check::request_from_json(body)?;
+    Ok(check_service.check(request, origin.device_token(), move |check| (check.reason, to_http(check, origin))))
+}
+
+pub(crate) fn require_shallow(body: &[u8]) -> Result<(), Refusal> {
     if is_too_deep(body) {
         let rule = format!("body must nest at most {} deep", limits::BODY_DEPTH_MAX);
         return Err(Refusal::InvalidRequest { field: None, rule });
     }
-    let request = tidegate_check::request_from_json(body)?;
-    Ok(check_service.check(request, origin.device_token(), move |check| (check.reason, to_http(check, origin))))
+    Ok(())
 }
 
 /// Whether JSON nests beyond [`limits::BODY_DEPTH_MAX`], which no valid request does.

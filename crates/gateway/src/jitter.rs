@@ -13,20 +13,31 @@ impl Jitter {
         Self(AtomicU64::new(random.u64()))
     }
 
-    /// Whole seconds, evenly spread over half to one and a half times `middle_ms`; at least 1.
+    /// See [`Draw::retry_after_s`].
     pub(crate) fn retry_after_s(&self, middle_ms: u64) -> u64 {
-        let half = middle_ms / 2;
-        let spread = u64::try_from((u128::from(middle_ms) * u128::from(self.next())) >> 64).unwrap_or(0);
-        ((half.saturating_add(spread)).saturating_add(500) / 1_000).max(1)
+        self.draw().retry_after_s(middle_ms)
     }
 
     /// SplitMix64.
-    fn next(&self) -> u64 {
+    pub(crate) fn draw(&self) -> Draw {
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
         let mut z = self.0.fetch_add(STEP, Ordering::Relaxed).wrapping_add(STEP);
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
+        Draw(z ^ (z >> 31))
+    }
+}
+
+/// One random number. The checks of a batch share it, so that they fall due together again.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Draw(u64);
+
+impl Draw {
+    /// Whole seconds, evenly spread over half to one and a half times `middle_ms`; at least 1.
+    pub(crate) fn retry_after_s(self, middle_ms: u64) -> u64 {
+        let half = middle_ms / 2;
+        let spread = u64::try_from((u128::from(middle_ms) * u128::from(self.0)) >> 64).unwrap_or(0);
+        ((half.saturating_add(spread)).saturating_add(500) / 1_000).max(1)
     }
 }
 

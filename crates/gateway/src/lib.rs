@@ -15,6 +15,7 @@ pub mod serve;
 pub mod source;
 pub mod status;
 
+mod check_batch;
 mod check_counters;
 mod check_service;
 mod coding;

@@ -6,6 +6,10 @@ use tidegate_model::Span;
 
 /// Maximum body of a check, before and after decompression. A larger one gets 413 without being parsed.
 pub const BODY_BYTES_MAX: usize = tidegate_check::limits::CHECK_BYTES_MAX;
+/// Checks in one `POST /v1/checks`; more are refused with `INVALID_REQUEST`.
+pub const BATCH_CHECKS_MAX: usize = 256;
+/// Maximum body of `POST /v1/checks`, before and after decompression; a larger one gets 413.
+pub const BATCH_BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Maximum body of install events in bytes, before and after decompression; a longer one is refused with 413.
 pub const EVENTS_BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Concurrent requests with install events; more get 429 and `Retry-After`. Checks are counted separately.
@@ -96,6 +100,10 @@ pub const SITE_BYTES_MAX: usize = 64;
 pub const SHARED_FILES_MAX: usize = 20_000;
 /// Peers tracked per site and file; one more evicts the first.
 pub const PEERS_PER_FILE_MAX: usize = 16;
+/// Peers that are downloading a file and can be the source of others, per site and file. Later ones only receive.
+pub const DOWNLOADING_PEERS_MAX: usize = 64;
+/// Peers that each downloading peer supplies.
+pub const PEER_FAN_OUT: usize = 3;
 /// Peers listed in one response.
 pub const PEERS_PER_RESPONSE_MAX: usize = 4;
 /// Lifetime of a peer's announcement.

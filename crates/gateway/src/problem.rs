@@ -77,17 +77,21 @@ impl Refusal {
         }
     }
 
-    /// The `application/problem+json` response.
-    pub(crate) fn to_http(&self) -> Response<Body> {
+    /// The problem document.
+    pub(crate) fn to_json(&self) -> String {
         let detail = self.to_string();
         let field = match self {
             Self::InvalidRequest { field: Some(field), rule } => Some(ProblemField { field, rule }),
             _ => None, // No other refusal is about a field.
         };
         let (code, status, _, title) = self.mapping();
-        let problem = Problem { status, code, title, detail: &detail, fields: field.as_slice() };
-        let status = StatusCode::from_u16(status).expect("the mapping has valid statuses");
-        let mut response = respond(status, Problem::MEDIA_TYPE, problem.to_json());
+        Problem { status, code, title, detail: &detail, fields: field.as_slice() }.to_json()
+    }
+
+    /// The `application/problem+json` response.
+    pub(crate) fn to_http(&self) -> Response<Body> {
+        let status = StatusCode::from_u16(self.mapping().1).expect("the mapping has valid statuses");
+        let mut response = respond(status, Problem::MEDIA_TYPE, self.to_json());
         let headers = response.headers_mut();
         if let Some(seconds) = self.retry_after_s() {
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));

@@ -11,6 +11,7 @@ use crate::problem::Refusal;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
     Check,
+    CheckBatch,
     Events,
     Download,
     Page(Page),
@@ -34,6 +35,7 @@ pub(crate) const CHECK: Endpoint = Endpoint::new("GET, HEAD, POST", "/v1/check")
 
 const NATIVE: &[(Endpoint, Target)] = &[
     (CHECK, Target::Check),
+    (Endpoint::new("POST", "/v1/checks"), Target::CheckBatch),
     (Endpoint::new("POST", "/v1/events"), Target::Events),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}"), Target::Download),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/pieces"), Target::Download),

@@ -444,3 +444,20 @@ async fn one_check_too_many_is_shed_before_its_body_is_read() {
     let text = String::from_utf8(metrics.body.to_vec()).unwrap();
     assert!(text.contains("tidegate_gateway_shed_total 1"), "{text}");
 }
+
+#[tokio::test]
+async fn a_batch_has_one_result_per_check_and_one_retry_delay() {
+    let gateway = gateway(&Fake::new());
+    let at = |release: &str| json!({"product": "os", "device": "dev-0001", "release": release});
+    let checks = [at("os-r0"), json!({"product": "other"}), json!({"product": "os", "group": 9}), at("os-r1")];
+    let response = send(&gateway, Method::POST, "/v1/checks", json!({"checks": checks}).to_string()).await.json();
+    let results = response["results"].as_array().unwrap();
+    let codes: Vec<_> =
+        results.iter().map(|result| result["response"]["reason"].as_str().or(result["error"]["code"].as_str())).collect();
+    assert_eq!(codes, ["OFFER_LATEST", "UNKNOWN_PRODUCT", "INVALID_REQUEST", "UP_TO_DATE"].map(Some));
+    assert_eq!(results[0]["response"]["retry_after_s"], results[3]["response"]["retry_after_s"]);
+    for (count, status) in [(0, 400), (256, 200), (257, 400)] {
+        let body = json!({"checks": vec![at("os-r0"); count]}).to_string();
+        assert_eq!(send(&gateway, Method::POST, "/v1/checks", body).await.status, status, "{count} checks");
+    }
+}

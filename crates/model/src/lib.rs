@@ -31,6 +31,7 @@ mod named_enum;
 pub mod object;
 pub mod operation;
 pub mod overrides;
+pub mod pairs;
 pub mod policy;
 pub mod position;
 pub mod product;

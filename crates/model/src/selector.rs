@@ -40,6 +40,17 @@ impl Selector {
         *self == Self::default()
     }
 
+    /// True if it matches every device that `other` matches, judged by their conditions alone.
+    #[must_use]
+    pub fn covers(&self, other: &Self) -> bool {
+        let covers_attribute = |(name, values)| other.attributes.get::<String>(name).is_some_and(|own| own.is_subset(values));
+        self.attributes.iter().all(covers_attribute)
+            && (self.tags_any_of.is_empty() || (!other.tags_any_of.is_empty() && other.tags_any_of.is_subset(&self.tags_any_of)))
+            && self.tags_all_of.is_subset(&other.tags_all_of)
+            && self.tags_none_of.is_subset(&other.tags_none_of)
+            && (self.devices.is_empty() || (!other.devices.is_empty() && other.devices.is_subset(&self.devices)))
+    }
+
     /// True if the device meets all conditions. Allocates nothing.
     pub fn matches(&self, facts: &impl DeviceFacts) -> bool {
         self.attributes.iter().all(|(name, values)| facts.attribute(name).is_some_and(|value| values.contains(value)))
@@ -117,8 +128,13 @@ mod tests {
             (devices("dev-2"), false),
             (Selector { tags_none_of: set(&["beta"]), ..attribute("region", &["eu"]) }, false),
         ];
-        for (selector, expected) in cases {
+        for (selector, expected) in cases.clone() {
             assert_eq!(selector.matches(&Phone), expected, "{selector:?}");
         }
+        for ((wide, _), (narrow, is_match)) in cases.iter().flat_map(|wide| cases.iter().map(move |narrow| (wide, narrow))) {
+            assert!(!(wide.covers(narrow) && *is_match) || wide.matches(&Phone), "{wide:?} covers {narrow:?}");
+            assert!(wide.covers(wide) && everybody.covers(narrow));
+        }
+        assert!(attribute("region", &["eu", "us"]).covers(&attribute("region", &["us"])));
     }
 }

@@ -28,6 +28,8 @@ pub const ADAPTIVE_GATES: u32 = 6;
 pub const FLEET_LIMITS: u32 = 6;
 /// The cluster version from which a product can be deleted with all of its objects.
 pub const CASCADE_DELETE: u32 = 6;
+/// The cluster version from which devices can be added to the device list of the current stage.
+pub const GROWING_DEVICE_LISTS: u32 = 6;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,6 +10,8 @@ use tidegate_model::{
 
 /// The reason of a rollout whose stage or cell has no known device.
 pub(crate) const EMPTY_STAGE: &str = "EMPTY_STAGE";
+/// The reason of a rollout that was withdrawn by the publication of its successor.
+pub const SUPERSEDED: &str = "SUPERSEDED";
 
 named_enum! {
     /// What an active rollout is doing; for humans.
@@ -88,7 +90,8 @@ pub fn current_stage<'a>(release: &Release, policy: &'a Policy) -> Option<&'a St
 }
 
 /// True if the rollout no longer limits anybody, so that another release may become the latest.
-pub(crate) fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> bool {
+#[must_use]
+pub fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
     match rollout.state {
         RolloutState::Completed | RolloutState::RolledBack => true,

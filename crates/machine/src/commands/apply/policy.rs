@@ -1,12 +1,13 @@
-//! Policy edits during a rollout. Reached stages are immutable, except for the current one's exposure and gate.
+//! Policy edits during a rollout. Reached stages are immutable, except for the current one's exposure, gate and device list.
 
-use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Stage, StageState, Trigger};
+use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Selector, Stage, StageState, Trigger};
 
 use super::Item;
 use crate::commands::stage_change;
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::Cause;
+use crate::settings::GROWING_DEVICE_LISTS;
 use crate::{roster, stages};
 
 /// Validates the edit and adjusts the rollout. Salt, stage and ramp origin are preserved.
@@ -34,7 +35,7 @@ pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> R
     let has_fired = trigger_has_fired(edit, release);
     // Before the trigger fires no stage has been reached.
     if is_legal && has_fired {
-        check_reached(release, &before, wanted)?;
+        check_reached(edit, release, &before, wanted)?;
     }
     if is_legal && has_fired && before.trigger != wanted.trigger {
         return Err(immutable(wanted, "trigger".to_owned(), "has fired and may not change"));
@@ -67,7 +68,7 @@ fn reschedule(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Poli
     }
 }
 
-/// Adjusts a running rollout. A new exposure or a larger sample restarts the bake, so that widening a stage cannot skip it. Other
+/// Adjusts a running rollout. A new exposure, more devices or a larger sample restarts the bake, so that widening a stage cannot skip it. Other
 /// gate changes keep the settle time, so a shorter bake ends earlier.
 fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
     let mut moved = release.clone();
@@ -75,8 +76,9 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
     let index = stages::current_index(release);
     if let (Some(old), Some(new)) = (before.stages.get(index), wanted.stages.get(index)) {
         let sample = |stage: &Stage| stage.automatic_gate().map(|gate| gate.min_sample);
-        let stays_settled = old.exposure == new.exposure && sample(new).zip(sample(old)).is_some_and(|(new, old)| new <= old);
-        if !stays_settled && (old.exposure != new.exposure || old.gate != new.gate) {
+        let is_widened = old.exposure != new.exposure || old.selector != new.selector;
+        let stays_settled = !is_widened && sample(new).zip(sample(old)).is_some_and(|(new, old)| new <= old);
+        if !stays_settled && (is_widened || old.gate != new.gate) {
             stage_change::restart_bake(&mut moved.rollout);
         } else if old.gate != new.gate {
             stage_change::clear_verdict(&mut moved.rollout);
@@ -93,8 +95,8 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
     }
 }
 
-/// Reached stages may not be dropped, reordered or changed, other than the current one's exposure and gate.
-fn check_reached(release: &Release, before: &Policy, wanted: &Policy) -> Result<(), Cause> {
+/// Reached stages may not be dropped, reordered or changed, other than the current one's exposure, gate and device list.
+fn check_reached(edit: &Edit, release: &Release, before: &Policy, wanted: &Policy) -> Result<(), Cause> {
     let current = stages::current_index(release);
     for (i, old) in before.stages.iter().enumerate().take(current.saturating_add(1)) {
         let field = format!("stages[{i}]");
@@ -103,7 +105,8 @@ fn check_reached(release: &Release, before: &Policy, wanted: &Policy) -> Result<
             Some(_) | None => return Err(immutable(wanted, field, "has been reached and may not be dropped or moved")),
         };
         let is_current = i == current && release.rollout.stage_state != StageState::Passed;
-        let is_same = new.selector == old.selector
+        let may_add_devices = is_current && edit.settings.cluster_version >= GROWING_DEVICE_LISTS;
+        let is_same = (new.selector == old.selector || (may_add_devices && adds_devices(&old.selector, &new.selector)))
             && new.domains == old.domains
             && (is_current || (new.exposure == old.exposure && new.gate == old.gate));
         if !is_same {
@@ -111,6 +114,13 @@ fn check_reached(release: &Release, before: &Policy, wanted: &Policy) -> Result<
         }
     }
     Ok(())
+}
+
+/// True if `new` only adds keys to the device list of `old`, so that no admitted device drops out.
+fn adds_devices(old: &Selector, new: &Selector) -> bool {
+    !old.devices.is_empty()
+        && new.devices.is_superset(&old.devices)
+        && *old == Selector { devices: old.devices.clone(), ..new.clone() }
 }
 
 /// A trigger whose time falls into a pause fires at resume.

@@ -107,7 +107,7 @@ fn replace_latest(
         edit.warn(WarningCode::BarrierSuperseded, request.name(), text);
     }
     let mut withdrawn = former.body.clone();
-    super::withdraw::roll_back(edit, &mut withdrawn, "SUPERSEDED".to_owned());
+    super::withdraw::roll_back(edit, &mut withdrawn, stages::SUPERSEDED.to_owned());
     edit.put(withdrawn, BumpRevision::Yes);
     Ok(Some(former.body.clone()))
 }

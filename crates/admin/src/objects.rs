@@ -1,6 +1,6 @@
 //! Commands and single objects: what the operations of all kinds are built on.
 
-use tidegate_model::{Command, Delete, Object, ObjectRef, ProductId, RequestId};
+use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, Write, codec};
 
@@ -29,6 +29,11 @@ impl Admin {
         }
         let (node, write) = self.prepare(caller, request_id, command)?;
         node.replica.dry_run(write).await
+    }
+
+    /// Reads all objects, linearizably.
+    pub async fn catalog(&self, caller: &Caller) -> Result<Catalog> {
+        Ok(self.authorize(caller, Action::ReadCatalog)?.replica.read_linearizable().await?.state.catalog().clone())
     }
 
     /// Reads one object, with the config version of the read.

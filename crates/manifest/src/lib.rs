@@ -15,6 +15,7 @@ mod kinds;
 pub mod limits;
 pub mod print;
 pub mod read;
+pub mod reconcile;
 mod scalar;
 pub mod stream;
 pub mod text;
@@ -22,7 +23,7 @@ pub mod tree;
 pub mod updaters;
 
 pub use decode::fields::suggestion;
-pub use decode::{decode, parse};
+pub use decode::{decode, parse, parse_desired};
 pub use error::ManifestError;
 pub use scalar::{instant, percent, span};
 

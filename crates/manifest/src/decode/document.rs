@@ -6,10 +6,11 @@ use super::context::{Context, Errors};
 use super::fields::{Fields, suggestion};
 use super::values;
 use crate::kinds;
+use crate::reconcile::{Desired, OnCreate};
 use crate::tree::{Data, Node, ScalarType, typos};
 
 /// Decodes a document; `None` after reporting its errors.
-pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Document> {
+pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Desired> {
     let errors_before = context.error_count();
     let Data::Map(_) = &node.data else {
         let typo = typos::colon(node.quote()).map(|typo| format!(", and {typo}")).unwrap_or_default();
@@ -24,16 +25,22 @@ pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Document> {
     fields.optional("status", |_, _, _| Some(()));
     let expected_version = fields.optional("expected_version", values::number);
     let spec = kinds::read(kind, &mut fields);
+    let on_create = OnCreate::read(kind, &mut fields);
     fields.finish();
     // Validating after a parse error would blame default values.
     if context.error_count() > errors_before {
         return None;
     }
     let spec = spec?;
-    for invalid in spec.validate() {
+    let desired = Desired { document: Document { spec, expected_version }, on_create };
+    let mut errors = desired.document.spec.validate();
+    if errors.is_empty() && on_create != OnCreate::default() {
+        errors = desired.clone().resolve(None).spec.validate();
+    }
+    for invalid in errors {
         context.report(node.locate(&invalid.field), invalid);
     }
-    (context.error_count() == errors_before).then_some(Document { spec, expected_version })
+    (context.error_count() == errors_before).then_some(desired)
 }
 
 /// The fields that manifests of a kind have, without `kind` and `expected_version`.

@@ -1,14 +1,15 @@
 //! Manifests that recreate objects in an empty cluster.
 //!
-//! Salts (unless fixed by the cohort), rosters, approvals and history are lost. Paused and withdrawn releases are exported as
-//! disabled, so that they reach no additional devices.
+//! Salts (unless fixed by the cohort), rosters, approvals and history are lost. Paused and withdrawn releases are created
+//! disabled, so that they reach no additional devices. That is in `on_create`, so the cluster that they came from stays as it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Object, Product, Release, ReleaseId, ReleaseSpec, RolloutState, Spec};
+use tidegate_model::{Object, Release, ReleaseId, ReleaseSpec, RolloutState, Spec};
 
 use super::value::Value;
 use crate::kinds;
+use crate::reconcile::OnCreate;
 
 /// Manifests of these objects, ordered for a single apply: by kind, then by creation. Linked releases are adopted with their
 /// edges; an ACTIVE or PAUSED latest release is exported as a draft with the same placement, disabled if it is PAUSED.
@@ -20,15 +21,16 @@ pub fn export(objects: &[Object]) -> Vec<Value> {
     let adopted = |object: &Object| match object {
         Object::Release(stored) => {
             let edges = previous.get(&stored.body.id).cloned().unwrap_or_default();
-            Spec::Release(Box::new(release(&stored.body, edges)))
+            let (spec, on_create) = release(&stored.body, edges);
+            (Spec::Release(Box::new(spec)), on_create)
         }
         // The default differs for new products, so make the value explicit.
         Object::Product(stored) if stored.body.version_identifies_release.is_none() => {
-            Spec::Product(Product { version_identifies_release: Some(false), ..stored.body.clone() })
+            (object.wanted(), OnCreate { version_identifies_release: Some(false), ..OnCreate::default() })
         }
-        other => other.wanted(),
+        other => (other.wanted(), OnCreate::default()),
     };
-    sorted.into_iter().map(|object| kinds::print(&adopted(object)).into_value()).collect()
+    sorted.into_iter().map(adopted).map(|(spec, on_create)| on_create.print(kinds::print(&spec)).into_value()).collect()
 }
 
 /// The predecessors of each release.
@@ -44,21 +46,20 @@ fn previous(objects: &[Object]) -> BTreeMap<ReleaseId, BTreeSet<ReleaseId>> {
     edges
 }
 
-fn release(body: &Release, edges: BTreeSet<ReleaseId>) -> ReleaseSpec {
+fn release(body: &Release, edges: BTreeSet<ReleaseId>) -> (ReleaseSpec, OnCreate) {
     let base = ReleaseSpec::of(body);
     if !body.linked {
-        return base;
+        return (base, OnCreate::default());
     }
     let is_open = body.rollout.state == RolloutState::Completed || body.rollout.state == RolloutState::Active;
     let is_withdrawn = body.rollout.state == RolloutState::RolledBack;
     // A withdrawn release stays in the graph, and stays required only if decisions still treat it as required.
     let counts_as_required = !is_withdrawn || (body.rollout.was_completed && !body.rollout.open_barrier);
     let is_draft_again = body.next.is_none() && matches!(body.rollout.state, RolloutState::Active | RolloutState::Paused);
-    ReleaseSpec {
-        required: base.required && counts_as_required,
-        disabled: (body.disabled || !is_open).then_some(true),
-        previous: edges,
-        adopt: !is_draft_again,
-        ..base
-    }
+    let on_create = OnCreate {
+        disabled: (!is_open && !body.disabled).then_some(true),
+        required: (base.required && !counts_as_required).then_some(false),
+        ..OnCreate::default()
+    };
+    (ReleaseSpec { previous: edges, adopt: !is_draft_again, ..base }, on_create)
 }

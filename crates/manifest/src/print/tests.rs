@@ -155,10 +155,13 @@ fn exports_open_nothing_that_is_closed() {
         cohort: stable
         bundle: b
         version: "15.04"
-        disabled: true
+        required: true
         notes: "stop-over: read #484"
         previous: [r0]
         adopt: completed
+        on_create:
+          disabled: true
+          required: false
         ---
         kind: release
         id: r2
@@ -167,9 +170,10 @@ fn exports_open_nothing_that_is_closed() {
         bundle: b
         version: "15.04"
         required: true
-        disabled: true
         notes: "stop-over: read #484"
         previous: [r1]
+        on_create:
+          disabled: true
     "#]]
     .assert_eq(&to_yaml(&export(&objects)));
 }

@@ -1,30 +1,50 @@
 //! Binary deltas: a device builds the new version of a file from the old one.
 //!
-//! ```text
-//! magic "TGDELTA\0", format u32
-//! for each 8 MiB of the new file: length u32, and so many bytes: a Zstandard frame
-//! ```
-//!
-//! Numbers are little endian. A frame's dictionary is the old file from 8 MiB before to 16 MiB after the frame's offset, so
-//! memory use does not depend on file size. This crate does not verify the result: the caller checks its SHA-256.
+//! A delta is the magic `TGDELTA\0`, a little-endian `u32` with its [`Format`], and one block for each 8 MiB of the new file. Applying
+//! one needs at most 41 MiB of buffers, whatever the size of the files. This crate does not verify the result: the caller checks
+//! its SHA-256.
 
-use std::io::{self, Read, Seek, SeekFrom, Write};
+mod aligned;
+mod copies;
+mod frame;
+mod matcher;
 
-use zstd::stream::{read, write};
+use std::io::{self, Read, Seek, Write};
 
 const MAGIC: [u8; 8] = *b"TGDELTA\0";
-/// The format that this build writes, and the only one that it reads.
-const FORMAT: u32 = 1;
-/// Bytes of the new file in one frame.
-const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
-/// How far the dictionary extends before and after the segment.
-const REACH_BYTES: u64 = 8 * 1024 * 1024;
-/// Log2 of the window size, which covers the entire dictionary.
-const WINDOW_LOG: u32 = 25;
-/// Largest frame: incompressible data grows slightly.
-const FRAME_BYTES_MAX: u32 = 9 * 1024 * 1024;
-/// Higher levels make uploads many times slower to save a few percent.
-const LEVEL: i32 = 3;
+/// Bytes of the new file in one block.
+const SEGMENT_BYTES: usize = 8 * 1024 * 1024;
+
+/// The formats. This build reads and writes both.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    /// Format 1 finds content that has moved by at most 8 MiB. Every agent reads it.
+    Aligned = 1,
+    /// Format 2 finds content anywhere in the old file.
+    Copies = 2,
+}
+
+impl Format {
+    /// The name of a delta of the file `full`. Agents that read only format 1 ignore deltas whose name does not begin with `full`.
+    #[must_use]
+    pub fn name(self, full: &str, base_sha256: &str) -> String {
+        format!("{}{full}.from-{}", self.prefix(), base_sha256.get(..12).unwrap_or(base_sha256))
+    }
+
+    /// The format of the delta `name`, if it is one of the file `full`.
+    #[must_use]
+    pub fn of_name(name: &str, full: &str) -> Option<Self> {
+        let has_name = |format: &Self| name.strip_prefix(format.prefix()).is_some_and(|name| name.starts_with(full));
+        [Self::Copies, Self::Aligned].into_iter().find(has_name)
+    }
+
+    fn prefix(self) -> &'static str {
+        match self {
+            Self::Aligned => "",
+            Self::Copies => "_2.",
+        }
+    }
+}
 
 /// Why a delta cannot be applied.
 #[derive(Debug, thiserror::Error)]
@@ -37,90 +57,74 @@ pub enum Error {
     Invalid(&'static str),
 }
 
-/// The part of the old file that belongs to a segment of the new one.
-fn dictionary(old: &mut (impl Read + Seek), segment: u64) -> io::Result<Vec<u8>> {
-    let start = segment.saturating_mul(SEGMENT_BYTES);
-    old.seek(SeekFrom::Start(start.saturating_sub(REACH_BYTES)))?;
-    let mut bytes = Vec::new();
-    old.take(start.min(REACH_BYTES) + SEGMENT_BYTES + REACH_BYTES).read_to_end(&mut bytes)?;
-    Ok(bytes)
-}
+const CORRUPT: Error = Error::Invalid("the delta is corrupt or has another base");
 
-/// Writes the delta from `old` to `new`. Calls `progress` after each segment with the bytes of `new` processed so far.
+/// The old file.
+pub trait Base: Read + Seek {}
+
+impl<T: Read + Seek> Base for T {}
+
+/// Writes the delta from `old` to `new`. Calls `progress` after each block with the bytes of `new` processed so far.
 ///
 /// # Errors
 /// A file cannot be read or written.
 pub fn make(
-    old: &mut (impl Read + Seek),
-    new: &mut impl Read,
-    out: &mut impl Write,
-    mut progress: impl FnMut(u64),
+    format: Format,
+    old: &mut dyn Base,
+    new: &mut dyn Read,
+    out: &mut dyn Write,
+    progress: &mut dyn FnMut(u64),
 ) -> io::Result<()> {
     out.write_all(&MAGIC)?;
-    out.write_all(&FORMAT.to_le_bytes())?;
-    let (mut content, mut done) = (Vec::new(), 0);
-    for segment in 0.. {
-        content.clear();
-        new.take(SEGMENT_BYTES).read_to_end(&mut content)?;
-        if content.is_empty() {
-            break;
+    out.write_all(&(format as u32).to_le_bytes())?;
+    let mut encoder = if format == Format::Copies { Some(copies::Encoder::new(old)?) } else { None };
+    let (mut segment, mut done) = (Vec::new(), 0);
+    loop {
+        segment.clear();
+        if new.take(SEGMENT_BYTES as u64).read_to_end(&mut segment)? == 0 {
+            return Ok(());
         }
-        let dictionary = dictionary(old, segment)?;
-        let mut frame = write::Encoder::with_ref_prefix(Vec::new(), LEVEL, &dictionary)?;
-        frame.window_log(WINDOW_LOG)?;
-        frame.long_distance_matching(true)?;
-        frame.set_pledged_src_size(Some(content.len() as u64))?;
-        frame.write_all(&content)?;
-        let frame = frame.finish()?;
-        let length = u32::try_from(frame.len()).map_err(io::Error::other)?;
-        out.write_all(&length.to_le_bytes())?;
-        out.write_all(&frame)?;
-        done += content.len() as u64;
+        match &mut encoder {
+            Some(encoder) => encoder.write_block(old, &segment, out)?,
+            None => aligned::write_block(old, done, &segment, out)?,
+        }
+        done += segment.len() as u64;
         progress(done);
     }
-    Ok(())
 }
 
 /// Writes the new file, of at most `bytes_max` bytes.
 ///
 /// # Errors
 /// The delta is invalid or I/O failed; discard the output.
-pub fn apply(old: &mut (impl Read + Seek), delta: &mut impl Read, out: &mut impl Write, bytes_max: u64) -> Result<(), Error> {
+pub fn apply(old: &mut dyn Base, delta: &mut dyn Read, out: &mut dyn Write, bytes_max: u64) -> Result<(), Error> {
     let mut head = [0; 12];
-    delta.read_exact(&mut head).map_err(truncated)?;
-    if head[..8] != MAGIC {
-        return Err(Error::Invalid("not a delta file"));
+    delta.read_exact(&mut head).map_err(frame::truncated)?;
+    let out = &mut Output { out, bytes_left: bytes_max };
+    match head.strip_prefix(&MAGIC).ok_or(Error::Invalid("not a delta file"))? {
+        [1, 0, 0, 0] => aligned::apply(old, delta, out),
+        [2, 0, 0, 0] => copies::apply(old, delta, out),
+        _ => Err(Error::Invalid("unsupported delta format version")),
     }
-    if head[8..] != FORMAT.to_le_bytes() {
-        return Err(Error::Invalid("unsupported delta format version"));
-    }
-    let mut left = bytes_max;
-    for segment in 0.. {
-        let mut length = Vec::with_capacity(4);
-        delta.take(4).read_to_end(&mut length)?;
-        let length = match <[u8; 4]>::try_from(length.as_slice()) {
-            Ok(length) => u32::from_le_bytes(length),
-            Err(_) if length.is_empty() => break,
-            Err(_) => return Err(truncated(io::ErrorKind::UnexpectedEof.into())),
-        };
-        if length > FRAME_BYTES_MAX {
-            return Err(Error::Invalid("a delta frame is too large"));
-        }
-        let mut frame = vec![0; length as usize];
-        delta.read_exact(&mut frame).map_err(truncated)?;
-        let dictionary = dictionary(old, segment)?;
-        let mut decoder = read::Decoder::with_ref_prefix(frame.as_slice(), &dictionary)?;
-        decoder.window_log_max(WINDOW_LOG)?;
-        // Read one extra byte to detect an overrun.
-        let mut content = Vec::new();
-        let read = decoder.take(left.min(SEGMENT_BYTES) + 1).read_to_end(&mut content);
-        read.map_err(|_| Error::Invalid("the delta is corrupt or has another base"))?;
-        left = left.checked_sub(content.len() as u64).ok_or(Error::Invalid("the delta's output exceeds the expected size"))?;
-        out.write_all(&content)?;
-    }
-    Ok(())
 }
 
-fn truncated(error: io::Error) -> Error {
-    if error.kind() == io::ErrorKind::UnexpectedEof { Error::Invalid("the delta is truncated") } else { error.into() }
+/// The new file, limited to its expected size.
+struct Output<'a> {
+    out: &'a mut dyn Write,
+    bytes_left: u64,
+}
+
+impl Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
+        let left = self.bytes_left.checked_sub(bytes.len() as u64);
+        self.bytes_left = left.ok_or(Error::Invalid("the delta's output exceeds the expected size"))?;
+        Ok(self.out.write_all(bytes)?)
+    }
+}
+
+/// Appends up to `length` bytes of the old file, from `start` on.
+fn read_range(old: &mut dyn Base, start: u64, length: usize, into: &mut Vec<u8>) -> io::Result<()> {
+    old.seek(io::SeekFrom::Start(start))?;
+    into.reserve_exact(length);
+    old.take(length as u64).read_to_end(into).map(drop)
 }

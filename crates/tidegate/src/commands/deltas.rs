@@ -7,11 +7,12 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use tidegate_client::Client;
-use tidegate_model::{Artifact, Bundle, ObjectRef, PAYLOADS, ProductId, Release, ReleaseId};
+use tidegate_delta::Format;
+use tidegate_model::{Artifact, Bundle, BundleState, ObjectRef, PAYLOADS, ProductId, Release, ReleaseId};
 
 use super::hosted::{Check, fetch, full_files, nodes};
 use super::upload;
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
 use crate::local_file::LocalFile;
 use crate::output::note;
 use crate::{lookup, progress};
@@ -20,22 +21,32 @@ use crate::{lookup, progress};
 const BYTES: std::ops::RangeInclusive<u64> = 64 * 1024..=2 * 1024 * 1024 * 1024;
 /// Deltas larger than this percentage of the full file are dropped.
 const PERCENT_MAX: u64 = 70;
+/// A delta of format 2 is dropped if it is larger than this percentage of the one of format 1, which every agent reads.
+const SECOND_FORMAT_PERCENT_MAX: u64 = 90;
 
-/// Adds deltas to a bundle whose file is uploaded. If the bundle exists with the same file, it keeps its artifacts.
+/// Adds deltas to a bundle whose file is uploaded. If the bundle exists with the same file, it keeps its artifacts. A delta is
+/// never a reason to fail: without it, devices download the full file.
 pub async fn add(client: &Client, bundle: &mut Bundle, file: &LocalFile, count: usize) -> Outcome {
     if let Some(existing) = lookup::find(client, &ObjectRef::Bundle(bundle.id.clone())).await?
         && full_files(&existing.body).eq(full_files(bundle))
     {
         *bundle = Bundle { state: bundle.state, ..existing.body.clone() };
-        return regenerate_lost(client, bundle, file).await;
+        if let Err(failure) = regenerate_lost(client, bundle, file).await {
+            note(format!("warning: cannot check the deltas: {failure}"));
+        }
+        return Ok(());
     }
     if count == 0 || !BYTES.contains(&file.size) {
         return Ok(());
     }
     let own = hex::encode(file.sha256);
-    let old = installed(client, &bundle.product).await?.into_iter().filter(|old| old.sha256 != own && BYTES.contains(&old.size));
-    for old in old.take(count) {
-        bundle.artifacts.extend(generate(client, &old, file).await?);
+    let installed =
+        installed(client, &bundle.product).await.map_err(|failure| note(format!("warning: skipped the deltas: {failure}")));
+    for old in installed.unwrap_or_default().iter().filter(|old| old.sha256 != own && BYTES.contains(&old.size)).take(count) {
+        match generate(client, old, file).await {
+            Ok(deltas) => bundle.artifacts.extend(deltas),
+            Err(failure) => note(format!("warning: skipped the delta from {}: {failure}", old.name)),
+        }
     }
     Ok(())
 }
@@ -47,7 +58,7 @@ async fn regenerate_lost(client: &Client, bundle: &Bundle, file: &LocalFile) -> 
         if is_missing(client, delta).await? {
             let (name, url) = (sha256[..12].to_owned(), Some(format!("{PAYLOADS}{sha256}")));
             let base = Artifact { name, sha256, url, base_sha256: None, ..delta.clone() };
-            if generate(client, &base, file).await?.is_none_or(|generated| generated.sha256 != delta.sha256) {
+            if generate(client, &base, file).await?.iter().all(|generated| generated.sha256 != delta.sha256) {
                 note(format!("warning: cannot regenerate the lost delta {}: devices download the full file", delta.name));
             }
         }
@@ -67,7 +78,13 @@ async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact
     for count in counts.iter().filter(|count| count.devices > 0) {
         let Ok(release) = ReleaseId::new(&count.release) else { continue };
         let Some(release) = lookup::find::<Release>(client, &ObjectRef::Release(release)).await? else { continue };
-        let Some(bundle) = lookup::find(client, &ObjectRef::Bundle(release.body.bundle.clone())).await? else { continue };
+        let Some(bundle) = lookup::find::<Bundle>(client, &ObjectRef::Bundle(release.body.bundle.clone())).await? else {
+            continue;
+        };
+        // The files of a recalled bundle cannot be downloaded.
+        if bundle.body.state == BundleState::Recalled {
+            continue;
+        }
         let hosted: Vec<&Artifact> = full_files(&bundle.body).filter(|artifact| artifact.is_hosted()).collect();
         if let [only] = hosted[..]
             && files.iter().all(|file| file.sha256 != only.sha256)
@@ -78,40 +95,38 @@ async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact
     Ok(files)
 }
 
-/// Generates a delta, and uploads it if it is small enough.
-async fn generate(client: &Client, old: &Artifact, file: &LocalFile) -> Outcome<Option<Artifact>> {
+/// Generates the deltas from one file in both formats, and uploads those that are small enough.
+async fn generate(client: &Client, old: &Artifact, file: &LocalFile) -> Outcome<Vec<Artifact>> {
     let directory = tempfile::tempdir().context("cannot create a temporary directory")?;
-    let (before, new) = (directory.path().join("old"), file.path.clone());
-    let own_name = file.name();
-    let path = directory.path().join(format!("{own_name}.from-{}", &old.sha256[..12]));
+    let before = directory.path().join("old");
     note(format!("generating the delta from {}", old.name));
-    match fetch(client, old, &before).await {
-        // A lost or recalled old version must not block the new one.
-        Err(Failure::Refused(reason)) => {
-            note(format!("warning: skipped the delta from {}: {reason}", old.name));
-            return Ok(None);
+    fetch(client, old, &before).await?;
+    let (mut deltas, mut bytes_max, mut smallest) = (Vec::new(), file.size * PERCENT_MAX / 100, u64::MAX);
+    for format in [Format::Aligned, Format::Copies] {
+        let path = directory.path().join(format.name(&file.name(), &old.sha256));
+        let (before, new, into, size) = (before.clone(), file.path.clone(), path.clone(), file.size);
+        let generated = tokio::task::spawn_blocking(move || write(format, &before, &new, &into, size)).await;
+        generated.context("delta generation panicked").and_then(|generated| generated)?;
+        let delta = LocalFile::read(&path, &BTreeSet::new())?;
+        smallest = smallest.min(delta.size);
+        if delta.size <= bytes_max {
+            bytes_max = delta.size * SECOND_FORMAT_PERCENT_MAX / 100;
+            upload::upload(client, &delta).await?;
+            deltas.push(Artifact { base_sha256: Some(old.sha256.clone()), ..delta.artifact(None) });
         }
-        fetched => fetched?,
     }
-    let (into, size) = (path.clone(), file.size);
-    let generated = tokio::task::spawn_blocking(move || write(&before, &new, &into, size)).await;
-    generated.context("delta generation panicked").and_then(|generated| generated)?;
-    let delta = LocalFile::read(&path, &BTreeSet::new())?;
-    let percent = delta.size * 100 / file.size;
-    if percent > PERCENT_MAX {
-        note(format!("skipped the delta: it is {percent}% of the full file"));
-        return Ok(None);
-    }
-    note(format!("devices that run {} download {percent}% of the full file", old.name));
-    upload::upload(client, &delta).await?;
-    Ok(Some(Artifact { base_sha256: Some(old.sha256.clone()), ..delta.artifact(None) }))
+    note(match deltas.last() {
+        Some(delta) => format!("devices that run {} download {}% of the full file", old.name, delta.size * 100 / file.size),
+        None => format!("skipped the delta: it is {}% of the full file", smallest * 100 / file.size),
+    });
+    Ok(deltas)
 }
 
-fn write(old: &Path, new: &Path, into: &Path, size: u64) -> anyhow::Result<()> {
+fn write(format: Format, old: &Path, new: &Path, into: &Path, size: u64) -> anyhow::Result<()> {
     let open = |path: &Path| File::open(path).with_context(|| format!("cannot open {}", path.display()));
     let mut out = BufWriter::new(File::create(into).with_context(|| format!("cannot write {}", into.display()))?);
     let mut progress = progress::reporter("generating the delta");
-    tidegate_delta::make(&mut open(old)?, &mut BufReader::new(open(new)?), &mut out, |done| progress(done, size))
+    tidegate_delta::make(format, &mut open(old)?, &mut BufReader::new(open(new)?), &mut out, &mut |done| progress(done, size))
         .context("cannot generate the delta")?;
     out.flush().with_context(|| format!("cannot write {}", into.display()))
 }

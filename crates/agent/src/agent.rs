@@ -3,30 +3,33 @@
 //! Each iteration saves changes, starts due work, and waits for the next event. No work starts before the state that led to it is
 //! on disk.
 
-use std::ffi::OsString;
+mod children;
+
 use std::future::{Future, pending};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_all;
-use tidegate_http::{Client, Config};
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use tidegate_platform::freshness::offset_ms;
 use tidegate_platform::{Platform, TlsError, VfsFile};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
 
+use self::children::{Stopped, first_exit, hook_exit};
 use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Downloads;
-use crate::health::wait_healthy;
-use crate::limits::{CLOCK_STEP_MS, RESPONSE_TIMEOUT, SLEEP_MAX};
-use crate::machine::{Batch, CheckContext, Exit, ExitStatus, FetchFailure, Machine, Probe, Wanted};
-use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target};
-use crate::process::{ChildSpec, Running, stop_orphans};
+use crate::host::Host;
+use crate::limits::{CLOCK_STEP_MS, SLEEP_MAX};
+use crate::machine::{Batch, CheckContext, FetchFailure, Machine, Probe};
+use crate::messages::{CheckRequest, CheckResponse, Event, Kind};
+use crate::process::{Owner, Running, Scope, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
-use crate::share;
 use crate::state::State;
 use crate::token::{self, TokenError};
-use crate::upstreams::{Receipt, UpstreamResult, Upstreams};
+use crate::unpack;
+use crate::upstreams::{Check, ErrorKind, Identity, Receipt, UpstreamResult};
 
 /// Delay before a failed state write is retried.
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -61,47 +64,70 @@ enum Exchange {
     Report(Batch, UpstreamResult<Receipt>),
 }
 
+/// A check that waits for its batch.
+struct QueuedCheck {
+    /// The check and its due time, to notice a change.
+    key: (CheckContext, i64),
+    work: Work<Exchange>,
+}
+
+/// A probe that runs.
+struct RunningProbe {
+    probe: Probe,
+    started_ms: i64,
+    work: Work<Result<(), String>>,
+}
+
 struct Agent {
     settings: Settings,
-    platform: Platform,
+    host: Host,
     dir: DataDir,
     machine: Machine,
     /// The state on disk.
     saved: State,
     /// Wall clock minus boot clock.
     offset_ms: i64,
-    upstreams: Upstreams,
+    identity: Identity,
     /// Index of the upstream that last responded.
     upstream: usize,
     downloads: Downloads,
     exchange: Option<Work<Exchange>>,
+    queued_check: Option<QueuedCheck>,
     download: Option<(String, Work<Result<(), FetchFailure>>)>,
-    probe: Option<(Probe, Work<()>)>,
+    probe: Option<RunningProbe>,
+    owner: Owner,
     payloads: Vec<(String, Running)>,
-    hook: Option<Running>,
+    /// Payloads in their grace period. Nothing starts until they are gone.
+    stopping: FuturesUnordered<Work<Stopped>>,
+    /// The install command, and its deadline.
+    hook: Option<(Running, Instant)>,
     /// Digests of the files that the last cleanup retained.
     retained: Vec<String>,
-    /// Dropping it stops the server for peers.
-    _running: watch::Sender<()>,
     _lock: Arc<dyn VfsFile>,
 }
 
-/// Runs an agent until it receives a stop message or the channel closes.
+/// Runs an agent with one service until it receives a stop message or the channel closes.
 ///
 /// # Errors
 /// The directory is locked or unwritable, or the CA or token file cannot be read.
-pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
-    let mut agent = Agent::start(settings, platform).await?;
+pub async fn run(settings: Settings, platform: Platform, controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
+    let host = Host::new(platform, &settings.upstreams, settings.ca.clone(), settings.sharing.clone())?;
+    run_on(host, settings, controls).await
+}
+
+/// As [`run`], with connections that other services may share.
+pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
+    let mut agent = Agent::start(host, settings).await?;
     loop {
         let is_saved = agent.save();
         let now = agent.now();
-        agent.capture_output();
         agent.machine.tick(now);
         agent.run_payloads(now, is_saved).await;
         if is_saved {
             agent.run_hook(now).await;
             agent.start_work(now);
         }
+        agent.start_probe(now);
         if is_saved && agent.is_changed() {
             continue;
         }
@@ -113,55 +139,56 @@ pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Rec
 }
 
 impl Agent {
-    async fn start(settings: Settings, platform: Platform) -> Result<Self, AgentError> {
+    async fn start(host: Host, settings: Settings) -> Result<Self, AgentError> {
+        let platform = &host.platform;
         let dir = DataDir::new(Arc::clone(&platform.vfs), settings.dir.clone());
         let lock = dir.lock()?;
         let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
-        let user_agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
-        let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config::new(RESPONSE_TIMEOUT) }, &platform)?;
         let saved = dir.load(&*platform.random)?;
-        let orphans = stop_orphans(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
+        let (owner, payload) = (Owner::new(&saved.id), settings.job.payload());
+        let scope = if matches!(settings.job, Job::Hook { .. }) { Scope::Command } else { Scope::Service };
+        let orphans = stop_orphans(&owner, scope, settings.grace).await;
         if orphans > 0 {
             tracing::warn!(orphans, "stopped orphaned processes of a previous agent");
+        }
+        if matches!(payload, Payload::Archive(_))
+            && let Err(error) = [dir.path(), &dir.path().join("apps")].into_iter().try_for_each(unpack::allow_traversal)
+        {
+            tracing::warn!(%error, "cannot let other users read unpacked archives");
         }
         let (boot, wall_ms) = platform.clock.both();
         let device = settings.device.clone().unwrap_or_else(|| saved.id.clone());
         let state = State { device: Some(device.clone()), ..saved.clone() };
         let machine = Machine::restore(settings.rules.clone(), state, dir.boot_id().as_deref(), wall_ms);
         tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
-        let upstreams = Upstreams {
-            client: client.clone(),
-            urls: settings.upstreams.clone().into(),
-            product: settings.product.as_str().into(),
-            device: device.into(),
-            token,
+        host.site.iter().for_each(|site| site.files.add_dir(&dir));
+        let downloads = Downloads {
+            client: host.upstreams.client.clone(),
+            dir: dir.clone(),
+            spawner: Arc::clone(&platform.spawner),
+            payload,
+            keeps_archive: settings.keeps_file,
+            site: host.site.clone(),
         };
-        let payload = settings.job.payload();
-        let (spawner, keeps_archive) = (Arc::clone(&platform.spawner), settings.keeps_file);
-        let sharing = settings.sharing.clone();
-        let running = watch::Sender::new(());
-        if let Some(sharing) = sharing.clone() {
-            let served = share::serve(platform.clone(), dir.clone(), sharing, running.subscribe());
-            platform.spawner.spawn("share", Box::pin(served));
-        }
-        let downloads = Downloads { client, dir: dir.clone(), spawner, payload, keeps_archive, sharing };
         let mut agent = Self {
+            identity: Identity { product: settings.product.as_str().into(), device: device.into(), token },
             settings,
-            platform,
+            host,
             dir,
             machine,
             saved,
             offset_ms: offset_ms(wall_ms, boot),
-            upstreams,
             upstream: 0,
             downloads,
             exchange: None,
+            queued_check: None,
             download: None,
             probe: None,
+            owner,
             payloads: Vec::new(),
+            stopping: FuturesUnordered::new(),
             hook: None,
             retained: vec![String::new()],
-            _running: running,
             _lock: lock,
         };
         agent.apply_choices(wall_ms);
@@ -170,22 +197,15 @@ impl Agent {
 
     /// Reads the wall clock. If it was stepped, shifts all deadlines by the step.
     fn now(&mut self) -> i64 {
-        let (boot, wall_ms) = self.platform.clock.both();
+        let (boot, wall_ms) = self.host.platform.clock.both();
         let offset_ms = offset_ms(wall_ms, boot);
         let step_ms = offset_ms - std::mem::replace(&mut self.offset_ms, offset_ms);
         if step_ms.abs() >= CLOCK_STEP_MS {
             tracing::info!(step_ms, "the wall clock was stepped");
             self.machine.clock_stepped(step_ms);
+            self.probe = None;
         }
         wall_ms
-    }
-
-    /// Passes the output of the version on trial to the machine, for the failure report.
-    fn capture_output(&mut self) {
-        let Some(Probe::Payload(tried, _)) = self.machine.probe() else { return };
-        if let Some((_, running)) = self.payloads.iter().find(|(sha256, _)| *sha256 == tried) {
-            self.machine.record_output(running.output());
-        }
     }
 
     fn apply_choices(&mut self, now: i64) {
@@ -223,106 +243,20 @@ impl Agent {
         }
     }
 
-    /// Stops unwanted payloads and starts due ones. While the state cannot be saved, only the installed version starts.
-    async fn run_payloads(&mut self, now: i64, is_saved: bool) {
-        let wanted = self.machine.wanted();
-        let is_wanted = |sha256: &str| wanted.iter().any(|wanted| wanted.sha256 == sha256);
-        let surplus: Vec<_> = self.payloads.extract_if(.., |(sha256, _)| !is_wanted(sha256)).collect();
-        for (sha256, running) in surplus {
-            tracing::info!(sha256, "stopping");
-            running.stop(self.settings.grace).await;
-            self.machine.stopped(&sha256, now);
-        }
-        let installed = self.machine.state().installed.as_ref().and_then(|installed| installed.sha256.clone());
-        for wanted in wanted {
-            let is_up = self.payloads.iter().any(|(sha256, _)| *sha256 == wanted.sha256);
-            if is_up || wanted.due_ms > now || !is_saved && installed.as_ref() != Some(&wanted.sha256) {
-                continue;
-            }
-            self.machine.starting(&wanted.sha256, now);
-            if !self.save() && installed.as_ref() != Some(&wanted.sha256) {
-                self.machine.stopped(&wanted.sha256, now);
-                continue;
-            }
-            tracing::info!(release = wanted.target.name(), sha256 = wanted.sha256, "starting");
-            match Running::start(&self.program(&wanted)).await {
-                Ok(running) => self.payloads.push((wanted.sha256, running)),
-                Err(exit) => self.exited(&wanted.sha256, &exit, now),
-            }
-        }
-    }
-
-    fn program(&self, wanted: &Wanted) -> ChildSpec {
-        let (file, app) = (self.dir.file(&wanted.sha256), self.dir.app(&wanted.sha256));
-        let (program, dir) = match self.settings.job.payload() {
-            Payload::Archive(entry) => (app.join(entry), Some(app)),
-            Payload::Executable | Payload::File => (file, None),
-        };
-        let arguments = match &self.settings.job {
-            Job::Service { arguments, .. } => arguments.clone(),
-            Job::Hook { .. } => Vec::new(),
-        };
-        ChildSpec {
-            program,
-            arguments,
-            dir,
-            environment: self.environment(&wanted.target, &wanted.sha256),
-            marker: self.saved.id.clone(),
-        }
-    }
-
-    /// The variables that describe a release to child processes.
-    fn environment(&self, target: &Target, sha256: &str) -> Vec<(&'static str, OsString)> {
-        vec![
-            ("TIDEGATE_DIR", self.dir.path().into()),
-            ("TIDEGATE_RELEASE", target.key().unwrap_or_default().into()),
-            ("TIDEGATE_VERSION", target.version.clone().unwrap_or_default().into()),
-            ("TIDEGATE_SHA256", sha256.into()),
-            ("TIDEGATE_FILE", self.dir.file(sha256).into()),
-        ]
-    }
-
-    fn exited(&mut self, sha256: &str, exit: &Exit, now: i64) {
-        tracing::warn!(sha256, status = ?exit.status, "the payload exited");
-        self.machine.exited(sha256, exit, now);
-    }
-
-    /// Runs the install command if an update waits for it.
-    async fn run_hook(&mut self, now: i64) {
-        let (Job::Hook { command }, None, Some(update)) = (&self.settings.job, &self.hook, self.machine.hook()) else { return };
-        tracing::info!(release = update.target.name(), "installing");
-        let start = ChildSpec::shell(command, self.environment(&update.target, &update.artifact.sha256), &self.saved.id);
-        self.machine.hook_starting(self.dir.boot_id().as_deref());
-        if !self.save() {
-            return;
-        }
-        match Running::start(&start).await {
-            Ok(running) => self.hook = Some(running),
-            Err(exit) => self.machine.hook_exited(&exit, now),
-        }
-    }
-
-    /// Starts the health probe, download, report or check that is due.
+    /// Starts the download, report or check that is due.
     fn start_work(&mut self, now: i64) {
-        let probe = self.machine.probe();
-        if self.probe.as_ref().map(|(probe, _)| probe) != probe.as_ref() {
-            self.probe = probe.map(|probe| (probe, self.wait_healthy()));
-        }
         self.start_download(now);
+        self.queue_check(now);
         if self.exchange.is_none() {
             self.exchange = self.machine.batch(now).map(|batch| self.report(batch)).or_else(|| {
-                let context = self.machine.due_check(now)?;
+                let context = self.machine.due_check(now).filter(|_| self.host.batcher.is_none())?;
                 Some(self.check(context))
             });
         }
-        self.clean_up();
-    }
-
-    fn wait_healthy(&self) -> Work<()> {
-        let update = self.machine.state().update.as_ref();
-        let environment = update.map(|update| self.environment(&update.target, &update.artifact.sha256)).unwrap_or_default();
-        let (health, is_service) = (self.settings.health.clone(), self.machine.is_service());
-        Box::pin(wait_healthy(health, is_service, environment, self.saved.id.clone(), Arc::clone(&self.platform.network)))
+        // A payload that is shutting down may still read its files.
+        if self.stopping.is_empty() {
+            self.clean_up();
+        }
     }
 
     fn start_download(&mut self, now: i64) {
@@ -340,34 +274,53 @@ impl Agent {
         if !self.downloads.is_ready(&artifact.sha256) {
             self.machine.download_begins(now);
         }
-        let (downloads, upstream) = (self.downloads.clone(), self.upstreams.urls[self.upstream].clone());
+        let (downloads, upstream) = (self.downloads.clone(), self.host.upstreams.urls[self.upstream].clone());
         let sha256 = artifact.sha256.clone();
         self.download = Some((sha256, Box::pin(async move { downloads.fetch(&artifact, delta.as_ref(), &upstream).await })));
     }
 
     fn report(&self, batch: Batch) -> Work<Exchange> {
-        let (upstreams, first) = (self.upstreams.clone(), self.upstream);
+        let (upstreams, identity, first) = (self.host.upstreams.clone(), self.identity.clone(), self.upstream);
         Box::pin(async move {
-            let result = upstreams.report(&batch, first).await;
+            let result = upstreams.report(&identity, &batch, first).await;
             Exchange::Report(batch, result)
         })
     }
 
     fn check(&self, context: CheckContext) -> Work<Exchange> {
-        let (upstreams, first) = (self.upstreams.clone(), self.upstream);
+        let (upstreams, first, check) = (self.host.upstreams.clone(), self.upstream, self.request(&context));
+        Box::pin(async move { Exchange::Check(context, Box::new(upstreams.check(&[check], first).await.swap_remove(0))) })
+    }
+
+    /// Submits the next check for a batch, unless it is queued already.
+    fn queue_check(&mut self, now: i64) {
+        let Some(batcher) = self.host.batcher.clone() else { return };
+        let (context, earliest_ms) = self.machine.early_check();
+        let key = (context.clone(), self.machine.state().checks.due_ms);
+        if self.queued_check.as_ref().is_some_and(|queued| queued.key == key) {
+            return;
+        }
+        let [earliest, due] = [earliest_ms.min(key.1), key.1].map(|at_ms| Instant::now() + delay_until(at_ms, now));
+        let response = batcher.check(self.request(&context), earliest, due);
+        self.queued_check =
+            Some(QueuedCheck { key, work: Box::pin(async move { Exchange::Check(context, Box::new(response.await)) }) });
+    }
+
+    fn request(&self, context: &CheckContext) -> Check {
+        let mut runs = context.runs.clone().unwrap_or_else(|| self.settings.runs.clone());
+        if runs == Default::default() {
+            runs.version = context.assumed_version.map(str::to_owned);
+        }
         let request = CheckRequest {
             product: self.settings.product.clone(),
-            device: self.upstreams.device.as_ref().to_owned(),
-            runs: context.runs.clone().unwrap_or_else(|| self.settings.runs.clone()),
+            device: self.identity.device.as_ref().to_owned(),
+            runs,
             attributes: self.settings.attributes.clone(),
             tags: self.settings.tags.clone(),
             mode: if context.is_interactive { "interactive" } else { "background" },
             pending: context.pending.clone(),
         };
-        Box::pin(async move {
-            let result = upstreams.check(&request, first).await;
-            Exchange::Check(context, Box::new(result))
-        })
+        Check { request, token: self.identity.token.clone() }
     }
 
     /// Removes the files of releases that are not needed any more.
@@ -389,10 +342,9 @@ impl Agent {
     /// this returns at once.
     async fn wait(&mut self, controls: &mut mpsc::Receiver<Control>, is_saved: bool, ticked_ms: i64) -> Option<Control> {
         let now = self.now();
-        let due = self.machine.due_ms(ticked_ms).saturating_sub(now).max(0);
-        let due = Duration::from_millis(due.unsigned_abs());
+        let due = delay_until(self.machine.due_ms(ticked_ms), now);
         let delay = due.min(if is_saved { SLEEP_MAX } else { SAVE_RETRY_DELAY });
-        let random = self.platform.random.u64();
+        let random = self.host.platform.random.u64();
         tokio::select! {
             biased;
             control = controls.recv() => {
@@ -402,14 +354,17 @@ impl Agent {
             }
             (number, exit) = first_exit(&mut self.payloads) => {
                 let (sha256, running) = self.payloads.swap_remove(number);
-                running.kill_group();
+                // Its other processes may still run.
+                self.begin_stop(running, None);
                 let now = self.now();
                 self.exited(&sha256, &exit, now);
             }
-            exit = or_pending(self.hook.as_mut().map(Running::exited)) => {
-                self.hook = None;
+            Some(stopped) = self.stopping.next() => self.stopped(stopped),
+            exit = or_pending(self.hook.as_mut().map(hook_exit)) => self.hook_exited(exit).await,
+            exchange = or_pending(self.queued_check.as_mut().map(|queued| &mut queued.work)) => {
+                self.queued_check = None;
                 let now = self.now();
-                self.machine.hook_exited(&exit, now);
+                self.handle_response(exchange, now, random);
             }
             exchange = or_pending(self.exchange.as_mut()) => {
                 self.exchange = None;
@@ -427,13 +382,7 @@ impl Agent {
                     }
                 }
             }
-            () = or_pending(self.probe.as_mut().map(|(_, work)| work)) => {
-                let probe = self.probe.take();
-                let now = self.now();
-                if let Some((probe, _)) = probe {
-                    self.machine.probe_passed(&probe, now);
-                }
-            }
+            result = or_pending(self.probe.as_mut().map(|probe| &mut probe.work)) => self.probe_ended(result),
             () = tokio::time::sleep(delay) => {}
         }
         None
@@ -449,7 +398,11 @@ impl Agent {
                 }
                 Err(error) => {
                     tracing::warn!(error = error.message, "check failed");
-                    self.machine.check_failed(&error.message, error.retry_after_ms, now, random);
+                    if error.kind == ErrorKind::UnknownProduct {
+                        self.machine.product_unknown(&error.message, now, random);
+                    } else {
+                        self.machine.check_failed(&error.message, error.retry_after_ms, now, random);
+                    }
                 }
             },
             Exchange::Report(batch, Ok((Receipt { discarded }, _))) => {
@@ -460,7 +413,7 @@ impl Agent {
                     self.machine.record_error("EVENT_DISCARDED", reason, now);
                 }
             }
-            Exchange::Report(batch, Err(error)) if error.is_rejection => {
+            Exchange::Report(batch, Err(error)) if error.kind == ErrorKind::Rejected => {
                 self.machine.report_rejected(&batch, &error.message, now)
             }
             Exchange::Report(batch, Err(error)) => {
@@ -472,34 +425,14 @@ impl Agent {
 
     /// Shuts down gracefully, so that the next start counts no crash.
     async fn stop(mut self) {
-        let now = self.now();
-        if let Some(mut hook) = self.hook.take() {
-            // The hook may have requested the reboot that stops this agent.
-            match tokio::time::timeout(self.settings.grace, hook.exited()).await {
-                Ok(exit) if exit.status == ExitStatus::Code(0) => self.machine.hook_exited(&exit, now),
-                Ok(_) | Err(_) => {
-                    self.machine.hook_stopped();
-                    hook.stop(self.settings.grace).await;
-                }
-            }
-        }
-        for (sha256, running) in std::mem::take(&mut self.payloads) {
-            running.stop(self.settings.grace).await;
-            self.machine.stopped(&sha256, now);
-        }
+        self.stop_children().await;
         self.save();
         tracing::info!("agent stopped");
     }
 }
 
-/// Waits until any payload exits.
-async fn first_exit(payloads: &mut [(String, Running)]) -> (usize, Exit) {
-    if payloads.is_empty() {
-        return pending().await;
-    }
-    let ends = payloads.iter_mut().map(|(_, running)| Box::pin(running.exited()));
-    let (exit, number, _) = select_all(ends).await;
-    (number, exit)
+fn delay_until(at_ms: i64, now: i64) -> Duration {
+    Duration::from_millis(at_ms.saturating_sub(now).max(0).unsigned_abs())
 }
 
 /// Waits for `work`, or forever if there is none.

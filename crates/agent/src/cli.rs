@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use tidegate_http::Url;
 use tidegate_model::Span;
+use tidegate_model::pairs::{self, Pair};
 use tidegate_platform::Platform;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -22,8 +23,9 @@ use crate::error::Error;
 use crate::limits::SHARED_BYTES_MIN;
 use crate::machine::{Mode, Rules};
 use crate::messages::Target;
+use crate::services;
 use crate::settings::{Health, Job, Settings, Sharing};
-use crate::status::Status;
+use crate::status::{Overview, Status};
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail.
 #[derive(Debug, Clone, Args)]
@@ -32,6 +34,9 @@ pub struct Arguments {
     /// Data directory of the agent
     #[arg(long, global = true, env = "TIDEGATE_DIR", default_value = "/var/lib/tidegate-agent", value_name = "DIR")]
     pub dir: PathBuf,
+    /// The service that a command is for, if the agent runs several
+    #[arg(long, global = true, value_name = "NAME")]
+    pub service: Option<String>,
     /// Log level: off, error, warn, info or debug
     #[arg(long, global = true, default_value = "info", value_name = "LEVEL")]
     pub log_level: LevelFilter,
@@ -68,12 +73,42 @@ pub enum Command {
     Version,
 }
 
+/// The longest time limit.
+const NEVER: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
+
+/// The flags that belong into the file of a service.
+const SERVICE_FLAGS: [&str; 20] = [
+    "product",
+    "from_release",
+    "from_version",
+    "artifact",
+    "is_run",
+    "install",
+    "install_within",
+    "entry",
+    "beside",
+    "reboots",
+    "health",
+    "health_port",
+    "health_within",
+    "health_every",
+    "health_timeout",
+    "confirm_within",
+    "probation",
+    "grace",
+    "keep_file",
+    "arguments",
+];
+
 /// The flags of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct RunArguments {
     /// Product id
-    #[arg(long, required = true, value_name = "ID", help_heading = "Device")]
+    #[arg(long, required_unless_present = "services", value_name = "ID", help_heading = "Device")]
     pub product: Option<String>,
+    /// Run many services: one per NAME.toml in this directory, with flags such as `run = true` as keys; SIGHUP reloads it
+    #[arg(long, value_name = "DIR", conflicts_with_all = SERVICE_FLAGS, help_heading = "Installation")]
+    pub services: Option<PathBuf>,
     /// Device URLs of nodes or edges, in failover order
     #[arg(long, required = true, value_delimiter = ',', value_name = "URL[,URL...]", help_heading = "Connection")]
     pub upstream: Vec<String>,
@@ -83,27 +118,30 @@ pub struct RunArguments {
     /// File with the token of the device or its product, sent with checks and reports
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
     pub device_token_file: Option<PathBuf>,
-    /// Device attribute (repeatable)
-    #[arg(long = "with", value_name = "ATTRIBUTE=VALUE", value_parser = attribute, help_heading = "Device")]
-    pub attributes: Vec<(String, String)>,
+    /// Device attributes, e.g. env=prod,region=eu (repeatable)
+    #[arg(long = "with", value_name = "NAME=VALUE,...", value_parser = attributes, help_heading = "Device")]
+    pub attributes: Vec<Attributes>,
     /// Device tag (repeatable)
     #[arg(long = "tag", value_name = "TAG", help_heading = "Device")]
     pub tags: Vec<String>,
     /// Release installed before the agent's first update
     #[arg(long, value_name = "RELEASE", help_heading = "Device")]
     pub from_release: Option<String>,
-    /// Version installed before the agent's first update [default with --run: 0.0.0]
+    /// Version installed before the agent's first update [default: none, so it gets the current release]
     #[arg(long, value_name = "VERSION", help_heading = "Device")]
     pub from_version: Option<String>,
     /// Name of the file to install, for releases that have several
     #[arg(long, value_name = "NAME", help_heading = "Installation")]
     pub artifact: Option<String>,
     /// Run the file as a supervised service, with the arguments after `--`
-    #[arg(long = "run", required_unless_present = "install", conflicts_with = "install", help_heading = "Installation")]
+    #[arg(long = "run", required_unless_present_any = ["install", "services"], conflicts_with = "install", help_heading = "Installation")]
     pub is_run: bool,
     /// Install the file with this shell command; its path is in $TIDEGATE_FILE
     #[arg(long, value_name = "COMMAND", help_heading = "Installation")]
     pub install: Option<String>,
+    /// Time limit of the install command; 0s for none
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration, help_heading = "Installation")]
+    pub install_within: Duration,
     /// Unpack the file as an archive and run this executable in it
     #[arg(long, value_name = "PATH", conflicts_with = "install", help_heading = "Installation")]
     pub entry: Option<PathBuf>,
@@ -119,13 +157,19 @@ pub struct RunArguments {
     /// Health check: a local TCP port that accepts connections
     #[arg(long, value_name = "PORT", conflicts_with = "health", help_heading = "Health")]
     pub health_port: Option<u16>,
-    /// Time limit for a new version to become healthy
+    /// Time limit for a process to become healthy after its start
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration, help_heading = "Health")]
     pub health_within: Duration,
+    /// Interval between health checks; three failures in a row restart a service. With 0s, only updates are checked
+    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration, help_heading = "Health")]
+    pub health_every: Duration,
+    /// Time limit of one health check
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration, help_heading = "Health")]
+    pub health_timeout: Duration,
     /// Time limit for confirming an installation
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration, help_heading = "Health")]
     pub confirm_within: Duration,
-    /// Period after an update in which repeated crashes cause a rollback
+    /// Period after an update in which repeated crashes or failed health checks cause a rollback
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration, help_heading = "Health")]
     pub probation: Duration,
     /// Time between SIGTERM and SIGKILL
@@ -148,6 +192,10 @@ pub struct RunArguments {
     pub arguments: Vec<OsString>,
 }
 
+/// The value of one `--with`.
+#[derive(Debug, Clone)]
+pub struct Attributes(Vec<Pair>);
+
 /// Executes a command; `is_json` selects the format of `status`. The agent runs until SIGTERM or SIGINT. The caller installs the
 /// `tracing` subscriber.
 ///
@@ -156,9 +204,26 @@ pub struct RunArguments {
 pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
     let platform = Platform::system();
     let dir = DataDir::new(Arc::clone(&platform.vfs), arguments.dir.clone());
+    let names = dir.service_names();
+    let dir = match &arguments.service {
+        Some(_) if matches!(arguments.command, None | Some(Command::Run(_))) => {
+            return Err(Error::Usage("--service selects a service for a command; to run several, use --services DIR".to_owned()));
+        }
+        Some(name) if !names.contains(name) => {
+            return Err(Error::Usage(format!("no service {name} has run in {}", dir.path().display())));
+        }
+        Some(name) => dir.service(name),
+        None => dir,
+    };
+    let is_ambiguous = arguments.service.is_none() && !names.is_empty();
     let user_command = match &arguments.command {
         None => return run_agent(&arguments.run, arguments, platform).await,
         Some(Command::Run(run)) => return run_agent(run, arguments, platform).await,
+        Some(Command::Status) if is_ambiguous => {
+            let overview = Overview::read(&dir, platform.clock.wall_ms())?;
+            let text = if is_json { overview.to_json() } else { overview.to_string() };
+            return Ok(writeln!(std::io::stdout().lock(), "{}", text.trim_end())?);
+        }
         Some(Command::Status) => {
             let status = Status::read(&dir, platform.clock.wall_ms())?;
             let text = if is_json { status.to_json() } else { status.to_string() };
@@ -171,6 +236,9 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
         Some(Command::OptIn) => UserCommand::OptIn,
         Some(Command::Defer { time }) => UserCommand::Defer(*time),
     };
+    if is_ambiguous {
+        return Err(Error::Usage("this agent runs several services: name one with --service".to_owned()));
+    }
     user_command.check(&dir)?;
     let is_running = crate::commands::submit(&dir, &user_command, platform.clock.wall_ms())?;
     let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };
@@ -178,7 +246,6 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
 }
 
 async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform) -> Result<(), Error> {
-    let settings = run.settings(arguments.dir.clone())?;
     let (control, controls) = mpsc::channel(4);
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
@@ -195,8 +262,15 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
             }
         }
     };
+    let running = async {
+        let Some(directory) = &run.services else {
+            return Ok(agent::run(run.settings(arguments.dir.clone())?, platform, controls).await?);
+        };
+        let root = DataDir::new(Arc::clone(&platform.vfs), std::path::absolute(&arguments.dir)?);
+        services::run(&std::path::absolute(directory)?, run, root, platform, controls).await
+    };
     tokio::select! {
-        exited = agent::run(settings, platform, controls) => Ok(exited?),
+        exited = running => exited,
         () = signals => Ok(()),
     }
 }
@@ -209,17 +283,7 @@ impl RunArguments {
     pub fn settings(&self, dir: PathBuf) -> Result<Settings, Error> {
         let usage = |message: String| Err(Error::Usage(message));
         let Some(product) = self.product.clone() else { return usage("--product is required".to_owned()) };
-        if self.upstream.is_empty() {
-            return usage("--upstream is required".to_owned());
-        }
-        // Parsed here because clap would print an invalid value, including its password.
-        let parse = |text: &String| text.parse::<Url>().ok().filter(|_| !text.contains('?'));
-        let Some(upstreams) = self.upstream.iter().map(parse).collect() else {
-            return usage(
-                "each --upstream must be a URL such as http://127.0.0.1:7401, with no query and a percent-encoded password"
-                    .to_owned(),
-            );
-        };
+        let upstreams = self.upstreams()?;
         if let Some(entry) = &self.entry
             && !entry.components().all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir))
         {
@@ -236,12 +300,14 @@ impl RunArguments {
         let health = match (&self.health, self.health_port) {
             (Some(command), _) => Health::Command(command.clone()),
             (None, Some(port)) => Health::Port(port),
-            (None, None) => Health::Alive((health_within / 2).min(Duration::from_secs(5))),
+            (None, None) => Health::None,
         };
         let ms = |time: Duration| i64::try_from(time.as_millis()).unwrap_or(i64::MAX / 4).min(i64::MAX / 4);
         let rules = Rules {
             artifact: self.artifact.clone(),
             health_within_ms: ms(health_within),
+            health_every_ms: ms(self.health_every),
+            alive_ms: (health == Health::None).then(|| ms((health_within / 2).min(Duration::from_secs(5)))),
             probation_ms: ms(self.probation),
             confirm_within_ms: ms(self.confirm_within),
             ..Rules::new(mode)
@@ -256,27 +322,48 @@ impl RunArguments {
             device: self.device.clone(),
             device_token_file: self.device_token_file.clone(),
             upstreams,
-            attributes: self.attributes.iter().cloned().collect(),
+            attributes: self
+                .attributes
+                .iter()
+                .flat_map(|pairs| &pairs.0)
+                .map(|pair| (pair.name.clone(), pair.value.clone()))
+                .collect(),
             tags: self.tags.clone(),
             runs: Target { release: self.from_release.clone(), bundle: None, version },
             rules,
             job,
             health,
-            grace: self.grace,
-            keeps_file: self.keep_file,
-            sharing: self.share.zip(self.site.clone()).map(|(address, site)| Sharing {
-                site,
-                address,
-                bytes_min: SHARED_BYTES_MIN,
-            }),
+            health_timeout: self.health_timeout.max(Duration::from_millis(1)),
+            install_within: if self.install_within.is_zero() { NEVER } else { self.install_within.min(NEVER) },
+            grace: self.grace.min(NEVER),
+            // The health command keeps running after the installation.
+            keeps_file: self.keep_file || self.health.as_ref().is_some_and(|command| command.contains("TIDEGATE_FILE")),
+            sharing: self.sharing(),
             ca: self.ca.clone(),
         })
     }
+
+    pub(crate) fn upstreams(&self) -> Result<Vec<Url>, Error> {
+        if self.upstream.is_empty() {
+            return Err(Error::Usage("--upstream is required".to_owned()));
+        }
+        // Parsed here because clap would print an invalid value, including its password.
+        let parse = |text: &String| text.parse::<Url>().ok().filter(|_| !text.contains('?'));
+        self.upstream.iter().map(parse).collect::<Option<_>>().ok_or_else(|| {
+            Error::Usage(
+                "each --upstream must be a URL such as http://127.0.0.1:7401, with no query and a percent-encoded password"
+                    .to_owned(),
+            )
+        })
+    }
+
+    pub(crate) fn sharing(&self) -> Option<Sharing> {
+        self.share.zip(self.site.clone()).map(|(address, site)| Sharing { site, address, bytes_min: SHARED_BYTES_MIN })
+    }
 }
 
-fn attribute(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text.split_once('=').ok_or("must be ATTRIBUTE=VALUE")?;
-    if name.is_empty() { Err("the attribute has no name".to_owned()) } else { Ok((name.to_owned(), value.to_owned())) }
+fn attributes(text: &str) -> Result<Attributes, String> {
+    pairs::parse(text).map(Attributes).map_err(|invalid| invalid.rule)
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
@@ -342,7 +429,9 @@ mod tests {
             ("agent --product p --upstream http://a --run --install x", "cannot be used with"),
             ("agent --product p --upstream http://a --run --beside --health-port 1", "cannot be used with"),
             ("agent defer 5", "must be a number with"),
-            ("agent --product p --upstream http://a --run --with x", "ATTRIBUTE=VALUE"),
+            ("agent --product p --upstream http://a --run --with x", "NAME=VALUE"),
+            ("agent --product p --upstream http://a --run --with env!=prod", "uses an operator"),
+            ("agent --services d --upstream http://a --health true", "cannot be used with"),
         ] {
             let error = Cli::try_parse_from(line.split(' ')).unwrap_err().to_string();
             assert!(error.contains(expected), "{line}: {error}");

@@ -5,11 +5,14 @@
 //! state.json        the persistent state
 //! wishes.json       the user's choices: `approve`, `confirm`, `defer`, `opt-out`, `opt-in`
 //! files/SHA256      a verified file;  SHA256.part, SHA256.from: a partial download and its resume point
-//! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked
+//! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked;  SHA256.named/NAME: a link to the file, in hook mode
+//! services/NAME/    with `--services`, the data directory of each service
 //! ```
 //!
-//! Names of releases and files never become paths: only digests do.
+//! Only digests become paths, and for the link the last component of a file name.
 
+// past the seam: `Vfs` has no links
+use std::fs::hard_link;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -88,6 +91,39 @@ impl DataDir {
     #[must_use]
     pub fn app(&self, sha256: &str) -> PathBuf {
         self.path.join("apps").join(sha256)
+    }
+
+    /// The data directory of one of several services.
+    #[must_use]
+    pub fn service(&self, name: &str) -> Self {
+        Self::new(Arc::clone(&self.vfs), self.path.join("services").join(name))
+    }
+
+    /// The sorted names of the services that have run here; none if the agent last ran a single one.
+    #[must_use]
+    pub fn service_names(&self) -> Vec<String> {
+        let names = self.vfs.read_dir(&self.path.join("services")).unwrap_or_default();
+        let is_single = || self.read_json::<State>(&self.path.join("state.json")).is_some_and(|state| state.device.is_some());
+        if names.is_empty() || is_single() { Vec::new() } else { names }
+    }
+
+    /// Links a verified file under its own name: package managers go by the extension.
+    ///
+    /// # Errors
+    /// I/O failed, or the name is not usable.
+    pub fn link_by_name(&self, sha256: &str, name: &str) -> io::Result<()> {
+        let name = Path::new(name).file_name().ok_or(io::ErrorKind::InvalidFilename)?;
+        let dir = self.app(sha256).with_extension("named");
+        drop(self.vfs.remove_dir_all(&dir));
+        self.vfs.create_dir_all(&dir)?;
+        hard_link(self.file(sha256), dir.join(name))
+    }
+
+    /// A verified file, under its own name if it was linked.
+    #[must_use]
+    pub fn named_file(&self, sha256: &str) -> PathBuf {
+        let dir = self.app(sha256).with_extension("named");
+        self.vfs.read_dir(&dir).ok().and_then(|names| Some(dir.join(names.first()?))).unwrap_or_else(|| self.file(sha256))
     }
 
     /// Creates the directory, and locks it until the result is dropped.

@@ -13,13 +13,14 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tidegate_http::{Client, ErrorKind, Request, Response, Timeouts, Url};
 use tidegate_platform::{OpenMode, Spawner, VfsFile, causes};
+use tokio::sync::watch;
 
 use crate::data_dir::DataDir;
 use crate::limits::{DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, RESPONSE_TIMEOUT, STALL_TIMEOUT};
 use crate::machine::{FailureKind, FetchFailure};
 use crate::messages::Artifact;
-use crate::peers::{self, Peers};
-use crate::settings::{Payload, Sharing};
+use crate::peers::Site;
+use crate::settings::Payload;
 use crate::{patch, unpack};
 
 /// Buffer size for hashing a partial download.
@@ -39,7 +40,7 @@ pub struct Downloads {
     /// Whether an unpacked archive is retained as the base for the next delta.
     pub keeps_archive: bool,
     /// Peer-to-peer sharing, if enabled.
-    pub sharing: Option<Sharing>,
+    pub site: Option<Site>,
 }
 
 /// The resume point, stored beside a partial file.
@@ -68,6 +69,8 @@ struct Part {
     written: u64,
     progress: Progress,
     digest: Sha256,
+    /// Tells peers how much they can read.
+    shared: Option<watch::Sender<u64>>,
 }
 
 impl Downloads {
@@ -162,15 +165,15 @@ impl Downloads {
     async fn download(&self, artifact: &Artifact, upstream: &Url) -> Result<(), FetchFailure> {
         let mut part = self.open(artifact).await.map_err(|error| self.discard(artifact, disk_failure(&error)))?;
         let before = part.written;
-        let sharing = self.sharing.as_ref().filter(|sharing| artifact.size >= sharing.bytes_min);
-        if let Some(sharing) = sharing {
-            let filled = self.fill_from_peers(&mut part, artifact, upstream, sharing).await;
+        let site = self.site.as_ref().filter(|site| site.shares(artifact));
+        if let Some(site) = site {
+            let filled = self.fill_from_peers(&mut part, artifact, site).await;
             filled.map_err(|error| self.discard(artifact, disk_failure(&error)))?;
         }
         let result = self.fill(&mut part, artifact, upstream).await;
         let result = result.and_then(|()| self.finish(&mut part, artifact, before > 0));
-        if let Some(sharing) = sharing.filter(|_| result.is_ok()) {
-            peers::announce(&self.client, artifact, upstream, sharing).await;
+        if let Some(site) = site.filter(|_| result.is_ok()) {
+            site.announce(artifact).await;
         }
         result.map_err(|error| match error.code {
             "DOWNLOAD_FAILED" => {
@@ -202,7 +205,7 @@ impl Downloads {
         // Detect a full disk now, not at the end of a long download.
         file.allocate(artifact.size)?;
         let durable = progress.durable.min(artifact.size);
-        let mut part = Part { path, progress_path, file, written: 0, progress, digest: Sha256::new() };
+        let mut part = Part { path, progress_path, file, written: 0, progress, digest: Sha256::new(), shared: None };
         let mut bytes = vec![0; READ_BYTES];
         while part.written < durable {
             let count = usize::try_from(durable - part.written).unwrap_or(usize::MAX).min(READ_BYTES);
@@ -214,9 +217,11 @@ impl Downloads {
         Ok(part)
     }
 
-    /// Downloads as much as the site's peers can provide.
-    async fn fill_from_peers(&self, part: &mut Part, artifact: &Artifact, upstream: &Url, sharing: &Sharing) -> io::Result<()> {
-        let Some(mut peers) = Peers::find(&self.client, artifact, upstream, sharing).await else { return Ok(()) };
+    /// Downloads as much as the site's peers can provide, and serves the file to later ones from now on.
+    async fn fill_from_peers(&self, part: &mut Part, artifact: &Artifact, site: &Site) -> io::Result<()> {
+        let readable = self.dir.vfs().open(&part.path, OpenMode::Read)?;
+        part.shared = Some(site.files.add_download(&artifact.sha256, readable, artifact.size, part.written));
+        let Some(mut peers) = site.join(artifact).await else { return Ok(()) };
         while part.written < artifact.size
             && let Some(bytes) = peers.read(part.written).await
         {
@@ -276,7 +281,9 @@ impl Downloads {
             };
             failure(code, kind, error.to_string())
         };
-        let url = upstream.join(artifact.url.as_deref().unwrap_or_default()).map_err(failed)?;
+        let offered = upstream.join(artifact.url.as_deref().unwrap_or_default()).map_err(failed)?;
+        // Behind a proxy, the server knows neither the path prefix nor always the host by which this device reaches it.
+        let mut url = if artifact.is_hosted() { upstream.append(&artifact.hosted_path()) } else { offered.clone() };
         let timeouts = Timeouts { headers: RESPONSE_TIMEOUT, stall: STALL_TIMEOUT, total: None };
         loop {
             let mut request = Request { redirects_max: REDIRECTS_MAX, ..Request::new(Method::GET, url.clone(), timeouts) };
@@ -288,6 +295,8 @@ impl Downloads {
             match response.status() {
                 StatusCode::OK | StatusCode::PARTIAL_CONTENT => return Ok(response),
                 StatusCode::RANGE_NOT_SATISFIABLE if part.written > 0 => part.restart(),
+                // The URL names another cluster.
+                StatusCode::NOT_FOUND if url != offered => url = offered.clone(),
                 status => {
                     let is_busy = matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS);
                     let kind = if status.is_server_error() || is_busy { FailureKind::Transient } else { FailureKind::Retryable };
@@ -326,6 +335,9 @@ impl Part {
         self.file.write_at(self.written, data)?;
         self.digest.update(data);
         self.written += data.len() as u64;
+        if let Some(shared) = &self.shared {
+            shared.send_replace(self.written);
+        }
         if self.written - self.progress.durable.min(self.written) >= DOWNLOAD_SYNC_BYTES {
             self.make_durable(dir)
         } else {

@@ -1,55 +1,39 @@
-//! Health probes of a new version.
+//! Runs one health probe.
 
 use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_platform::{Backoff, Network};
+use tidegate_platform::Network;
 
-use crate::limits::PROBE_TIMEOUT;
 use crate::machine::ExitStatus;
-use crate::process::{ChildSpec, Running};
+use crate::process::{ChildSpec, Owner, Running};
 use crate::settings::Health;
 
-/// Delay between failed probes. It grows slowly, so that a slow starter is noticed before its deadline.
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30)).with_growth(50);
-
-/// Probes until the version is healthy. The caller applies the timeout.
-pub async fn wait_healthy(
+/// Probes once. The error says why it failed.
+pub async fn probe(
     health: Health,
-    is_service: bool,
+    timeout: Duration,
     environment: Vec<(&'static str, OsString)>,
-    marker: String,
+    owner: Owner,
     network: Arc<dyn Network>,
-) {
-    let mut backoff = BACKOFF;
-    loop {
-        let works = match &health {
-            Health::Command(command) => succeeds(&ChildSpec::shell(command, environment.clone(), &marker)).await,
-            Health::Port(port) => {
-                let authority = format!("127.0.0.1:{port}");
-                matches!(tokio::time::timeout(PROBE_TIMEOUT, network.connect(&authority)).await, Ok(Ok(_)))
+) -> Result<(), String> {
+    let attempt = async {
+        match &health {
+            Health::Command(command) => {
+                let spec = ChildSpec { is_quiet: true, ..ChildSpec::shell(command, environment, &owner) };
+                let exit = Running::start(&spec).await.map_err(|exit| exit.message())?.exited().await;
+                if exit.status == ExitStatus::Code(0) { Ok(()) } else { Err(exit.message()) }
             }
-            Health::Alive(time) if is_service => {
-                tokio::time::sleep(*time).await;
-                true
-            }
-            Health::Alive(_) => std::future::pending().await,
-        };
-        if works {
-            return;
+            // A server may listen on only one of the two loopback addresses.
+            Health::Port(port) => match network.connect(&format!("127.0.0.1:{port}")).await {
+                Ok(_) => Ok(()),
+                Err(error) => {
+                    network.connect(&format!("[::1]:{port}")).await.map(drop).map_err(|_| format!("port {port}: {error}"))
+                }
+            },
+            Health::None => Ok(()),
         }
-        tokio::time::sleep(backoff.next_delay()).await;
-    }
-}
-
-async fn succeeds(start: &ChildSpec) -> bool {
-    let Ok(mut running) = Running::start(start).await else { return false };
-    match tokio::time::timeout(PROBE_TIMEOUT, running.exited()).await {
-        Ok(exit) => exit.status == ExitStatus::Code(0),
-        Err(_) => {
-            running.kill_group();
-            false
-        }
-    }
+    };
+    tokio::time::timeout(timeout, attempt).await.unwrap_or_else(|_| Err(format!("no result within {timeout:?}")))
 }

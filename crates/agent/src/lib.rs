@@ -1,21 +1,24 @@
 //! The device agent: checks for updates, downloads, verifies and installs them, probes their health, reports, and rolls back.
 //!
 //! It must not know how a cluster decides. [`Arguments`] is its command line, which another binary can embed, and [`run`]
-//! executes it. `machine` is the pure state machine; `agent` performs its I/O.
+//! executes it. `machine` is the pure state machine; `agent` performs its I/O, and `services` runs one of each per service.
 
 pub mod agent;
+mod batch;
 mod cli;
 pub mod commands;
 pub mod data_dir;
 pub mod download;
 mod error;
 mod health;
+mod host;
 pub mod limits;
 pub mod machine;
 pub mod messages;
 mod patch;
 mod peers;
 mod process;
+mod services;
 pub mod settings;
 mod share;
 pub mod state;

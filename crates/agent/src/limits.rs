@@ -57,6 +57,15 @@ pub const SHARED_READ_BYTES: usize = 256 * 1024;
 /// Time limit for a piece from a peer. Then that peer is dropped.
 pub const PEER_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// How long a request of a peer waits for a piece that is still being downloaded. Then it gets 503, and retries.
+pub const PEER_HOLD_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long a device waits for a piece that its peer is still downloading. Then that peer is dropped.
+pub const PEER_WAIT_MAX: Duration = Duration::from_secs(300);
+
+/// How long a finished download is served to peers even if it was deleted after its installation.
+pub const SHARED_RETENTION: Duration = Duration::from_secs(600);
+
 /// Largest piece requested from a peer; it is buffered until verified. Files with larger pieces come from the upstream.
 pub const PEER_PIECE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
@@ -75,8 +84,29 @@ pub const ARCHIVE_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 /// Trailing bytes of a child's output that are retained for failure reports.
 pub const OUTPUT_TAIL_BYTES: usize = 2_048;
 
-/// Time limit of one health probe. Then it counts as failed and is retried.
-pub const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Shortest delay between failed probes of a starting process.
+pub const PROBE_RETRY_MS_MIN: i64 = 100;
+
+/// Longest such delay.
+pub const PROBE_RETRY_MS_MAX: i64 = 10_000;
+
+/// Intervals for which probes must fail before a healthy version counts as unhealthy: three probes, or one that times out.
+pub const UNHEALTHY_INTERVALS: i64 = 2;
+
+/// Failures that count towards the backoff while the product does not exist: at most four minutes between checks.
+pub const UNKNOWN_PRODUCT_FAILURES_MAX: u32 = 4;
+
+/// Services of one agent; further files are refused. Each takes four of the usual 1,024 file descriptors.
+pub const SERVICES_MAX: usize = 200;
+
+/// Largest file of a service. A larger one is an error.
+pub const SERVICE_FILE_BYTES_MAX: u64 = 1024 * 1024;
+
+/// How long a due check waits for others that fall due at the same time.
+pub const BATCH_DELAY: Duration = Duration::from_millis(50);
+
+/// Size of a batch of checks, half of what an upstream accepts. Further checks go into another request.
+pub const BATCH_BYTES_MAX: usize = 512 * 1024;
 
 /// Largest state file. A larger one is an error.
 pub const STATE_BYTES_MAX: u64 = 8 * 1024 * 1024;

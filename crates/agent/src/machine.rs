@@ -3,9 +3,10 @@
 //! `agent` feeds events to a [`Machine`] and saves its [`State`] before acting on it. After a crash at any point, the agent
 //! resumes from the last saved step and repeats at most that step.
 //!
-//! `offer` handles check responses and downloads, `install` installations and rollbacks, `events` the report queue.
+//! `offer` handles check responses and downloads, `install` installations and rollbacks, `health` probes, `events` the report queue.
 
 mod events;
+mod health;
 mod install;
 mod offer;
 #[cfg(test)]
@@ -18,7 +19,8 @@ use tidegate_platform::Backoff;
 use tidegate_platform::freshness::whole_ms;
 
 pub use events::Batch;
-pub use install::{Exit, ExitStatus, Probe, Wanted};
+pub use health::Probe;
+pub use install::{Exit, ExitStatus, Wanted};
 pub use offer::{CheckContext, FailureKind, FetchFailure, is_digest};
 
 use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
@@ -47,8 +49,12 @@ pub struct Rules {
     pub mode: Mode,
     /// Name of the artifact to install, if there are several.
     pub artifact: Option<String>,
-    /// How long a new version has to become healthy.
+    /// How long a process has to become healthy after its start.
     pub health_within_ms: i64,
+    /// Interval between probes of a healthy version. With 0, only new versions are probed, and only until they pass.
+    pub health_every_ms: i64,
+    /// Set if there is no probe: a new service is healthy if it still runs after this time.
+    pub alive_ms: Option<i64>,
     /// How long a healthy new version can still be rolled back.
     pub probation_ms: i64,
     /// Consecutive crashes that cause a rollback.
@@ -75,6 +81,8 @@ impl Rules {
             mode,
             artifact: None,
             health_within_ms: 30_000,
+            health_every_ms: 5_000,
+            alive_ms: None,
             probation_ms: 600_000,
             crashes_max: 3,
             confirm_within_ms: 3_600_000,
@@ -101,15 +109,29 @@ pub struct Machine {
     state: State,
     /// Batch size; reduced after a rejected batch.
     batch_max: usize,
-    /// Latest output of the payload on trial.
-    trial_output: String,
+    /// The health checks of the current process or installation.
+    probing: Option<health::Probing>,
+    /// With `is_beside`: the new version has passed a probe, and must pass again without the old one.
+    is_trial_alone: bool,
+    /// When the last check ended.
+    checked_ms: Option<i64>,
+    /// The cluster could not place this device without a version, so it reports the oldest one.
+    reports_oldest: bool,
 }
 
 impl Machine {
     /// Resumes from a stored state. `boot` is the boot id, if known.
     #[must_use]
     pub fn restore(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
-        let mut machine = Self { rules, state, batch_max: crate::limits::EVENTS_BATCH_MAX, trial_output: String::new() };
+        let mut machine = Self {
+            rules,
+            state,
+            batch_max: crate::limits::EVENTS_BATCH_MAX,
+            probing: None,
+            is_trial_alone: false,
+            checked_ms: None,
+            reports_oldest: false,
+        };
         let saved = machine.state.saved_at_ms;
         // A device without a real-time clock boots in 1970. Assume that no time has passed.
         if now < saved {
@@ -134,6 +156,8 @@ impl Machine {
     pub fn clock_stepped(&mut self, by_ms: i64) {
         let state = &mut self.state;
         let mut moved = vec![&mut state.checks.due_ms, &mut state.report_due_ms, &mut state.saved_at_ms];
+        moved.extend(self.probing.iter_mut().flat_map(health::Probing::instants));
+        moved.extend(self.checked_ms.as_mut());
         moved.extend(state.user.approved_until_ms.as_mut());
         moved.extend(state.user.deferred_until_ms.as_mut());
         if let Some(installed) = &mut state.installed {
@@ -175,7 +199,8 @@ impl Machine {
         {
             self.state.update = None;
         }
-        self.expire_installation(now);
+        self.expire_confirmation(now);
+        self.track_health(now);
     }
 
     /// The next deadline after `now`. Work that was due earlier has started, or waits for work that has.
@@ -191,7 +216,8 @@ impl Machine {
             .chain(waiting)
             .chain(fetch.map(|update| update.fetch_due_ms))
             .chain(state.fallback.as_ref().map(|fallback| fallback.until_ms))
-            .chain(self.installing_due_ms())
+            .chain(self.confirmation_due_ms())
+            .chain(self.probe_due_ms())
             .chain(self.wanted().into_iter().map(|wanted| wanted.due_ms))
             .chain([state.checks.due_ms]);
         due.filter(|due| *due > now).min().unwrap_or(i64::MAX)

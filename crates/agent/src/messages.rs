@@ -49,6 +49,20 @@ pub struct Artifact {
     pub url: Option<String>,
 }
 
+impl Artifact {
+    /// Whether its URL is that of a file that a cluster hosts.
+    #[must_use]
+    pub fn is_hosted(&self) -> bool {
+        self.url.as_ref().is_some_and(|url| url.ends_with(&self.hosted_path()))
+    }
+
+    /// Its path below the URL of an upstream that hosts it.
+    #[must_use]
+    pub fn hosted_path(&self) -> String {
+        format!("{}{}", tidegate_model::PAYLOADS, self.sha256)
+    }
+}
+
 /// A check request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CheckRequest {

@@ -2,20 +2,24 @@
 //! sends a wrong piece or times out is dropped.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use http::header::RANGE;
-use http::{HeaderName, Method, StatusCode};
+use http::{HeaderName, HeaderValue, Method, StatusCode};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use tidegate_http::{Client, Request, Response, Timeouts, Url};
+use tokio::time::Instant;
 
-use crate::limits::{PEER_PIECE_BYTES_MAX, PEER_TIMEOUT, RESPONSE_BYTES_MAX};
+use crate::limits::{PEER_HOLD_TIMEOUT, PEER_PIECE_BYTES_MAX, PEER_TIMEOUT, PEER_WAIT_MAX, RESPONSE_BYTES_MAX};
 use crate::messages::Artifact;
 use crate::settings::Sharing;
+use crate::share::SharedFiles;
 
 const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
 const PEERS: HeaderName = HeaderName::from_static("tidegate-neighbours");
+const DOWNLOADING: HeaderName = HeaderName::from_static("tidegate-downloading");
 
 /// The piece list of a file.
 #[derive(Debug, Deserialize)]
@@ -25,71 +29,95 @@ struct PieceList {
     pieces: Vec<String>,
 }
 
-/// The peers that have a file.
+/// This device as a member of its site.
+#[derive(Clone)]
+pub struct Site {
+    client: Client,
+    sharing: Sharing,
+    /// The upstreams, sorted: each tracks peers separately, so all devices must ask the same one first.
+    trackers: Arc<[Url]>,
+    /// What this device serves.
+    pub files: SharedFiles,
+}
+
+/// The peers from which a file can be fetched.
 pub struct Peers<'a> {
     client: &'a Client,
     sha256: &'a str,
     list: PieceList,
-    devices: Vec<SocketAddr>,
+    /// Peers that have the file.
+    complete: Vec<SocketAddr>,
+    /// Peers that began to download it earlier, best first.
+    downloading: Vec<SocketAddr>,
 }
 
-/// Sends a request with this device's site and address to the upstream.
-async fn query(client: &Client, method: Method, url: Url, sharing: &Sharing) -> Option<Response> {
-    let mut request = Request::new(method, url, Timeouts::total(PEER_TIMEOUT));
-    request.headers.insert(SHARES, format!("{} {}", sharing.site, sharing.address).parse().ok()?);
-    let response = client.send(request).await.ok()?;
-    (response.status() == StatusCode::OK).then_some(response)
-}
-
-/// The URL of a file, if the cluster hosts it.
-fn url_of(artifact: &Artifact, upstream: &Url) -> Option<Url> {
-    let url = upstream.join(artifact.url.as_deref()?).ok()?;
-    url.path().ends_with(&format!("/v1/payloads/{}", artifact.sha256)).then_some(url)
-}
-
-/// Announces to the upstream that this device has a file.
-pub async fn announce(client: &Client, artifact: &Artifact, upstream: &Url, sharing: &Sharing) {
-    if let Some(url) = url_of(artifact, upstream) {
-        // Best effort: otherwise the upstream names other peers.
-        let _is_announced = query(client, Method::HEAD, url, sharing).await.is_some();
+impl Site {
+    /// A member that serves `files`.
+    pub fn new(client: Client, sharing: Sharing, upstreams: &[Url], files: SharedFiles) -> Self {
+        let mut trackers = upstreams.to_vec();
+        trackers.sort_by_key(ToString::to_string);
+        Self { client, sharing, trackers: trackers.into(), files }
     }
-}
 
-impl<'a> Peers<'a> {
-    /// Fetches the peers and the piece list; `None` if there are no peers.
-    pub async fn find(client: &'a Client, artifact: &'a Artifact, upstream: &Url, sharing: &Sharing) -> Option<Self> {
-        let url = url_of(artifact, upstream)?.append("/pieces");
-        let mut response = query(client, Method::GET, url, sharing).await?;
-        let named = response.header(PEERS)?;
-        let devices: Vec<SocketAddr> = named.split(',').filter_map(|address| address.trim().parse().ok()).collect();
-        let body = response.bytes(RESPONSE_BYTES_MAX).await.ok()?;
-        let list: PieceList = serde_json::from_slice(&body).ok()?;
+    /// Whether peers exchange this file.
+    pub fn shares(&self, artifact: &Artifact) -> bool {
+        artifact.size >= self.sharing.bytes_min && artifact.is_hosted()
+    }
+
+    /// Announces that this device has a file.
+    pub async fn announce(&self, artifact: &Artifact) {
+        // Best effort: otherwise the upstream names other peers.
+        let _is_announced = self.query(Method::HEAD, &artifact.hosted_path()).await.is_some();
+    }
+
+    /// Announces that this device downloads a file, and fetches its peers and piece list.
+    pub async fn join<'a>(&'a self, artifact: &'a Artifact) -> Option<Peers<'a>> {
+        let mut response = self.query(Method::GET, &format!("{}/pieces", artifact.hosted_path())).await?;
+        let [complete, downloading] = [PEERS, DOWNLOADING].map(|header| {
+            response.header(header).unwrap_or_default().split(',').filter_map(|address| address.trim().parse().ok()).collect()
+        });
+        let list: PieceList = serde_json::from_slice(&response.bytes(RESPONSE_BYTES_MAX).await.ok()?).ok()?;
         let is_valid = list.size == artifact.size
             && (1..=PEER_PIECE_BYTES_MAX).contains(&list.piece_bytes)
             && list.size.div_ceil(list.piece_bytes) == list.pieces.len() as u64;
-        (is_valid && !devices.is_empty()).then_some(Self { client, sha256: &artifact.sha256, list, devices })
+        is_valid.then_some(Peers { client: &self.client, sha256: &artifact.sha256, list, complete, downloading })
     }
 
+    /// Sends a request with this device's site and address to the first tracker that responds.
+    async fn query(&self, method: Method, path: &str) -> Option<Response> {
+        for tracker in self.trackers.iter() {
+            let mut request = Request::new(method.clone(), tracker.append(path), Timeouts::total(PEER_TIMEOUT));
+            request.headers.insert(SHARES, format!("{} {}", self.sharing.site, self.sharing.address).parse().ok()?);
+            request.headers.insert(DOWNLOADING, HeaderValue::from_static("1"));
+            if let Some(response) = self.client.send(request).await.ok().filter(|response| response.status() == StatusCode::OK) {
+                return Some(response);
+            }
+        }
+        None
+    }
+}
+
+impl Peers<'_> {
     /// The bytes from `position` to the end of its piece; `None` if no peer has them.
     pub async fn read(&mut self, position: u64) -> Option<Bytes> {
         let number = position / self.list.piece_bytes;
         let start = number * self.list.piece_bytes;
         let length = self.list.piece_bytes.min(self.list.size.checked_sub(start)?);
         let wanted = self.list.pieces.get(usize::try_from(number).ok()?)?.clone();
-        while !self.devices.is_empty() {
+        loop {
             // Round robin spreads the load.
-            let device = usize::try_from(number).unwrap_or(0) % self.devices.len();
-            let address = self.devices[device];
+            let turn = usize::try_from(number).ok()?.checked_rem(self.complete.len());
+            let address = turn.map_or(self.downloading.first(), |turn| self.complete.get(turn)).copied()?;
             let piece = self.fetch(address, start, length).await;
-            match piece.filter(|piece| piece.len() as u64 == length && hex::encode(Sha256::digest(piece)) == wanted) {
-                Some(piece) => return Some(piece.slice(usize::try_from(position - start).ok()?..)),
-                None => {
-                    tracing::info!(%address, "dropping a peer: piece missing or corrupt");
-                    self.devices.swap_remove(device);
-                }
+            if let Some(piece) =
+                piece.filter(|piece| piece.len() as u64 == length && hex::encode(Sha256::digest(piece)) == wanted)
+            {
+                return Some(piece.slice(usize::try_from(position - start).ok()?..));
             }
+            tracing::info!(%address, "dropping a peer: piece missing or corrupt");
+            self.complete.retain(|other| *other != address);
+            self.downloading.retain(|other| *other != address);
         }
-        None
     }
 
     async fn fetch(&self, address: SocketAddr, start: u64, length: u64) -> Option<Bytes> {
@@ -98,10 +126,18 @@ impl<'a> Peers<'a> {
         // Peers are on the LAN.
         request.is_direct = true;
         request.headers.insert(RANGE, format!("bytes={start}-{}", start + length - 1).parse().ok()?);
-        let mut response = self.client.send(request).await.ok()?;
-        if response.status() != StatusCode::PARTIAL_CONTENT {
-            return None;
+        let deadline = Instant::now() + PEER_WAIT_MAX;
+        loop {
+            let sent_at = Instant::now();
+            let mut response = self.client.send(request.clone()).await.ok()?;
+            match response.status() {
+                StatusCode::PARTIAL_CONTENT => return response.bytes(usize::try_from(length).ok()?).await.ok(),
+                // The peer is still downloading the piece, and has held the request meanwhile.
+                StatusCode::SERVICE_UNAVAILABLE if sent_at < deadline => {
+                    tokio::time::sleep_until(sent_at + PEER_HOLD_TIMEOUT).await
+                }
+                _ => return None,
+            }
         }
-        response.bytes(usize::try_from(length).ok()?).await.ok()
     }
 }

@@ -1,11 +1,13 @@
 //! Child processes: the payload, the install command and the health command. `platform` has no seam for them.
 //!
-//! Each child leads its own process group, so that its descendants stop with it. A marker in its environment lets the next agent
-//! find the orphans of a killed one.
+//! Each child leads its own process group, and has a mark that its descendants inherit. So a service stops with all of its processes,
+//! may detach as a daemon, and is found by the next agent if this one is killed.
+
+mod marks;
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
-// past the seam: reads executables and /proc
+// past the seam: reads executables
 use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -13,20 +15,27 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
+pub use self::marks::Owner;
+use self::marks::{Mark, Process};
 use crate::limits::OUTPUT_TAIL_BYTES;
 use crate::machine::{Exit, ExitStatus};
 
-/// The variable that marks the children of one agent.
-const MARKER: &str = "TIDEGATE_AGENT";
 /// Time limit for draining the output of an exited child. Its background processes may hold the pipe open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_millis(200);
-/// Poll interval for `ETXTBSY` and for exiting orphans.
+/// Poll interval for `ETXTBSY` and for exiting processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long a daemon may take to leave the session and to fork for the last time, after its first process has exited.
+const DETACH_DELAY: Duration = Duration::from_millis(500);
+/// Poll interval for a daemon, which is not our child.
+const DAEMON_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Time limit for processes to exit after SIGKILL. One that waits for a dead disk never does.
+const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries after `ETXTBSY`. A concurrently forked child holds the file open briefly.
 const BUSY_TRIES: u32 = 50;
 
@@ -41,16 +50,37 @@ pub struct ChildSpec {
     pub dir: Option<PathBuf>,
     /// Variables added to the agent's environment.
     pub environment: Vec<(&'static str, OsString)>,
-    /// Value of the marker variable.
-    pub marker: String,
+    /// The agent that starts it.
+    pub owner: Owner,
+    /// Which processes belong to it.
+    pub scope: Scope,
+    /// Whether its output stays out of the log.
+    pub is_quiet: bool,
+}
+
+/// Which processes belong to a child, and stop with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// All descendants, including daemons.
+    Service,
+    /// Not the daemons that it has started: an installer may restart a service.
+    Command,
 }
 
 impl ChildSpec {
     /// A shell command.
     #[must_use]
-    pub fn shell(command: &str, environment: Vec<(&'static str, OsString)>, marker: &str) -> Self {
+    pub fn shell(command: &str, environment: Vec<(&'static str, OsString)>, owner: &Owner) -> Self {
         let arguments = vec!["-c".into(), command.into()];
-        Self { program: PathBuf::from("/bin/sh"), arguments, dir: None, environment, marker: marker.to_owned() }
+        Self {
+            program: PathBuf::from("/bin/sh"),
+            arguments,
+            dir: None,
+            environment,
+            owner: owner.clone(),
+            scope: Scope::Command,
+            is_quiet: false,
+        }
     }
 }
 
@@ -59,6 +89,12 @@ impl ChildSpec {
 pub struct Running {
     child: Child,
     group: Option<Pid>,
+    mark: Mark,
+    scope: Scope,
+    /// The main processes of a service that has detached.
+    daemons: Vec<Process>,
+    /// When to look for them.
+    detached_at: Option<Instant>,
     output: Arc<Mutex<VecDeque<u8>>>,
     readers: Vec<JoinHandle<()>>,
 }
@@ -71,15 +107,15 @@ impl Running {
     pub async fn start(start: &ChildSpec) -> Result<Self, Exit> {
         let failed = |error: String| Exit { status: ExitStatus::NotStarted, output: error };
         check_executable(&start.program).map_err(failed)?;
-        let mut command = Command::new(&start.program);
-        command.args(&start.arguments).envs(start.environment.iter().cloned()).env(MARKER, &start.marker);
+        let (mut command, mark) = (Command::new(&start.program), start.owner.new_mark());
+        command.args(&start.arguments).envs(start.environment.iter().cloned()).envs(mark.variables());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).kill_on_drop(true);
         if let Some(dir) = &start.dir {
             command.current_dir(dir);
         }
         let mut tries = 0;
         let mut child = loop {
-            match command.spawn() {
+            match mark.inherit(|| command.spawn()) {
                 Err(error) if error.kind() == io::ErrorKind::ExecutableFileBusy && tries < BUSY_TRIES => tries += 1,
                 spawned => break spawned.map_err(|error| failed(error.to_string()))?,
             }
@@ -88,13 +124,49 @@ impl Running {
         let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let output = Arc::new(Mutex::new(VecDeque::new()));
         // past the seam: these tasks only forward output, and end with the child
-        let stdout = child.stdout.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output))));
-        let stderr = child.stderr.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output))));
-        Ok(Self { child, group, output, readers: stdout.into_iter().chain(stderr).collect() })
+        let stdout = child.stdout.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output), start.is_quiet)));
+        let stderr = child.stderr.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output), start.is_quiet)));
+        Ok(Self {
+            child,
+            group,
+            mark,
+            scope: start.scope,
+            daemons: Vec::new(),
+            detached_at: None,
+            output,
+            readers: stdout.into_iter().chain(stderr).collect(),
+        })
     }
 
-    /// Waits for the child to exit. Cancel safe.
+    /// Its process id, or that of its daemon.
+    pub fn pid(&self) -> Option<i32> {
+        self.daemons.first().map(|daemon| daemon.pid).or(self.group.map(|group| group.as_raw_nonzero().get()))
+    }
+
+    /// Waits for the child to exit, or for the daemon that a service leaves behind when it exits with 0. Cancel safe.
     pub async fn exited(&mut self) -> Exit {
+        if self.daemons.is_empty() {
+            let exit = self.child_exited().await;
+            if self.scope == Scope::Command || exit.status != ExitStatus::Code(0) || self.processes().is_empty() {
+                return exit;
+            }
+            let detached_at = *self.detached_at.get_or_insert_with(|| Instant::now() + DETACH_DELAY);
+            tokio::time::sleep_until(detached_at).await;
+            let (processes, own) = (self.processes(), Process::own().map_or(0, |own| own.session));
+            let is_main =
+                |process: &&Process| process.session != own && processes.iter().all(|other| other.pid != process.parent);
+            self.daemons = processes.iter().filter(is_main).copied().collect();
+            if self.daemons.is_empty() {
+                return exit;
+            }
+        }
+        while self.daemons.iter().any(Process::is_alive) {
+            tokio::time::sleep(DAEMON_POLL_INTERVAL).await;
+        }
+        Exit { status: ExitStatus::DaemonExited, output: self.output() }
+    }
+
+    async fn child_exited(&mut self) -> Exit {
         use std::os::unix::process::ExitStatusExt as _;
         let status = self.child.wait().await;
         let status = match status {
@@ -121,39 +193,90 @@ impl Running {
         String::from_utf8_lossy(&retained).into_owned()
     }
 
-    /// Sends SIGKILL to its process group.
-    pub fn kill_group(&self) {
-        signal_groups(self.group, Signal::KILL);
+    /// Sends SIGTERM to all of its processes, and SIGKILL to those that remain after `grace`. Returns the tail of its output.
+    pub async fn stop(mut self, grace: Duration) -> String {
+        stop_all(|| self.processes(), grace).await;
+        // Without `/proc`, only the group can be reached.
+        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
+            self.signal_group(Signal::TERM);
+            drop(tokio::time::timeout(grace, self.child.wait()).await);
+        }
+        self.output()
     }
 
-    /// Sends SIGTERM to its process group, and SIGKILL after at most `grace`.
-    pub async fn stop(mut self, grace: Duration) -> Exit {
-        signal_groups(self.group, Signal::TERM);
-        let exit = match tokio::time::timeout(grace, self.exited()).await {
-            Ok(exit) => exit,
-            Err(_) => {
-                self.kill_group();
-                self.exited().await
-            }
-        };
-        self.kill_group();
-        exit
+    fn processes(&self) -> Vec<Process> {
+        let all = Process::all();
+        // The id of a daemon's first group is free for reuse.
+        let group = self.group.filter(|_| self.daemons.is_empty()).map(|group| group.as_raw_nonzero().get());
+        let tree = Process::trees(&all, group.as_slice());
+        all.into_iter()
+            .filter(|process| tree.contains(process) || (self.scope == Scope::Service && self.mark.is_on(process)))
+            .collect()
+    }
+
+    fn signal_group(&self, signal: Signal) {
+        // The group may be empty by now.
+        let _was_there = self.group.is_some_and(|group| kill_process_group(group, signal).is_ok());
     }
 }
 
-fn signal_groups(groups: impl IntoIterator<Item = Pid>, signal: Signal) {
-    for group in groups {
-        // The group may be empty by now.
-        let _was_there = kill_process_group(group, signal).is_ok();
+impl Drop for Running {
+    /// A cancelled probe must leave nothing behind.
+    fn drop(&mut self) {
+        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
+            self.signal_group(Signal::KILL);
+        }
     }
+}
+
+/// Stops the orphans of a killed agent, so that nothing runs twice, and returns their number. Finds nothing without `/proc`.
+pub async fn stop_orphans(owner: &Owner, scope: Scope, grace: Duration) -> usize {
+    let owned = || Process::all().into_iter().filter(|process| owner.owns(process));
+    match scope {
+        Scope::Service => stop_all(|| owned().collect(), grace).await,
+        Scope::Command => {
+            // A command leads its group. A daemon that does so leads its session too.
+            let is_command = |process: &Process| process.pid == process.group && process.pid != process.session;
+            let all = Process::all();
+            let is_orphan = |process: &Process| all.iter().all(|parent| parent.pid != process.parent || !owner.owns(parent));
+            let groups: Vec<i32> = owned().filter(is_command).filter(is_orphan).map(|process| process.group).collect();
+            stop_all(|| Process::trees(&Process::all(), &groups), grace).await
+        }
+    }
+}
+
+/// Stops the processes that `find` returns, also those that are forked meanwhile. Returns how many there were at first.
+async fn stop_all(find: impl Fn() -> Vec<Process>, grace: Duration) -> usize {
+    let mut remaining = find();
+    let count = remaining.len();
+    // A stopped process handles SIGTERM only after SIGCONT.
+    for (signals, limit) in [(&[Signal::TERM, Signal::CONT][..], grace), (&[Signal::KILL], KILL_TIMEOUT)] {
+        let deadline = Instant::now() + limit;
+        while !remaining.is_empty() {
+            for (process, signal) in remaining.iter().flat_map(|process| signals.iter().map(move |signal| (process, signal))) {
+                let _was_there = Pid::from_raw(process.pid).is_some_and(|pid| kill_process(pid, *signal).is_ok());
+            }
+            while !remaining.is_empty() && Instant::now() < deadline {
+                tokio::time::sleep(POLL_INTERVAL).await;
+                remaining.retain(Process::is_alive);
+            }
+            // A process whose parent has exited may no longer be found.
+            let known: Vec<i32> = remaining.iter().map(|process| process.pid).collect();
+            remaining.extend(find().into_iter().filter(|process| !known.contains(&process.pid)));
+            if Instant::now() >= deadline {
+                break;
+            }
+        }
+    }
+    count
 }
 
 /// Copies a child's output to stderr, and retains its tail.
-async fn forward_output(mut pipe: impl AsyncRead + Unpin, output: Arc<Mutex<VecDeque<u8>>>) {
+async fn forward_output(mut pipe: impl AsyncRead + Unpin, output: Arc<Mutex<VecDeque<u8>>>, is_quiet: bool) {
     let mut bytes = vec![0; 4_096];
     while let Ok(count @ 1..) = pipe.read(&mut bytes).await {
         // An unwritable log must not stop the payload.
-        let _is_shown = io::stderr().write_all(&bytes[..count]).is_ok();
+        let _is_shown = !is_quiet && io::stderr().write_all(&bytes[..count]).is_ok();
         let mut retained = output.lock().unwrap_or_else(PoisonError::into_inner);
         retained.extend(&bytes[..count]);
         let surplus = retained.len().saturating_sub(OUTPUT_TAIL_BYTES);
@@ -163,60 +286,16 @@ async fn forward_output(mut pipe: impl AsyncRead + Unpin, output: Arc<Mutex<VecD
 
 /// Rejects unknown executable formats, which `execvp` would run as shell scripts.
 fn check_executable(path: &Path) -> Result<(), String> {
-    let mut start = [0; 4];
+    let mut start = Vec::new();
     let file = fs::File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
-    let count = file.take(4).read(&mut start).map_err(|error| error.to_string())?;
-    match &start[..count] {
-        [b'#', b'!', ..] | b"\x7fELF" => Ok(()),
-        [0xce | 0xcf, 0xfa, 0xed, 0xfe] | [0xca, 0xfe, 0xba, 0xbe] if cfg!(target_vendor = "apple") => Ok(()),
-        [0x1f, 0x8b, ..] => Err("the file is an archive: name its executable with --entry".to_owned()),
+    file.take(256).read_to_end(&mut start).map_err(|error| error.to_string())?;
+    match start.as_slice() {
+        [b'#', b'!', line @ ..] if line.iter().find(|byte| matches!(byte, b'\r' | b'\n')) == Some(&b'\r') => {
+            Err("the script has Windows line endings: save it with LF".to_owned())
+        }
+        [b'#', b'!', ..] | [0x7f, b'E', b'L', b'F', ..] => Ok(()),
+        [0xce | 0xcf, 0xfa, 0xed, 0xfe, ..] | [0xca, 0xfe, 0xba, 0xbe, ..] if cfg!(target_vendor = "apple") => Ok(()),
+        _ if crate::unpack::is_archive(path) => Err("the file is an archive: name its executable with --entry".to_owned()),
         _ => Err("the file is neither a native binary nor a script that starts with #!".to_owned()),
     }
-}
-
-/// Stops the orphans of a killed agent, so that nothing runs twice, and returns their number. `only_leaders` spares the
-/// background processes of an install command. Finds nothing without `/proc`.
-pub async fn stop_orphans(marker: &str, only_leaders: bool, grace: Duration) -> usize {
-    let marker = format!("{MARKER}={marker}");
-    let found = orphans(&marker, only_leaders);
-    signal_groups(found.iter().copied(), Signal::TERM);
-    let waiting = async {
-        while !orphans(&marker, only_leaders).is_empty() {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    if !found.is_empty() && tokio::time::timeout(grace, waiting).await.is_err() {
-        signal_groups(orphans(&marker, only_leaders), Signal::KILL);
-    }
-    found.len()
-}
-
-/// Whether a process is a zombie, and its group: 0 if that is outside the PID namespace.
-fn state(process: &Path) -> Option<(bool, i32)> {
-    // After the name, which may hold anything: state, parent, group.
-    let stat = fs::read_to_string(process.join("stat")).ok()?;
-    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
-    let is_dead = fields.next()? == "Z";
-    Some((is_dead, fields.nth(1)?.parse().ok()?))
-}
-
-/// The groups of all marked processes, except our own group.
-fn orphans(marker: &str, only_leaders: bool) -> Vec<Pid> {
-    let own = state(Path::new("/proc/self")).map(|(_, group)| group);
-    let mut groups: Vec<Pid> = fs::read_dir("/proc")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .filter_map(|entry| {
-            let pid: i32 = entry.file_name().to_str()?.parse().ok()?;
-            let environment = fs::read(entry.path().join("environ")).ok()?;
-            environment.split(|byte| *byte == 0).find(|variable| *variable == marker.as_bytes())?;
-            let (is_dead, group) = state(&entry.path())?;
-            let counts = !is_dead && (!only_leaders || group == pid) && Some(group) != own;
-            Pid::from_raw(group).filter(|_| counts)
-        })
-        .collect();
-    groups.sort_unstable_by_key(|group| group.as_raw_nonzero());
-    groups.dedup();
-    groups
 }

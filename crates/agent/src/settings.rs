@@ -11,8 +11,8 @@ use tidegate_http::Url;
 use crate::machine::Rules;
 use crate::messages::Target;
 
-/// Validated settings of one agent.
-#[derive(Clone, Debug)]
+/// Validated settings of one service.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// The data directory.
     pub dir: PathBuf,
@@ -36,6 +36,10 @@ pub struct Settings {
     pub job: Job,
     /// The health check.
     pub health: Health,
+    /// Time limit of one probe.
+    pub health_timeout: Duration,
+    /// Time limit of the install command.
+    pub install_within: Duration,
     /// Time between SIGTERM and SIGKILL.
     pub grace: Duration,
     /// Whether the installed file is retained as the base for the next delta.
@@ -104,6 +108,6 @@ pub enum Health {
     Command(String),
     /// A local port accepts a connection.
     Port(u16),
-    /// The service still runs after this time. In hook mode, only `confirm` counts.
-    Alive(Duration),
+    /// There is no probe; see [`Rules::alive_ms`]. In hook mode, only `confirm` counts.
+    None,
 }

@@ -1,8 +1,10 @@
-//! Serves downloaded files to peers of the site, which verify them by SHA-256.
+//! Serves files to peers of the site, which verify them by SHA-256. A file is served while it is still being downloaded.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use futures_util::stream;
@@ -14,18 +16,81 @@ use hyper::body::{Frame, Incoming};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tidegate_platform::{Accepted, OpenMode, Platform, VfsFile};
+use tidegate_platform::{Accepted, OpenMode, Platform, Spawner, VfsFile};
 use tokio::sync::{Semaphore, watch};
 
 use crate::data_dir::DataDir;
-use crate::limits::{SHARED_AT_ONCE_MAX, SHARED_READ_BYTES};
+use crate::limits::{PEER_HOLD_TIMEOUT, SHARED_AT_ONCE_MAX, SHARED_READ_BYTES, SHARED_RETENTION};
 use crate::machine::is_digest;
 use crate::settings::Sharing;
 
 type Body = BoxBody<Bytes, io::Error>;
 
+/// The files that peers can fetch.
+#[derive(Clone)]
+pub struct SharedFiles {
+    sources: Arc<Mutex<Sources>>,
+    spawner: Arc<dyn Spawner>,
+}
+
+#[derive(Default)]
+struct Sources {
+    dirs: BTreeMap<PathBuf, DataDir>,
+    /// Running and recent downloads, by SHA-256.
+    downloads: BTreeMap<String, OpenFile>,
+}
+
+#[derive(Clone)]
+struct OpenFile {
+    file: Arc<dyn VfsFile>,
+    size: u64,
+    /// The bytes that can be read so far.
+    written: watch::Receiver<u64>,
+}
+
+impl SharedFiles {
+    /// No files.
+    pub fn new(spawner: Arc<dyn Spawner>) -> Self {
+        Self { sources: Arc::default(), spawner }
+    }
+
+    /// Serves the verified files of a service.
+    pub fn add_dir(&self, dir: &DataDir) {
+        self.sources().dirs.insert(dir.path().to_owned(), dir.clone());
+    }
+
+    /// Serves a download, as far as the returned sender says. `file` must be read-only, or it could not be executed meanwhile.
+    pub fn add_download(&self, sha256: &str, file: Arc<dyn VfsFile>, size: u64, written: u64) -> watch::Sender<u64> {
+        let (progress, mut written) = watch::channel(written);
+        self.sources().downloads.insert(sha256.to_owned(), OpenFile { file, size, written: written.clone() });
+        let files = self.clone();
+        let expire = async move {
+            if written.wait_for(|written| *written == size).await.is_ok() {
+                tokio::time::sleep(SHARED_RETENTION).await;
+            }
+            files.sources().downloads.retain(|_, open| !open.written.same_channel(&written));
+        };
+        self.spawner.spawn("share", Box::pin(expire));
+        progress
+    }
+
+    fn open(&self, sha256: &str) -> Option<OpenFile> {
+        let sources = self.sources();
+        let verified = sources.dirs.values().find_map(|dir| {
+            let file = dir.vfs().open(&dir.file(sha256), OpenMode::Read).ok()?;
+            let size = file.len().ok()?;
+            Some(OpenFile { file, size, written: watch::channel(size).1 })
+        });
+        verified.or_else(|| sources.downloads.get(sha256).cloned())
+    }
+
+    fn sources(&self) -> MutexGuard<'_, Sources> {
+        self.sources.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 /// Serves until the sender of `running` is dropped.
-pub async fn serve(platform: Platform, dir: DataDir, sharing: Sharing, mut running: watch::Receiver<()>) {
+pub async fn serve(platform: Platform, files: SharedFiles, sharing: Sharing, mut running: watch::Receiver<()>) {
     let mut listener = match platform.network.listen(sharing.address).await {
         Ok(listener) => listener,
         Err(error) => {
@@ -41,10 +106,10 @@ pub async fn serve(platform: Platform, dir: DataDir, sharing: Sharing, mut runni
         };
         // At the limit the connection is closed, and the peer tries another source.
         let (Ok(Accepted { io, .. }), Ok(permit)) = (accepted, Arc::clone(&permits).try_acquire_owned()) else { continue };
-        let dir = dir.clone();
+        let files = files.clone();
         let service = service_fn(move |request| {
-            let response = respond(&dir, &request);
-            async move { Ok::<_, Infallible>(response) }
+            let files = files.clone();
+            async move { Ok::<_, Infallible>(respond(&files, request).await) }
         });
         let mut exited = running.clone();
         let task = async move {
@@ -65,17 +130,21 @@ fn empty_response(status: StatusCode) -> Response<Body> {
     response
 }
 
-fn respond(dir: &DataDir, request: &Request<Incoming>) -> Response<Body> {
+async fn respond(files: &SharedFiles, request: Request<Incoming>) -> Response<Body> {
     let sha256 = request.uri().path().strip_prefix("/v1/payloads/").filter(|sha256| is_digest(sha256));
     let (Some(sha256), &Method::GET) = (sha256, request.method()) else { return empty_response(StatusCode::NOT_FOUND) };
-    // Only verified files have this name.
-    let opened = dir.vfs().open(&dir.file(sha256), OpenMode::Read).and_then(|file| Ok((file.len()?, file)));
-    let Ok((size, file)) = opened else { return empty_response(StatusCode::NOT_FOUND) };
+    let Some(OpenFile { file, size, mut written }) = files.open(sha256) else { return empty_response(StatusCode::NOT_FOUND) };
     let range = request.headers().get(RANGE).and_then(|range| range.to_str().ok()?.strip_prefix("bytes=")?.split_once('-'));
     let range = range.and_then(|(first, last)| Some((first.parse::<u64>().ok()?, last.parse::<u64>().ok()?)));
     let Some((first, last)) = range.filter(|(first, last)| first <= last && *last < size) else {
         return empty_response(StatusCode::RANGE_NOT_SATISFIABLE);
     };
+    match tokio::time::timeout(PEER_HOLD_TIMEOUT, written.wait_for(|written| *written > last)).await {
+        Ok(Ok(_)) => {}
+        // The download has failed.
+        Ok(Err(_)) => return empty_response(StatusCode::NOT_FOUND),
+        Err(_) => return empty_response(StatusCode::SERVICE_UNAVAILABLE),
+    }
     let parts = stream::unfold((file, first), move |(file, at)| async move {
         let length = usize::try_from(last + 1 - at).unwrap_or(usize::MAX).min(SHARED_READ_BYTES);
         (length > 0).then(|| (read(&*file, at, length), (file, at + length as u64)))

@@ -1,5 +1,6 @@
 //! The output of `status`, as text or JSON.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
@@ -105,6 +106,56 @@ impl Status {
     #[must_use]
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default()
+    }
+}
+
+/// The status of each service of an agent that runs several.
+#[derive(Debug, Serialize)]
+pub struct Overview {
+    /// By name.
+    pub services: BTreeMap<String, Status>,
+}
+
+impl Overview {
+    /// Reads the status of each service that has run in a data directory.
+    ///
+    /// # Errors
+    /// I/O failed.
+    pub fn read(dir: &DataDir, now: i64) -> Result<Self, DataDirError> {
+        let read = |name: String| match Status::read(&dir.service(&name), now) {
+            Err(DataDirError::Empty(_)) => None,
+            status => Some(status.map(|status| (name, status))),
+        };
+        Ok(Self { services: dir.service_names().into_iter().filter_map(read).collect::<Result<_, _>>()? })
+    }
+
+    /// The overview as JSON.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        serde_json::to_string_pretty(self).unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Overview {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let row = |(name, status): (&String, &Status)| {
+            let cells = [
+                Some(name.as_str()),
+                Some(if status.agent_runs { "running" } else { "not running" }),
+                status.runs.as_ref().map(Target::name),
+                status.pending.as_ref().map(|pending| pending.target.name()),
+                status.reason.as_deref(),
+                status.state.last_error.as_ref().map(|error| error.code.as_str()),
+            ];
+            cells.map(|cell| sanitize(cell.unwrap_or("-")))
+        };
+        let header = ["SERVICE", "AGENT", "RUNS", "PENDING", "RESPONSE", "LAST ERROR"].map(str::to_owned);
+        let rows: Vec<_> = std::iter::once(header).chain(self.services.iter().map(row)).collect();
+        let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0) + 2;
+        rows.iter().try_for_each(|row| {
+            let line: String = row.iter().enumerate().map(|(column, cell)| format!("{cell:<0$}", width(column))).collect();
+            writeln!(f, "{}", line.trim_end())
+        })
     }
 }
 

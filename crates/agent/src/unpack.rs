@@ -1,19 +1,23 @@
 //! Unpacks archives, rejecting path traversal.
 //!
-//! Links are created last, so that no file is ever written through a link.
+//! Links are created last, so that no file is ever written through a link. A symbolic link may therefore point anywhere, as that of
+//! a Python virtual environment does.
 
 mod formats;
 
 // past the seam: `Vfs` has neither links nor permissions
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
 
-use flate2::read::MultiGzDecoder;
-use zstd::stream::read::Decoder;
-
+use self::formats::Format;
 use crate::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
+
+/// The permission bits that are kept: no set-user-ID bit, and nothing that lets other users change what the agent runs.
+const KEPT_BITS: u32 = 0o755;
+/// Metadata that macOS adds to a zip archive.
+const MACOS_FOLDER: &str = "__MACOSX";
 
 /// Why an archive is not unpacked.
 #[derive(Debug, thiserror::Error)]
@@ -25,7 +29,7 @@ pub enum Error {
     #[error("the archive cannot be read")]
     Unreadable(#[source] io::Error),
     /// The magic bytes are unknown.
-    #[error("must be a zip archive, or a tar archive, plain or compressed with gzip or Zstandard")]
+    #[error("must be a zip archive, or a tar archive, plain or compressed with gzip, Zstandard, xz or bzip2")]
     UnknownFormat,
     /// An entry is forbidden.
     #[error("{} {rule}", crate::text::sanitize(.name))]
@@ -50,7 +54,8 @@ struct Link {
     is_hard: bool,
 }
 
-/// Unpacks `archive` atomically to the directory `into`, in which `entry` must be a file.
+/// Unpacks `archive` atomically to the directory `into`, in which `entry` must be a file. If only a single top directory has
+/// that entry, such as `app-1.2.0/`, that directory is unpacked.
 ///
 /// # Errors
 /// Nothing is left behind.
@@ -59,22 +64,57 @@ pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
     if fs::symlink_metadata(&staging).is_ok() {
         fs::remove_dir_all(&staging)?;
     }
-    fs::create_dir(&staging)?;
+    create_dirs(&staging)?;
     let unpacked = extract(archive, &staging).map_err(classify_error).and_then(|()| {
-        let program = staging.join(entry);
-        if !program.is_file() {
-            return Err(Error::NoEntry(entry.to_owned()));
+        let root = [Some(staging.clone()), top_directory(&staging)].into_iter().flatten().find(|root| root.join(entry).is_file());
+        let root = root.ok_or_else(|| Error::NoEntry(entry.to_owned()))?;
+        let program = root.join(entry).canonicalize()?;
+        if program.starts_with(root.canonicalize()?) {
+            make_executable(&program)?;
         }
-        make_executable(&program)?;
         // One sync covers all files and directories.
         rustix::fs::sync();
-        fs::rename(&staging, into)?;
+        fs::rename(&root, into)?;
         into.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all()).map_err(Error::from)
     });
-    if unpacked.is_err() {
-        drop(fs::remove_dir_all(&staging));
-    }
+    drop(fs::remove_dir_all(&staging));
     unpacked
+}
+
+/// Whether a file has one of the formats that [`unpack`] reads.
+pub fn is_archive(path: &Path) -> bool {
+    Format::of(path).is_ok_and(|format| format.is_some())
+}
+
+/// Lets other users reach what is in a directory, without listing it: a server may drop its privileges.
+///
+/// # Errors
+/// An I/O error.
+pub fn allow_traversal(dir: &Path) -> io::Result<()> {
+    add_mode(dir, 0o011)
+}
+
+/// The only directory in `dir`, if there is no other visible entry.
+fn top_directory(dir: &Path) -> Option<PathBuf> {
+    let is_visible =
+        |entry: &fs::DirEntry| entry.file_name() != MACOS_FOLDER && !entry.file_name().as_encoded_bytes().starts_with(b".");
+    let mut entries = fs::read_dir(dir).ok()?.flatten().filter(is_visible);
+    let only = entries.next().filter(|_| entries.next().is_none())?;
+    only.file_type().ok()?.is_dir().then(|| only.path())
+}
+
+/// Creates a directory and its parents, whatever the umask.
+fn create_dirs(dir: &Path) -> io::Result<()> {
+    let missing: Vec<&Path> = dir.ancestors().take_while(|above| !above.is_dir()).collect();
+    missing.into_iter().rev().try_for_each(|dir| fs::create_dir(dir).and_then(|()| set_mode(dir, KEPT_BITS)))
+}
+
+fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
+    fs::set_permissions(path, fs::Permissions::from_mode(mode))
+}
+
+fn add_mode(path: &Path, bits: u32) -> io::Result<()> {
+    set_mode(path, fs::metadata(path)?.permissions().mode() | bits)
 }
 
 /// Lets the owner run a file.
@@ -82,8 +122,7 @@ pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
 /// # Errors
 /// An I/O error.
 pub fn make_executable(path: &Path) -> io::Result<()> {
-    let mode = fs::metadata(path)?.permissions().mode();
-    fs::set_permissions(path, fs::Permissions::from_mode(mode | 0o500))
+    add_mode(path, 0o500)
 }
 
 /// Attributes conflicts between entries to the archive, not to the disk.
@@ -98,24 +137,19 @@ fn classify_error(error: Error) -> Error {
 }
 
 fn extract(archive: &Path, root: &Path) -> Result<(), Error> {
-    let mut start = Vec::new();
-    File::open(archive)?.take(262).read_to_end(&mut start)?;
-    let file = BufReader::new(File::open(archive)?);
-    let mut unpacker = Unpacker { root, links: Vec::new(), entries: 0, bytes_left: ARCHIVE_BYTES_MAX };
-    match start.as_slice() {
-        [0x1f, 0x8b, ..] => formats::tar(MultiGzDecoder::new(file), &mut unpacker)?,
-        [0x28, 0xb5, 0x2f, 0xfd, ..] => formats::tar(Decoder::with_buffer(file)?, &mut unpacker)?,
-        [b'P', b'K', 3, 4, ..] => formats::zip(file, &mut unpacker)?,
-        tar if tar.get(257..262) == Some(b"ustar") => formats::tar(file, &mut unpacker)?,
-        _ => return Err(Error::UnknownFormat), // Another file type, or garbage.
-    }
+    let format = Format::of(archive)?.ok_or(Error::UnknownFormat)?;
+    let mut unpacker =
+        Unpacker { root, links: Vec::new(), entries: 0, bytes_left: ARCHIVE_BYTES_MAX, programs: Some(Vec::new()) };
+    format.read(BufReader::new(File::open(archive)?), &mut unpacker)?;
     unpacker.finish()
 }
 
 /// The type of an archive entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Kind {
-    Directory,
+    Directory {
+        mode: u32,
+    },
     File {
         mode: u32,
     },
@@ -134,6 +168,8 @@ struct Unpacker<'a> {
     entries: u64,
     /// Bytes that may still be written.
     bytes_left: u64,
+    /// Scripts and binaries, as long as no file has an execute bit: Windows stores none.
+    programs: Option<Vec<PathBuf>>,
 }
 
 impl Unpacker<'_> {
@@ -145,14 +181,24 @@ impl Unpacker<'_> {
         let inside = inside(name)?;
         let at = self.root.join(&inside);
         match kind {
-            Kind::Directory => Ok(fs::create_dir_all(&at)?),
+            Kind::Directory { mode } => {
+                create_dirs(&at)?;
+                // The mode of `./` is that of the build directory, which is often private.
+                Ok(set_mode(&at, if at == self.root { KEPT_BITS } else { mode & KEPT_BITS | 0o700 })?)
+            }
             Kind::File { mode } => {
-                at.parent().map_or(Ok(()), fs::create_dir_all)?;
+                at.parent().map_or(Ok(()), create_dirs)?;
                 // For duplicate names the last entry wins, as with `tar`.
                 drop(fs::remove_file(&at));
-                let mode = 0o600 | mode & 0o111;
-                let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&at)?;
-                self.copy(content, file)
+                let file = OpenOptions::new().write(true).create_new(true).open(&at)?;
+                set_mode(&at, mode & KEPT_BITS | 0o400)?;
+                let mut magic = Vec::new();
+                content.take(4).read_to_end(&mut magic).map_err(Error::Unreadable)?;
+                self.programs = self.programs.take().filter(|_| mode & 0o111 == 0);
+                if let (Some(programs), [b'#', b'!', ..] | b"\x7fELF") = (&mut self.programs, magic.as_slice()) {
+                    programs.push(at);
+                }
+                self.copy(&mut magic.as_slice().chain(content), file)
             }
             Kind::Link { target, is_hard } => {
                 self.links.push(Link { at: inside, target, is_hard });
@@ -177,16 +223,10 @@ impl Unpacker<'_> {
         }
     }
 
-    /// Creates the links.
+    /// Makes programs executable if necessary, and then creates the links.
     fn finish(self) -> Result<(), Error> {
-        self.links.iter().try_for_each(|link| create_link(link, self.root))?;
-        let root = self.root.canonicalize()?;
-        // A link may escape through other links.
-        let is_outside = |link: &&Link| root.join(&link.at).canonicalize().is_ok_and(|target| !target.starts_with(&root));
-        match self.links.iter().find(is_outside) {
-            Some(link) => Err(outside(&link.at)),
-            None => Ok(()),
-        }
+        self.programs.iter().flatten().try_for_each(|program| add_mode(program, 0o111))?;
+        self.links.iter().try_for_each(|link| create_link(link, self.root))
     }
 }
 
@@ -215,7 +255,7 @@ fn create_link(link: &Link, root: &Path) -> Result<(), Error> {
     if is_through_link {
         return Err(outside(&link.at));
     }
-    fs::create_dir_all(root.join(dir))?;
+    create_dirs(&root.join(dir))?;
     drop(fs::remove_file(&at));
     if link.is_hard {
         let target = root.join(inside(&link.target)?);
@@ -224,136 +264,9 @@ fn create_link(link: &Link, root: &Path) -> Result<(), Error> {
         }
         return Ok(fs::hard_link(target, at)?);
     }
-    let mut depth = dir.components().count();
-    for part in link.target.components() {
-        match part {
-            Component::Normal(_) => depth += 1,
-            Component::CurDir => {}
-            Component::ParentDir if depth > 0 => depth -= 1,
-            Component::ParentDir | Component::RootDir | Component::Prefix(_) => return Err(outside(&link.at)),
-        }
-    }
     Ok(symlink(&link.target, at)?)
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use flate2::Compression;
-    use flate2::write::GzEncoder;
-    use tar::{Builder, EntryType, Header};
-
-    use super::*;
-
-    /// Unpacks entries (type, name, content or link target), and lists `bin`.
-    fn check(entries: &[(EntryType, &str, &str)]) -> Result<Vec<String>, String> {
-        let dir = tempfile::tempdir().unwrap();
-        let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
-        for (kind, name, content) in entries {
-            let mut header = Header::new_ustar();
-            // Not with `set_path`, which refuses what is tested here.
-            header.as_mut_bytes()[..name.len()].copy_from_slice(name.as_bytes());
-            header.set_entry_type(*kind);
-            header.set_mode(0o644);
-            let data = if matches!(kind, EntryType::Regular) { content.as_bytes() } else { b"" };
-            if data.is_empty() {
-                header.as_mut_bytes()[157..157 + content.len()].copy_from_slice(content.as_bytes());
-            }
-            header.set_size(data.len() as u64);
-            header.set_cksum();
-            builder.append(&header, data).unwrap();
-        }
-        let bytes = builder.into_inner().unwrap().finish().unwrap();
-        let archive = dir.path().join("archive");
-        File::create(&archive).unwrap().write_all(&bytes).unwrap();
-        let into = dir.path().join("deep/app");
-        fs::create_dir(dir.path().join("deep")).unwrap();
-        let unpacked = unpack(&archive, &into, Path::new("bin/app"));
-        assert!(!dir.path().join("evil").exists() && !dir.path().join("deep/evil").exists(), "written outside");
-        assert_eq!(into.exists(), unpacked.is_ok(), "half of it is there");
-        unpacked.map_err(|error| error.to_string())?;
-        let mut names: Vec<String> =
-            fs::read_dir(into.join("bin")).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-        names.sort();
-        Ok(names)
-    }
-
-    const APP: (EntryType, &str, &str) = (EntryType::Regular, "bin/app", "#!/bin/sh");
-
-    #[test]
-    fn entries_within_the_root_are_unpacked() {
-        let entries = [APP, (EntryType::Symlink, "bin/same", "../bin/app"), (EntryType::Link, "./bin/twin", "bin/app")];
-        assert_eq!(check(&entries).unwrap(), ["app", "same", "twin"]);
-    }
-
-    #[test]
-    fn path_traversal_is_rejected() {
-        let link = EntryType::Symlink;
-        for (entries, rule) in [
-            (vec![APP, (EntryType::Regular, "../evil", "x")], "../evil must not point outside the archive"),
-            (vec![APP, (EntryType::Regular, "/evil", "x")], "/evil must not point outside the archive"),
-            (vec![APP, (EntryType::Regular, "a/../../evil", "x")], "a/../../evil must not point outside the archive"),
-            (vec![APP, (link, "out", "..")], "out must not point outside the archive"),
-            (vec![APP, (link, "out", "/etc/passwd")], "out must not point outside the archive"),
-            (vec![APP, (link, "a", "bin"), (link, "a/evil", "app")], "a/evil must not point outside the archive"),
-            (
-                vec![APP, (EntryType::Directory, "t", ""), (link, "p/q/r/l", "../../../t"), (link, "m", "p/q/r/l/../../..")],
-                "m must not point outside the archive",
-            ),
-            (vec![APP, (EntryType::Link, "out", "../archive")], "../archive must not point outside the archive"),
-            (vec![APP, (EntryType::Fifo, "pipe", "")], "pipe must be a file, a directory or a link"),
-            (vec![APP, (EntryType::Block, "disk", "")], "disk must be a file, a directory or a link"),
-            (vec![(EntryType::Regular, "other", "x")], "has no file bin/app"),
-        ] {
-            assert_eq!(check(&entries).unwrap_err(), rule);
-        }
-    }
-
-    /// Unpacks an archive, and returns the content of its entry point.
-    fn program(bytes: &[u8]) -> Result<String, String> {
-        let dir = tempfile::tempdir().unwrap();
-        let (archive, into) = (dir.path().join("archive"), dir.path().join("app"));
-        fs::write(&archive, bytes).unwrap();
-        unpack(&archive, &into, Path::new("bin/app")).map_err(|error| tidegate_platform::causes(&error))?;
-        assert!(fs::metadata(into.join("bin/app")).unwrap().permissions().mode() & 0o100 != 0, "it can be run");
-        Ok(fs::read_to_string(into.join("bin/app")).unwrap())
-    }
-
-    #[test]
-    fn zip_archives_are_unpacked_by_the_same_rules() {
-        let zipped = |name: &str| {
-            let mut writer = zip::ZipWriter::new(io::Cursor::new(Vec::new()));
-            let options = zip::write::SimpleFileOptions::default();
-            for (name, content) in [("bin/app", "hello".repeat(99)), (name, "other".to_owned())] {
-                writer.start_file(name, options).unwrap();
-                writer.write_all(content.as_bytes()).unwrap();
-            }
-            writer.finish().unwrap().into_inner()
-        };
-        assert_eq!(program(&zipped("other")).unwrap(), "hello".repeat(99));
-        assert_eq!(program(&zipped("../evil")).unwrap_err(), "../evil must not point outside the archive");
-        assert!(program(&zipped("other")[..150]).unwrap_err().starts_with("the archive cannot be read"));
-    }
-
-    #[test]
-    fn zstandard_may_come_in_several_frames() {
-        let mut builder = Builder::new(Vec::new());
-        let mut header = Header::new_gnu();
-        header.set_size(5);
-        header.set_mode(0o644);
-        builder.append_data(&mut header, "bin/app", b"hello".as_slice()).unwrap();
-        let tar = builder.into_inner().unwrap();
-        assert_eq!(program(&tar).unwrap(), "hello");
-        let frame = |part: &[u8]| zstd::encode_all(part, 1).unwrap();
-        assert_eq!(program(&[frame(&tar[..512]), frame(&tar[512..])].concat()).unwrap(), "hello");
-        assert!(program(&frame(&tar[..514])).is_err());
-        assert!(program(b"nonsense").unwrap_err().starts_with("must be a zip archive"));
-    }
-
-    #[test]
-    fn a_link_in_the_way_of_a_file_is_not_followed() {
-        let entries = [(EntryType::Symlink, "bin", "elsewhere"), APP];
-        // The file creates the directory, and the link does not replace it.
-        assert!(check(&entries).is_err());
-    }
-}
+mod tests;

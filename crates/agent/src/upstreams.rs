@@ -1,5 +1,6 @@
 //! Sends checks and reports, failing over between upstreams.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,12 +28,51 @@ pub struct Upstreams {
     pub client: Client,
     /// Their base URLs.
     pub urls: Arc<[Url]>,
+}
+
+/// Who checks and reports.
+#[derive(Clone)]
+pub struct Identity {
     /// Id of the product.
     pub product: Arc<str>,
     /// Device key.
     pub device: Arc<str>,
     /// The device token, as an `Authorization` value.
     pub token: Option<HeaderValue>,
+}
+
+/// A check with its device token.
+pub struct Check {
+    /// The request.
+    pub request: CheckRequest,
+    /// See [`Identity::token`].
+    pub token: Option<HeaderValue>,
+}
+
+#[derive(Serialize)]
+struct BatchRequest<'a> {
+    checks: Vec<&'a CheckRequest>,
+    tokens: BTreeMap<&'a str, &'a str>,
+}
+
+#[derive(Deserialize)]
+struct BatchResponse {
+    results: Vec<BatchResult>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum BatchResult {
+    Response(Box<CheckResponse>),
+    Error(Problem),
+}
+
+/// A problem document.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Problem {
+    code: String,
+    detail: String,
 }
 
 /// The response to a report.
@@ -58,19 +98,40 @@ struct Report<'a> {
 }
 
 /// Why a check or report failed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct UpstreamError {
     /// Human-readable detail.
     pub message: String,
-    /// Whether the request itself is invalid, so that no upstream would accept it.
-    pub is_rejection: bool,
+    /// What the caller can conclude from it.
+    pub kind: ErrorKind,
     /// The delay that the server requested.
     pub retry_after_ms: Option<i64>,
 }
 
+/// The errors that callers tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorKind {
+    /// The request itself is invalid, so no upstream would accept it.
+    Rejected,
+    /// The product does not exist.
+    UnknownProduct,
+    /// The upstream, or a proxy before it, does not serve this route.
+    NoRoute,
+    /// Anything else.
+    Other,
+}
+
 impl UpstreamError {
-    fn new(message: impl ToString) -> Self {
-        Self { message: message.to_string(), is_rejection: false, retry_after_ms: None }
+    /// An error of no particular kind.
+    pub fn new(message: impl ToString) -> Self {
+        Self { message: message.to_string(), kind: ErrorKind::Other, retry_after_ms: None }
+    }
+
+    fn of_problem(context: &str, Problem { code, detail }: &Problem) -> Self {
+        let parts: String =
+            [code, detail].iter().filter(|text| !text.is_empty()).map(|text| format!(": {}", for_event(text))).collect();
+        let kind = if code == "UNKNOWN_PRODUCT" { ErrorKind::UnknownProduct } else { ErrorKind::Other };
+        Self { kind, ..Self::new(format!("{context}{parts}")) }
     }
 
     /// This error, with the longest delay that it or an earlier one requested.
@@ -83,39 +144,75 @@ impl UpstreamError {
 pub type UpstreamResult<T> = Result<(T, usize), UpstreamError>;
 
 impl Upstreams {
-    /// Checks for an update, starting with upstream `first`.
-    ///
-    /// # Errors
-    /// The last error, if all upstreams failed.
-    pub async fn check(&self, request: &CheckRequest, first: usize) -> UpstreamResult<CheckResponse> {
-        let mut last = Err(UpstreamError::new("no upstream is configured"));
+    /// Sends checks, starting with upstream `first`. Each result is the first fresh response, else a stale one, else the last error.
+    pub async fn check(&self, checks: &[Check], first: usize) -> Vec<UpstreamResult<CheckResponse>> {
+        let mut results = vec![Err(UpstreamError::new("no upstream is configured")); checks.len()];
         for (index, url) in self.rotation(first) {
-            let response = self.post(url.append("/v1/check"), request).await.and_then(|body| {
-                serde_json::from_slice::<CheckResponse>(&body)
-                    .map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
-            });
-            match response {
-                Ok(response) if response.reason != STALE => return Ok((response, index)),
-                Ok(stale) => last = Ok((stale, index)),
-                // A stale response is better than none.
-                Err(error) => last = last.map_err(|earlier| error.after(&earlier)),
+            let is_open =
+                |result: &UpstreamResult<CheckResponse>| result.as_ref().map_or(true, |(response, _)| response.reason == STALE);
+            let (open, slots): (Vec<_>, Vec<_>) = checks.iter().zip(&mut results).filter(|(_, result)| is_open(result)).unzip();
+            for (slot, response) in slots.into_iter().zip(self.check_at(url, &open).await) {
+                match (response, &*slot) {
+                    (Ok(response), _) => *slot = Ok((response, index)),
+                    (Err(error), Err(earlier)) => *slot = Err(error.after(earlier)),
+                    // A stale response is better than none.
+                    (Err(_), Ok(_)) => {}
+                }
             }
         }
-        last
+        results
+    }
+
+    /// Sends checks to one upstream: in one request, unless it is too old for that.
+    async fn check_at(&self, url: &Url, checks: &[&Check]) -> Vec<Result<CheckResponse, UpstreamError>> {
+        if checks.len() > 1 {
+            match self.check_batch(url, checks).await {
+                Ok(results) => return results,
+                Err(error) if error.kind == ErrorKind::NoRoute => {}
+                Err(error) => return vec![Err(error); checks.len()],
+            }
+        }
+        let mut results = Vec::new();
+        for check in checks {
+            let body = self.post(url.append("/v1/check"), &check.request, check.token.as_ref()).await;
+            results.push(body.and_then(|body| serde_json::from_slice(&body).map_err(|error| invalid_response(url, error))));
+        }
+        results
+    }
+
+    async fn check_batch(
+        &self,
+        url: &Url,
+        checks: &[&Check],
+    ) -> Result<Vec<Result<CheckResponse, UpstreamError>>, UpstreamError> {
+        let tokens = checks.iter().filter_map(|check| {
+            Some((check.request.product.as_str(), check.token.as_ref()?.to_str().ok()?.strip_prefix("Bearer ")?))
+        });
+        let request = BatchRequest { checks: checks.iter().map(|check| &check.request).collect(), tokens: tokens.collect() };
+        let body = self.post(url.append("/v1/checks"), &request, None).await?;
+        let BatchResponse { results } = serde_json::from_slice(&body).map_err(|error| invalid_response(url, error))?;
+        if results.len() != checks.len() {
+            return Err(invalid_response(url, format!("{} results for {} checks", results.len(), checks.len())));
+        }
+        let convert = |result| match result {
+            BatchResult::Response(response) => Ok(*response),
+            BatchResult::Error(problem) => Err(UpstreamError::of_problem(&format!("{url} refused the check"), &problem)),
+        };
+        Ok(results.into_iter().map(convert).collect())
     }
 
     /// Reports events, starting with upstream `first`.
     ///
     /// # Errors
     /// The first rejection, or else the last refusal or error if all upstreams failed.
-    pub async fn report(&self, batch: &Batch, first: usize) -> UpstreamResult<Receipt> {
-        let events = batch.0.iter().map(|event| Sent { product: &self.product, device: &self.device, event }).collect();
+    pub async fn report(&self, identity: &Identity, batch: &Batch, first: usize) -> UpstreamResult<Receipt> {
+        let events = batch.0.iter().map(|event| Sent { product: &identity.product, device: &identity.device, event }).collect();
         let report = Report { events };
         let mut last = UpstreamError::new("no upstream is configured");
         for (index, url) in self.rotation(first) {
-            match self.post(url.append("/v1/events"), &report).await {
+            match self.post(url.append("/v1/events"), &report, identity.token.as_ref()).await {
                 Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), index)),
-                Err(error) if error.is_rejection => return Err(error),
+                Err(error) if error.kind == ErrorKind::Rejected => return Err(error),
                 // A refusal with a delay says more than a failure to reach another upstream.
                 Err(error) if error.retry_after_ms.is_none() && last.retry_after_ms.is_some() => {}
                 Err(error) => last = error.after(&last),
@@ -128,29 +225,35 @@ impl Upstreams {
         self.urls.iter().enumerate().cycle().skip(first).take(self.urls.len())
     }
 
-    async fn post(&self, url: Url, body: &impl Serialize) -> Result<Bytes, UpstreamError> {
+    async fn post(&self, url: Url, body: &impl Serialize, token: Option<&HeaderValue>) -> Result<Bytes, UpstreamError> {
         let body = serde_json::to_vec(body).map_err(UpstreamError::new)?.into();
         let timeouts = Timeouts { headers: RESPONSE_TIMEOUT, stall: RESPONSE_TIMEOUT, total: Some(2 * RESPONSE_TIMEOUT) };
         let mut request = Request { body, redirects_max: REDIRECTS_MAX, ..Request::new(Method::POST, url, timeouts) };
         request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        request.headers.extend(self.token.clone().map(|token| (AUTHORIZATION, token)));
+        request.headers.extend(token.map(|token| (AUTHORIZATION, token.clone())));
         let mut response = self.client.send(request).await.map_err(UpstreamError::new)?;
         let body = response.bytes(RESPONSE_BYTES_MAX).await.map_err(UpstreamError::new)?;
         let status = response.status();
         if status.is_success() {
             return Ok(body);
         }
+        let problem = serde_json::from_slice(&body).unwrap_or_default();
+        let error = UpstreamError::of_problem(&format!("{} returned {status}", response.url), &problem);
+        let kind = match status {
+            StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE => ErrorKind::Rejected,
+            StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED | StatusCode::FORBIDDEN if error.kind == ErrorKind::Other => {
+                ErrorKind::NoRoute
+            }
+            _ => error.kind,
+        };
         Err(UpstreamError {
-            message: format!("{} returned {status}{}", response.url, detail(&body)),
-            is_rejection: matches!(status, StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE),
+            kind,
             retry_after_ms: response.retry_after().map(|delay| whole_ms(delay.min(RETRY_AFTER_MAX))),
+            ..error
         })
     }
 }
 
-/// The code and detail of a problem document.
-fn detail(body: &[u8]) -> String {
-    let problem: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
-    let fields = ["code", "detail"].map(|field| problem[field].as_str().unwrap_or_default());
-    fields.iter().filter(|text| !text.is_empty()).map(|text| format!(": {}", for_event(text))).collect()
+fn invalid_response(url: &Url, cause: impl std::fmt::Display) -> UpstreamError {
+    UpstreamError::new(format!("{url}: invalid check response: {cause}"))
 }

@@ -1,6 +1,7 @@
 //! The agent against a fake upstream, with shell scripts as payloads.
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
+mod supervision;
 mod upstream;
 
 use std::io::Cursor;
@@ -56,9 +57,11 @@ impl Device {
             attributes: [("model".to_owned(), "kelp".to_owned())].into(),
             tags: vec!["canary".to_owned()],
             runs: Target::default(),
-            rules: Rules { restart_ms: 5, retry_ms: 5, settle_ms: 5, ..Rules::new(mode) },
+            rules: Rules { restart_ms: 5, retry_ms: 5, settle_ms: 5, alive_ms: Some(100), ..Rules::new(mode) },
             job,
-            health: Health::Alive(Duration::from_millis(100)),
+            health: Health::None,
+            health_timeout: TIMEOUT,
+            install_within: TIMEOUT,
             grace: Duration::from_secs(5),
             keeps_file: false,
             sharing: None,
@@ -70,6 +73,13 @@ impl Device {
 
     async fn service() -> Self {
         Self::new(Job::Service { entry: None, arguments: vec!["an argument".into()] }).await
+    }
+
+    /// Starts the agent's binary, which a test can kill.
+    fn spawn(&self, flags: &[&str]) -> tokio::process::Child {
+        let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent"));
+        agent.arg("--dir").arg(&self.settings.dir).arg("--upstream").arg(self.settings.upstreams[1].to_string());
+        agent.args(flags).kill_on_drop(true).spawn().unwrap()
     }
 
     fn start(&mut self) {
@@ -177,7 +187,14 @@ async fn an_update_is_downloaded_as_a_delta() {
     let other = format!("{third}and more");
     let deltas = [(&first, &second), (&other, &third)].map(|(old, new)| {
         let mut bytes = Vec::new();
-        tidegate_delta::make(&mut Cursor::new(old), &mut Cursor::new(new), &mut bytes, |_| {}).unwrap();
+        tidegate_delta::make(
+            tidegate_delta::Format::Copies,
+            &mut Cursor::new(old),
+            &mut Cursor::new(new),
+            &mut bytes,
+            &mut |_| {},
+        )
+        .unwrap();
         bytes
     });
     assert!(deltas[0].len() * 10 < sizes[1], "{}", deltas[0].len());
@@ -226,6 +243,44 @@ async fn devices_of_a_site_fetch_from_each_other() {
     }
     first.stop().await;
     second.stop().await;
+}
+
+#[tokio::test]
+async fn devices_that_start_together_download_one_copy() {
+    let first = Device::service().await;
+    let upstream = first.upstream.clone();
+    upstream.offers_hosted("1", first.payload().as_bytes());
+    // No device can finish before all have asked for their peers.
+    let gate = Arc::clone(&upstream.downloads).lock_owned().await;
+    let mut devices = Vec::new();
+    for _ in 0..5 {
+        let mut device = Device::service().await;
+        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        device.settings.upstreams = first.settings.upstreams.clone();
+        device.settings.sharing = Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 });
+        device.start();
+        devices.push(device);
+    }
+    first.until("all have joined", |_| upstream.recorded.lock().unwrap().downloading.len() == 5).await;
+    drop(gate);
+    for device in &devices {
+        device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
+    }
+    assert_eq!(upstream.recorded.lock().unwrap().sent.len(), 1);
+    for device in &mut devices {
+        device.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn hosted_files_are_fetched_below_the_path_prefix_of_the_upstream() {
+    let mut device = Device::service().await;
+    device.upstream.recorded.lock().unwrap().prefix = "/updates";
+    device.settings.upstreams = vec![format!("http://{}/updates/", device.upstream.address).parse().unwrap()];
+    device.upstream.offers_hosted("1", device.payload().as_bytes());
+    device.start();
+    device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
+    device.stop().await;
 }
 
 /// Advances 200 ms at every reading, as on an overloaded machine.
@@ -364,28 +419,6 @@ async fn a_hook_installs_and_the_user_confirms() {
 }
 
 #[tokio::test]
-async fn orphans_of_a_killed_agent_are_stopped() {
-    let device = Device::service().await;
-    device.upstream.offers("1", device.payload().as_bytes());
-    let start = || {
-        let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent"));
-        agent.arg("--dir").arg(&device.settings.dir).args(["--product", "os", "--run", "--health-within", "200ms", "--upstream"]);
-        agent.arg(device.settings.upstreams[1].to_string()).kill_on_drop(true).spawn().unwrap()
-    };
-    let mut agent = start();
-    device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
-    agent.kill().await.unwrap();
-    assert_eq!(device.log(), ["start 1"]);
-    let mut agent = start();
-    device.until("v1 runs again", |device| device.log().len() == 3).await;
-    assert_eq!(device.log(), ["start 1", "end 1", "start 1"]);
-    let pid = rustix::process::Pid::from_raw(agent.id().unwrap().try_into().unwrap()).unwrap();
-    rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
-    assert!(agent.wait().await.unwrap().success());
-    assert_eq!(device.log().last().unwrap(), "end 1");
-}
-
-#[tokio::test]
 async fn upstreams_are_trusted_by_their_certificates() {
     let mut device = Device::service().await;
     let temp = device.temp.path().to_owned();
@@ -441,7 +474,7 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
         drop(dir.lock().unwrap());
         let spawner = Arc::clone(&platform.spawner);
         let client = Client::new(Config::new(TIMEOUT), &platform).unwrap();
-        Downloads { client, dir, spawner, payload: Payload::File, keeps_archive: false, sharing: None }
+        Downloads { client, dir, spawner, payload: Payload::File, keeps_archive: false, site: None }
     };
     // The number of disk operations depends on how the bytes arrive.
     for cut in (1..).step_by(2) {

@@ -1,4 +1,4 @@
-//! Installation, health checks and rollback.
+//! Installation, supervision and rollback.
 
 use super::{Machine, Mode, backoff_ms};
 use crate::limits::INSTALL_STARTS_MAX;
@@ -15,6 +15,8 @@ pub struct Wanted {
     pub target: Target,
     /// Digest of its file.
     pub sha256: String,
+    /// Whether it counts as running. A process that remains although it does not has failed its health check.
+    pub is_up: bool,
     /// When to start it, if it is not running.
     pub due_ms: i64,
 }
@@ -37,6 +39,12 @@ pub enum ExitStatus {
     Signal(i32),
     /// It could not be started at all.
     NotStarted,
+    /// It had detached as a daemon, so its status is not known.
+    DaemonExited,
+    /// It failed its health check.
+    Unhealthy,
+    /// It was stopped at its time limit.
+    TimedOut,
     /// The agent or the device went down unexpectedly while it ran.
     Unknown,
 }
@@ -46,29 +54,27 @@ impl Exit {
     fn code(&self) -> &'static str {
         match self.status {
             ExitStatus::NotStarted => "EXEC_FAILED",
-            ExitStatus::Code(_) | ExitStatus::Signal(_) => "CRASHED",
+            ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::DaemonExited => "CRASHED",
+            ExitStatus::Unhealthy => "UNHEALTHY",
+            ExitStatus::TimedOut => "INSTALL_TIMEOUT",
             ExitStatus::Unknown => "INTERRUPTED",
         }
     }
 
-    fn message(&self) -> String {
+    /// The status and the output.
+    #[must_use]
+    pub fn message(&self) -> String {
         let status = match self.status {
             ExitStatus::Code(code) => format!("exit code {code}"),
             ExitStatus::Signal(signal) => format!("signal {signal}"),
             ExitStatus::NotStarted => "not started".to_owned(),
+            ExitStatus::DaemonExited => "the daemon exited".to_owned(),
+            ExitStatus::Unhealthy => "health check failed".to_owned(),
+            ExitStatus::TimedOut => "timed out".to_owned(),
             ExitStatus::Unknown => "the agent or the device went down while it was running".to_owned(),
         };
         if self.output.is_empty() { status } else { format!("{status}: {}", self.output) }
     }
-}
-
-/// The health check that an update must pass.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Probe {
-    /// Of the payload with this digest and start time.
-    Payload(String, i64),
-    /// Of the software that the install command installed.
-    Installation(String),
 }
 
 impl Machine {
@@ -83,15 +89,25 @@ impl Machine {
     pub fn wanted(&self) -> Vec<Wanted> {
         let Mode::Service { is_beside } = self.rules.mode else { return Vec::new() };
         let trial = self.state.update.as_ref().and_then(|update| match &update.phase {
-            Phase::Trying { run, .. } => {
-                Some(Wanted { target: update.target.clone(), sha256: update.artifact.sha256.clone(), due_ms: run.due_ms })
-            }
+            Phase::Trying { run, .. } => Some(Wanted {
+                target: update.target.clone(),
+                sha256: update.artifact.sha256.clone(),
+                is_up: run.is_up,
+                due_ms: run.due_ms,
+            }),
             Phase::Fetching | Phase::Ready | Phase::Installing { .. } | Phase::Confirming { .. } => None,
         });
-        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || is_beside).and_then(|installed| {
-            let sha256 = installed.sha256.clone()?;
-            Some(Wanted { target: installed.target.clone(), sha256, due_ms: installed.run.due_ms })
-        });
+        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || (is_beside && !self.is_trial_alone)).and_then(
+            |installed| {
+                let sha256 = installed.sha256.clone()?;
+                Some(Wanted {
+                    target: installed.target.clone(),
+                    sha256,
+                    is_up: installed.run.is_up,
+                    due_ms: installed.run.due_ms,
+                })
+            },
+        );
         steady.into_iter().chain(trial).collect()
     }
 
@@ -101,23 +117,10 @@ impl Machine {
         self.state.update.as_ref().filter(|update| matches!(update.phase, Phase::Installing { .. }))
     }
 
-    /// The health check that should be running.
-    #[must_use]
-    pub fn probe(&self) -> Option<Probe> {
-        let update = self.state.update.as_ref()?;
-        let awaits_reboot = self.rules.mode == Mode::Hook { awaits_reboot: true };
-        match &update.phase {
-            Phase::Trying { run, .. } if run.is_up => Some(Probe::Payload(update.artifact.sha256.clone(), run.since_ms)),
-            Phase::Confirming { has_rebooted, .. } if *has_rebooted || !awaits_reboot => {
-                Some(Probe::Installation(update.artifact.sha256.clone()))
-            }
-            Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } | Phase::Confirming { .. } => None,
-        }
-    }
-
     /// Starts to install the downloaded update.
     pub(super) fn install(&mut self, now: i64) {
         self.report_once(Kind::Installing, "", "", now);
+        self.is_trial_alone = false;
         let Some(update) = &mut self.state.update else { return };
         let running = self.state.installed.as_ref().and_then(|installed| installed.sha256.as_ref());
         match self.rules.mode {
@@ -139,7 +142,7 @@ impl Machine {
         installed.map(|installed| &mut installed.run)
     }
 
-    fn is_trial(&self, sha256: &str) -> bool {
+    pub(super) fn is_trial(&self, sha256: &str) -> bool {
         self.state
             .update
             .as_ref()
@@ -148,15 +151,15 @@ impl Machine {
 
     /// A payload is about to be started.
     pub fn starting(&mut self, sha256: &str, now: i64) {
-        let health_within_ms = self.rules.health_within_ms;
         if let Some(run) = self.run_of(sha256) {
             (run.is_up, run.since_ms) = (true, now);
         }
-        if let Some(Phase::Trying { until_ms, run }) = self.state.update.as_mut().map(|update| &mut update.phase)
-            && run.is_up
+        if self.is_trial(sha256)
+            && let Some(Phase::Trying { until_ms, .. }) = self.state.update.as_mut().map(|update| &mut update.phase)
         {
-            until_ms.get_or_insert(now + health_within_ms);
+            *until_ms = Some(now + self.rules.health_within_ms);
         }
+        self.track_health(now);
     }
 
     /// The agent stopped a payload on purpose.
@@ -164,15 +167,17 @@ impl Machine {
         if let Some(run) = self.run_of(sha256) {
             *run = Run { is_up: false, due_ms: now, ..*run };
         }
+        self.track_health(now);
     }
 
-    /// A payload exited unexpectedly.
+    /// A payload exited unexpectedly, or has failed its health check.
     pub fn exited(&mut self, sha256: &str, exit: &Exit, now: i64) {
         let (first, longest) = (self.rules.restart_ms, self.rules.restart_ms_max);
         let is_trial = self.is_trial(sha256);
+        self.is_trial_alone &= !is_trial;
         let Some(run) = self.run_of(sha256) else { return };
-        // A long run resets the crash count.
-        let streak = if run.is_up && now - run.since_ms >= longest { 0 } else { run.crashes };
+        // A long run resets the crash count, unless the payload has never been healthy.
+        let streak = if !is_trial && run.is_up && now - run.since_ms >= longest { 0 } else { run.crashes };
         let crashes = streak.saturating_add(1);
         *run = Run { is_up: false, crashes, due_ms: now + backoff_ms(first, longest, crashes, 0), ..*run };
         let is_streak = crashes >= self.rules.crashes_max;
@@ -187,7 +192,7 @@ impl Machine {
         }
     }
 
-    fn report_crash(&mut self, exit: &Exit, now: i64) {
+    pub(super) fn report_crash(&mut self, exit: &Exit, now: i64) {
         if let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) {
             self.report(Kind::Crashed, &target, exit.code(), &exit.message(), now);
         }
@@ -195,25 +200,14 @@ impl Machine {
 
     /// After probation a payload is restarted indefinitely. If its file is corrupt or missing, it is downloaded again.
     fn exited_after_probation(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
-        if crashes == 1 {
+        // A gate needs more than one report to count the device as failed.
+        if crashes <= self.rules.crashes_max {
             self.report_crash(exit, now);
             self.record_error(exit.code(), &exit.message(), now);
         }
         if is_streak && exit.status == ExitStatus::NotStarted {
             self.state.installed = None;
             self.state.checks.due_ms = now;
-        }
-    }
-
-    /// Records the output of the payload on trial, which may explain a health timeout.
-    pub fn record_output(&mut self, output: String) {
-        self.trial_output = output;
-    }
-
-    /// A health check passed.
-    pub fn probe_passed(&mut self, probe: &Probe, now: i64) {
-        if self.probe().as_ref() == Some(probe) {
-            self.succeed(now);
         }
     }
 
@@ -224,8 +218,9 @@ impl Machine {
         }
     }
 
-    fn succeed(&mut self, now: i64) {
+    pub(super) fn succeed(&mut self, now: i64) {
         self.report_once(Kind::Succeeded, "", "", now);
+        self.is_trial_alone = false;
         let Some(Update { target, artifact, phase, .. }) = self.state.update.take() else { return };
         let sha256 = Some(artifact.sha256);
         let old = self.state.installed.take();
@@ -247,7 +242,7 @@ impl Machine {
     }
 
     /// Aborts the installation. The previous version restarts if it was stopped.
-    fn abort_update(&mut self, code: &str, message: &str, now: i64) {
+    pub(super) fn abort_update(&mut self, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
         let is_rolled_back = was_started && self.state.installed.is_some();
@@ -302,10 +297,12 @@ impl Machine {
                 self.state.checks.due_ms = now + self.rules.restart_ms_max;
                 self.report_once(Kind::Deferred, "INSTALLER_BUSY", &exit.output, now);
             }
-            ExitStatus::NotStarted => self.abort_update(exit.code(), &exit.message(), now),
-            ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
-                self.abort_update("INSTALL_FAILED", &exit.message(), now)
-            }
+            ExitStatus::NotStarted | ExitStatus::TimedOut => self.abort_update(exit.code(), &exit.message(), now),
+            ExitStatus::Code(_)
+            | ExitStatus::Signal(_)
+            | ExitStatus::DaemonExited
+            | ExitStatus::Unhealthy
+            | ExitStatus::Unknown => self.abort_update("INSTALL_FAILED", &exit.message(), now),
         }
     }
 
@@ -316,24 +313,16 @@ impl Machine {
         }
     }
 
-    pub(super) fn installing_due_ms(&self) -> Option<i64> {
+    pub(super) fn confirmation_due_ms(&self) -> Option<i64> {
         match &self.state.update.as_ref()?.phase {
-            Phase::Trying { until_ms, .. } => *until_ms,
             Phase::Confirming { until_ms, .. } => Some(*until_ms),
-            Phase::Fetching | Phase::Ready | Phase::Installing { .. } => None,
+            Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } => None,
         }
     }
 
-    /// Aborts an installation whose health or confirmation deadline has passed.
-    pub(super) fn expire_installation(&mut self, now: i64) {
-        if self.installing_due_ms().is_none_or(|until| now < until) {
-            return;
-        }
-        if self.is_service() {
-            let trial_output = std::mem::take(&mut self.trial_output);
-            let colon = if trial_output.is_empty() { "" } else { ": " };
-            self.abort_update("UNHEALTHY", &format!("health check timed out{colon}{trial_output}"), now);
-        } else {
+    /// Aborts an installation whose confirmation deadline has passed.
+    pub(super) fn expire_confirmation(&mut self, now: i64) {
+        if self.confirmation_due_ms().is_some_and(|until| until <= now) {
             self.abort_update("NOT_CONFIRMED", "the installation was not confirmed in time", now);
         }
     }

@@ -1,7 +1,9 @@
 //! Checks, offers and downloads.
 
+use tidegate_delta::Format;
+
 use super::{Machine, backoff_ms};
-use crate::limits::{CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX};
+use crate::limits::{CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
 use crate::state::{CheckSchedule, Phase, Update};
 
@@ -9,12 +11,16 @@ use crate::state::{CheckSchedule, Phase, Update};
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
 /// The error code of a failed check; cleared by the next response.
 const NO_ANSWER: &str = "NO_ANSWER";
+/// The version of a device that has none. It is valid in every version scheme.
+const OLDEST: &str = "0";
 
 /// The part of a check request that depends on the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckContext {
     /// What the device runs, if the agent installed it.
     pub runs: Option<Target>,
+    /// The version to report if the device knows of none.
+    pub assumed_version: Option<&'static str>,
     /// Whether the user initiated the check.
     pub is_interactive: bool,
     /// A downloaded release that awaits this check.
@@ -50,19 +56,37 @@ impl Machine {
     /// The check that is due.
     #[must_use]
     pub fn due_check(&self, now: i64) -> Option<CheckContext> {
+        (self.state.checks.due_ms <= now).then(|| self.check_context())
+    }
+
+    /// The next check, and from when it may be sent with those of other services: halfway through its delay.
+    #[must_use]
+    pub fn early_check(&self) -> (CheckContext, i64) {
+        (self.check_context(), self.checked_ms.map_or(i64::MIN, |checked_ms| checked_ms.midpoint(self.state.checks.due_ms)))
+    }
+
+    fn check_context(&self) -> CheckContext {
         let state = &self.state;
         let ready = state.update.as_ref().filter(|update| update.phase == Phase::Ready);
-        (state.checks.due_ms <= now).then(|| CheckContext {
+        CheckContext {
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
+            assumed_version: self.reports_oldest.then_some(OLDEST),
             is_interactive: state.user.approved_until_ms.is_some(),
             pending: ready.and_then(|update| update.target.key().map(str::to_owned)),
-        })
+        }
+    }
+
+    /// The upstream does not know the product. The first deployment creates it, so the backoff stays short.
+    pub fn product_unknown(&mut self, message: &str, now: i64, random: u64) {
+        self.state.checks.failures = self.state.checks.failures.min(UNKNOWN_PRODUCT_FAILURES_MAX - 1);
+        self.check_failed(message, None, now, random);
     }
 
     /// No upstream responded to a check: backs off.
     pub fn check_failed(&mut self, message: &str, retry_after_ms: Option<i64>, now: i64, random: u64) {
         let failures = self.state.checks.failures.saturating_add(1);
         let delay = backoff_ms(self.rules.retry_ms, self.rules.retry_ms_max, failures, random);
+        self.checked_ms = Some(now);
         self.state.checks.failures = failures;
         self.state.checks.due_ms = now + delay.max(retry_after_ms.unwrap_or(0));
         self.record_error(NO_ANSWER, message, now);
@@ -79,6 +103,11 @@ impl Machine {
         };
         if self.state.last_error.as_ref().is_some_and(|last_error| last_error.code == NO_ANSWER) {
             self.state.last_error = None;
+        }
+        self.checked_ms = Some(now);
+        // Not from the start: a cohort's `entry_release` takes precedence for a device without a version.
+        if response.reason == "POSITION_UNKNOWN" && context.runs.is_none() && !std::mem::replace(&mut self.reports_oldest, true) {
+            self.state.checks.due_ms = now;
         }
         let is_undecided = UNDECIDED.contains(&response.reason.as_str());
         if is_undecided || self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
@@ -146,17 +175,17 @@ impl Machine {
         }
     }
 
-    /// The delta from the installed file to `full`. A release may have several files, so the name prefix must match.
+    /// The smallest delta from the installed file to `full`. A release may have several files, so the name must match.
     fn delta(&self, artifacts: &[Artifact], full: &Artifact) -> Option<Artifact> {
         let installed = self.state.installed.as_ref()?.sha256.as_ref()?;
         let is_it = |artifact: &&Artifact| {
             artifact.base_sha256.as_ref() == Some(installed)
-                && artifact.name.starts_with(&full.name)
+                && Format::of_name(&artifact.name, &full.name).is_some()
                 && artifact.size < full.size
                 && is_digest(&artifact.sha256)
                 && artifact.url.is_some()
         };
-        artifacts.iter().find(is_it).cloned()
+        artifacts.iter().filter(is_it).min_by_key(|delta| delta.size).cloned()
     }
 
     /// Whether the update is still offered and the user allows it.

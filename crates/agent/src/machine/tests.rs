@@ -1,5 +1,7 @@
 //! The state machine, without I/O.
 
+mod health;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -89,9 +91,26 @@ impl Device {
         wanted.target.name().to_owned()
     }
 
+    /// Stops the installed version if it is not wanted any more.
+    fn stops_surplus(&mut self) -> &mut Self {
+        let installed = self.machine.state.installed.as_ref().and_then(|installed| installed.sha256.clone());
+        if let Some(sha256) = installed.filter(|sha256| self.machine.wanted().iter().all(|wanted| wanted.sha256 != *sha256)) {
+            self.machine.stopped(&sha256, self.now);
+        }
+        self
+    }
+
     fn passes_probe(&mut self) -> &mut Self {
         let probe = self.machine.probe().unwrap();
         self.machine.probe_passed(&probe, self.now);
+        self
+    }
+
+    /// Fails the next probe, as soon as it is due.
+    fn fails_probe(&mut self) -> &mut Self {
+        self.machine.tick(self.now);
+        self.now = self.now.max(self.machine.probe_due_ms().unwrap());
+        self.machine.probe_failed(&self.machine.probe().unwrap(), self.now, "no database", self.now);
         self
     }
 
@@ -99,7 +118,10 @@ impl Device {
     fn installs(&mut self, release: &str) -> &mut Self {
         self.receives(&offer(release)).fetches().receives(&offer(release));
         self.starts();
-        self.passes_probe();
+        self.stops_surplus().passes_probe();
+        if self.machine.is_trial_alone {
+            self.stops_surplus().passes_probe();
+        }
         assert_eq!(self.runs(), release);
         self.events();
         self
@@ -220,7 +242,7 @@ fn a_healthy_version_is_on_probation() {
         device.starts();
     }
     assert_eq!(device.runs(), "r2", "afterwards it is started again for ever");
-    assert_eq!(device.events(), ["Crashed r2 CRASHED"], "and that is told once");
+    assert_eq!(device.events(), ["Crashed r2 CRASHED"; 3], "and only the first crashes are reported");
 }
 
 #[test]
@@ -230,7 +252,7 @@ fn a_missing_executable_is_downloaded_again() {
     for _ in 0..3 {
         device.ends("r1", &Exit { status: ExitStatus::NotStarted, output: "no such file".to_owned() });
     }
-    assert_eq!(device.events(), ["Crashed r1 EXEC_FAILED"]);
+    assert_eq!(device.events(), ["Crashed r1 EXEC_FAILED"; 3]);
     device.receives(&offer("r1"));
     assert!(device.machine.download().is_some());
 }
@@ -271,18 +293,17 @@ fn unstartable_and_unhealthy_versions_are_rolled_back() {
     assert_eq!(device.events()[2..], ["Failed r2 EXEC_FAILED", "RolledBackLocally r2 EXEC_FAILED"]);
     device.receives(&offer("r3")).fetches().receives(&offer("r3"));
     device.starts();
-    device.pass(29_999);
+    device.pass(29_999).fails_probe();
     assert_eq!(device.machine.wanted()[0].target.name(), "r3");
-    device.machine.record_output("no database".to_owned());
-    device.pass(1);
+    device.fails_probe();
     assert_eq!(device.machine.wanted()[0].target.name(), "r1");
-    assert_eq!(device.machine.state.blocked["r3"].message, "health check timed out: no database");
+    assert_eq!(device.machine.state.blocked["r3"].message, "health check failed: no database");
     assert_eq!(device.events()[2..], ["Failed r3 UNHEALTHY", "RolledBackLocally r3 UNHEALTHY"]);
     // Without a previous version there is no rollback.
     let mut device = Device::new(SERVICE);
     device.receives(&offer("r1")).fetches().receives(&offer("r1"));
     device.starts();
-    device.pass(30_000);
+    device.pass(30_000).fails_probe();
     assert!(device.machine.wanted().is_empty());
     assert_eq!(device.events()[2..], ["Failed r1 UNHEALTHY"]);
 }
@@ -653,7 +674,7 @@ impl FaultyDevice {
         if !self.save() {
             return false;
         }
-        if let Some(probe) = self.machine.probe() {
+        if let Some(probe) = self.machine.probe().filter(|_| self.machine.probe_due_ms().is_some_and(|due| due <= self.now)) {
             self.machine.probe_passed(&probe, self.now);
         } else if let Some(update) = self.machine.download() {
             let sha256 = update.artifact.sha256.clone();

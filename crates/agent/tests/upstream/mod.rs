@@ -43,12 +43,22 @@ pub struct Recorded {
     pub sent: Vec<String>,
     /// Devices that share what they have.
     pub peers: Vec<String>,
+    /// Devices that have begun to download a shared file.
+    pub downloading: Vec<String>,
+    /// The path below which everything is served.
+    pub prefix: &'static str,
+    /// Whether `/v1/checks` is served.
+    pub has_batches: bool,
+    /// The number of checks in each request.
+    pub requests: Vec<usize>,
 }
 
 #[derive(Clone)]
 pub struct Upstream {
     pub address: SocketAddr,
     pub recorded: Arc<Mutex<Recorded>>,
+    /// Downloads of hosted files wait while this is locked.
+    pub downloads: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// An upstream that closes every connection.
@@ -76,9 +86,14 @@ impl Upstream {
             ranges: vec![],
             sent: vec![],
             peers: vec![],
+            downloading: vec![],
+            prefix: "",
+            has_batches: true,
+            requests: vec![],
         };
         let mut listener = network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
-        let upstream = Self { address: listener.local_addr().unwrap(), recorded: Arc::new(Mutex::new(recorded)) };
+        let upstream =
+            Self { address: listener.local_addr().unwrap(), recorded: Arc::new(Mutex::new(recorded)), downloads: Arc::default() };
         let served = upstream.clone();
         tokio::spawn(async move {
             while let Ok(Accepted { io, .. }) = listener.accept().await {
@@ -141,6 +156,9 @@ impl Upstream {
     async fn serve(self, request: Request<Incoming>) -> Result<Response<BoxBody<Bytes, io::Error>>, Infallible> {
         let (head, body) = request.into_parts();
         let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
+        if head.uri.path().starts_with("/v1/payloads/") && !head.headers.contains_key("tidegate-shares") {
+            drop(self.downloads.lock().await);
+        }
         let mut recorded = self.recorded.lock().unwrap();
         recorded.authorizations.push(head.headers.get("authorization").cloned());
         let json = |status: u16, value: &Value| {
@@ -148,8 +166,15 @@ impl Upstream {
             Response::builder().status(status).body(body).unwrap()
         };
         let payload: Value = serde_json::from_slice(&body).unwrap_or_default();
-        Ok(match head.uri.path() {
+        Ok(match head.uri.path().strip_prefix(recorded.prefix).unwrap_or("/outside") {
+            "/v1/checks" if recorded.has_batches => {
+                let checks = payload["checks"].as_array().unwrap();
+                recorded.requests.push(checks.len());
+                let results: Vec<Value> = checks.iter().map(|check| json!({"response": (recorded.response)(check)})).collect();
+                json(200, &json!({"results": results}))
+            }
             "/v1/check" => {
+                recorded.requests.push(1);
                 recorded.checks.push(payload.clone());
                 json(200, &(recorded.response)(&payload))
             }
@@ -176,6 +201,10 @@ impl Upstream {
                 let pieces = file.chunks(PIECE_BYTES).map(digest).collect::<Vec<_>>();
                 let mut response = json(200, &json!({"size": file.len(), "piece_bytes": PIECE_BYTES, "pieces": pieces}));
                 response.headers_mut().insert("tidegate-neighbours", recorded.peers.join(", ").parse().unwrap());
+                // A chain: each device gets the one before it.
+                let previous = recorded.downloading.last().cloned().unwrap_or_default();
+                response.headers_mut().insert("tidegate-downloading", previous.parse().unwrap());
+                recorded.downloading.push(head.headers["tidegate-shares"].to_str().unwrap().replace("shop 12 ", ""));
                 response
             }
             path => match recorded.files.get(path).cloned() {

@@ -1,0 +1,61 @@
+//! What the services of one agent share: the HTTP client, and the listener for peers.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tidegate_http::{Client, Config, Url};
+use tidegate_platform::{Platform, TlsError};
+use tokio::sync::watch;
+
+use crate::batch::Batcher;
+use crate::limits::RESPONSE_TIMEOUT;
+use crate::peers::Site;
+use crate::settings::Sharing;
+use crate::share::{self, SharedFiles};
+use crate::upstreams::Upstreams;
+
+/// The connections of an agent.
+#[derive(Clone)]
+pub struct Host {
+    /// Clock, files and network.
+    pub platform: Platform,
+    /// Where checks and reports go.
+    pub upstreams: Upstreams,
+    /// Set if there are several services.
+    pub batcher: Option<Batcher>,
+    /// Set if files are shared with peers.
+    pub site: Option<Site>,
+    /// Dropping the last clone stops the server for peers.
+    _running: Arc<watch::Sender<()>>,
+}
+
+impl Host {
+    /// Builds the client, and listens for peers if files are shared.
+    ///
+    /// # Errors
+    /// The CA file cannot be loaded.
+    pub fn new(platform: Platform, urls: &[Url], ca: Option<PathBuf>, sharing: Option<Sharing>) -> Result<Self, TlsError> {
+        let user_agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
+        let client = Client::new(Config { user_agent, ca, ..Config::new(RESPONSE_TIMEOUT) }, &platform)?;
+        let running = watch::Sender::new(());
+        let site = sharing.map(|sharing| {
+            let files = SharedFiles::new(Arc::clone(&platform.spawner));
+            platform
+                .spawner
+                .spawn("share", Box::pin(share::serve(platform.clone(), files.clone(), sharing.clone(), running.subscribe())));
+            Site::new(client.clone(), sharing, urls, files)
+        });
+        Ok(Self {
+            platform,
+            upstreams: Upstreams { client, urls: urls.into() },
+            batcher: None,
+            site,
+            _running: Arc::new(running),
+        })
+    }
+
+    /// Sends the checks of all services together.
+    pub fn with_batches(self) -> Self {
+        Self { batcher: Some(Batcher::start(self.upstreams.clone(), &*self.platform.spawner)), ..self }
+    }
+}

@@ -1,0 +1,153 @@
+//! Schedules health probes and acts on their results.
+//!
+//! A process has a start-up allowance, which only a probe that starts at or after its deadline can end. Once it has passed, it is
+//! probed at an interval, and is unhealthy when probes have failed for two intervals. None of this is stored: a restart of the agent
+//! restarts the service too.
+
+use super::{Exit, ExitStatus, Machine, Mode};
+use crate::limits::{PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS};
+use crate::messages::Target;
+use crate::state::Phase;
+
+/// What is probed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Probe {
+    /// Its release.
+    pub target: Target,
+    /// Digest of its file.
+    pub sha256: String,
+    /// The start of its process, which tells restarts apart; 0 in hook mode.
+    since_ms: i64,
+    /// Whether the old version runs too, and could respond in its place.
+    is_beside_old: bool,
+}
+
+/// The probes of one [`Probe`] so far.
+#[derive(Debug)]
+pub(super) struct Probing {
+    probe: Probe,
+    began_ms: i64,
+    /// When the next probe starts; `None` if there is none.
+    due_ms: Option<i64>,
+    /// When the first probe starts whose failure makes it unhealthy; `None` while it is healthy.
+    deadline_ms: Option<i64>,
+    has_passed: bool,
+    /// Reports since it was last healthy, in hook mode.
+    reports: u32,
+}
+
+impl Probing {
+    pub(super) fn instants(&mut self) -> impl Iterator<Item = &mut i64> {
+        [&mut self.began_ms].into_iter().chain(&mut self.due_ms).chain(&mut self.deadline_ms)
+    }
+}
+
+impl Machine {
+    /// The software whose health counts now.
+    #[must_use]
+    pub fn probe(&self) -> Option<Probe> {
+        let installed = self.state.installed.as_ref();
+        let Some(update) = self.state.update.as_ref().filter(|update| update.phase.is_begun()) else {
+            let installed = installed.filter(|installed| installed.run.is_up || !self.is_service())?;
+            let (target, sha256) = (installed.target.clone(), installed.sha256.clone()?);
+            return Some(Probe { target, sha256, since_ms: installed.run.since_ms, is_beside_old: false });
+        };
+        let is_beside = self.rules.mode == Mode::Service { is_beside: true };
+        let is_beside_old = is_beside && installed.is_some_and(|installed| installed.run.is_up);
+        let since_ms = match &update.phase {
+            Phase::Trying { run, .. } if run.is_up && !(self.is_trial_alone && is_beside_old) => run.since_ms,
+            Phase::Confirming { has_rebooted, .. }
+                if *has_rebooted || self.rules.mode != (Mode::Hook { awaits_reboot: true }) =>
+            {
+                0
+            }
+            Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } | Phase::Confirming { .. } => {
+                return None;
+            }
+        };
+        Some(Probe { target: update.target.clone(), sha256: update.artifact.sha256.clone(), since_ms, is_beside_old })
+    }
+
+    /// When [`Self::probe`] is to be probed next.
+    #[must_use]
+    pub fn probe_due_ms(&self) -> Option<i64> {
+        self.probing.as_ref().filter(|probing| self.is_current(&probing.probe))?.due_ms
+    }
+
+    /// Begins to probe a new process or installation.
+    pub(super) fn track_health(&mut self, now: i64) {
+        if self.probing.as_ref().is_some_and(|probing| self.is_current(&probing.probe)) {
+            return;
+        }
+        self.probing = self.probe().map(|probe| {
+            let is_update = self.is_updating();
+            let began_ms = if self.is_service() { probe.since_ms } else { now };
+            let due_ms = match self.rules.alive_ms {
+                Some(alive_ms) => (is_update && self.is_service()).then_some(began_ms + alive_ms),
+                None => (is_update || self.rules.health_every_ms > 0).then_some(now),
+            };
+            let allowance_ms = began_ms + self.rules.health_within_ms;
+            let deadline_ms = match (is_update, self.is_service()) {
+                // An installation has until its confirmation is due.
+                (true, false) => i64::MAX,
+                (true, true) => allowance_ms,
+                // The process may have run for long, beside a version that has failed.
+                (false, _) => allowance_ms.max(now + UNHEALTHY_INTERVALS * self.rules.health_every_ms),
+            };
+            Probing { probe, began_ms, due_ms, deadline_ms: Some(deadline_ms), has_passed: false, reports: 0 }
+        });
+    }
+
+    /// A probe passed.
+    pub fn probe_passed(&mut self, probe: &Probe, now: i64) {
+        if !self.is_current(probe) {
+            return;
+        }
+        if probe.is_beside_old && self.rules.alive_ms.is_none() {
+            self.is_trial_alone = true;
+            return;
+        }
+        if self.is_updating() {
+            self.succeed(now);
+        }
+        let every_ms = self.rules.health_every_ms;
+        let due_ms = (every_ms > 0 && self.rules.alive_ms.is_none()).then_some(now + every_ms);
+        self.probing =
+            self.probe().map(|probe| Probing { probe, began_ms: now, due_ms, deadline_ms: None, has_passed: true, reports: 0 });
+    }
+
+    /// A probe that started at `started_ms` failed. `output` may explain why. Returns whether that makes it unhealthy.
+    pub fn probe_failed(&mut self, probe: &Probe, started_ms: i64, output: &str, now: i64) -> bool {
+        let (every_ms, is_current) = (self.rules.health_every_ms, self.is_current(probe));
+        let Some(probing) = self.probing.as_mut().filter(|_| is_current) else { return false };
+        let deadline_ms = *probing.deadline_ms.get_or_insert(started_ms + UNHEALTHY_INTERVALS * every_ms);
+        // A probe that hangs until its timeout has failed all that time.
+        if (if probing.has_passed { now } else { started_ms }) < deadline_ms {
+            // A starting process is probed often at first, so that a quick one is not kept waiting.
+            let while_starting = ((now - probing.began_ms) / 2).clamp(PROBE_RETRY_MS_MIN, PROBE_RETRY_MS_MAX);
+            probing.due_ms = Some((now + if probing.has_passed { every_ms } else { while_starting }).min(deadline_ms));
+            return false;
+        }
+        probing.reports += 1;
+        (probing.due_ms, probing.deadline_ms, probing.has_passed) = (Some(now + every_ms), None, true);
+        let is_reported = probing.reports <= self.rules.crashes_max;
+        let exit = Exit { status: ExitStatus::Unhealthy, output: output.to_owned() };
+        if self.is_trial(&probe.sha256) {
+            self.abort_update("UNHEALTHY", &exit.message(), now);
+        } else if self.is_service() {
+            self.exited(&probe.sha256, &exit, now);
+        } else if is_reported {
+            self.report_crash(&exit, now);
+            self.record_error("UNHEALTHY", &exit.message(), now);
+        }
+        true
+    }
+
+    fn is_current(&self, probe: &Probe) -> bool {
+        self.probe().as_ref() == Some(probe)
+    }
+
+    fn is_updating(&self) -> bool {
+        self.state.update.as_ref().is_some_and(|update| update.phase.is_begun())
+    }
+}

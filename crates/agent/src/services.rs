@@ -1,0 +1,97 @@
+//! `--services`: runs one event loop per file of a directory, with shared connections. SIGHUP reloads the directory.
+
+mod config;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use tidegate_platform::{Platform, causes};
+use tokio::sync::mpsc;
+use tracing::Instrument as _;
+
+use crate::agent::{self, AgentError, Control};
+use crate::cli::RunArguments;
+use crate::data_dir::DataDir;
+use crate::error::Error;
+use crate::host::Host;
+use crate::settings::Settings;
+use crate::state::State;
+use crate::unpack::allow_traversal;
+
+/// A service whose event loop runs.
+struct Service {
+    settings: Settings,
+    /// `None` once it has been told to stop.
+    control: Option<mpsc::Sender<Control>>,
+}
+
+/// Runs the services of `directory` until a stop message. One that has an invalid file or cannot start does not affect the others.
+///
+/// # Errors
+/// The flags or the data directory are unusable, or no service is valid.
+pub async fn run(
+    directory: &Path,
+    flags: &RunArguments,
+    root: DataDir,
+    platform: Platform,
+    mut controls: mpsc::Receiver<Control>,
+) -> Result<(), Error> {
+    let _lock = root.lock()?;
+    let state = State { device: None, ..root.load(&*platform.random)? };
+    root.save(&state)?;
+    let flags = RunArguments { device: flags.device.clone().or(Some(state.id)), ..flags.clone() };
+    let host = Host::new(platform.clone(), &flags.upstreams()?, flags.ca.clone(), flags.sharing())
+        .map_err(AgentError::from)?
+        .with_batches();
+    let load = |wanted: &BTreeMap<String, Settings>| config::load(&*platform.vfs, directory, &flags, &root, wanted);
+    let (mut wanted, errors) = load(&BTreeMap::new());
+    if wanted.is_empty() && !errors.is_empty() {
+        return Err(Error::Usage(errors.join("\n")));
+    }
+    report(&wanted, &errors);
+    let services_dir = root.path().join("services");
+    platform.vfs.create_dir_all(&services_dir)?;
+    [root.path(), &services_dir].into_iter().try_for_each(allow_traversal)?;
+    let (mut running, mut loops, mut is_stopping) = (BTreeMap::<String, Service>::new(), FuturesUnordered::new(), false);
+    while !(is_stopping && running.is_empty()) {
+        for (name, service) in &mut running {
+            // Closing the channel stops it.
+            service.control.take_if(|_| wanted.get(name) != Some(&service.settings));
+        }
+        for (name, settings) in wanted.iter().filter(|(name, _)| !running.contains_key(*name)).collect::<Vec<_>>() {
+            let (control, controls) = mpsc::channel(1);
+            running.insert(name.clone(), Service { settings: settings.clone(), control: Some(control) });
+            let (span, name) = (tracing::error_span!("service", name = %name), name.clone());
+            loops.push(agent::run_on(host.clone(), settings.clone(), controls).instrument(span).map(|result| (name, result)));
+        }
+        tokio::select! {
+            Some((name, result)) = loops.next() => {
+                running.remove(&name);
+                if let Err(error) = result {
+                    tracing::error!(service = name, error = causes(&error), "cannot start; SIGHUP retries");
+                    wanted.remove(&name);
+                }
+            }
+            control = controls.recv(), if !is_stopping => {
+                is_stopping = control != Some(Control::Reload);
+                if is_stopping {
+                    wanted.clear();
+                    continue;
+                }
+                let errors;
+                (wanted, errors) = load(&wanted);
+                report(&wanted, &errors);
+                // A full channel already holds a reload.
+                running.values().filter_map(|service| service.control.as_ref()).for_each(|control| control.try_send(Control::Reload).unwrap_or_default());
+            }
+        }
+    }
+    Ok(())
+}
+
+fn report(wanted: &BTreeMap<String, Settings>, errors: &[String]) {
+    errors.iter().for_each(|error| tracing::error!(error, "invalid service file"));
+    tracing::info!(services = wanted.len(), invalid = errors.len(), "loaded the service files");
+}

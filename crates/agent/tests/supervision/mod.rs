@@ -1,0 +1,128 @@
+//! Process identity, health probes, install commands, and many services.
+
+use rustix::process::{Pid, Signal, kill_process};
+use tidegate_agent::status::Overview;
+
+use super::*;
+
+const RUN: [&str; 5] = ["--product", "os", "--run", "--health-within", "2s"];
+
+fn signal(agent: &tokio::process::Child, signal: Signal) {
+    kill_process(Pid::from_raw(agent.id().unwrap().try_into().unwrap()).unwrap(), signal).unwrap();
+}
+
+async fn terminate(mut agent: tokio::process::Child) {
+    signal(&agent, Signal::TERM);
+    assert!(agent.wait().await.unwrap().success());
+}
+
+impl Device {
+    fn has_reported(&self, event: &str) -> bool {
+        self.upstream.events().iter().any(|reported| reported == event)
+    }
+
+    /// A script that runs [`Self::payload`] with an empty environment, after `launcher`.
+    fn launching(&self, launcher: &str, rest: &str) -> String {
+        let inner = self.temp.path().join("inner");
+        std::fs::write(&inner, self.payload().replace("$TIDEGATE_VERSION", "1")).unwrap();
+        format!("#!/bin/sh\n{launcher} env -i /bin/sh {} {rest}\n", inner.display())
+    }
+}
+
+/// Servers that set their process title lose their environment, and daemons leave their process group.
+#[tokio::test]
+async fn a_service_never_runs_twice_after_the_agent_is_killed() {
+    for launcher in ["exec", "setsid --fork"] {
+        let device = Device::service().await;
+        device.upstream.offers("1", device.launching(launcher, "").as_bytes());
+        let mut agent = device.spawn(&RUN);
+        device.until("v1 is installed", |device| device.runs().is_some() && !device.log().is_empty()).await;
+        agent.kill().await.unwrap();
+        assert_eq!(device.log(), ["start 1"], "{launcher}");
+        let agent = device.spawn(&RUN);
+        device.until("v1 runs again", |device| device.log().len() == 3).await;
+        terminate(agent).await;
+        assert_eq!(device.log(), ["start 1", "end 1", "start 1", "end 1"], "{launcher}");
+    }
+}
+
+#[tokio::test]
+async fn every_process_of_a_service_gets_the_grace_period() {
+    let mut device = Device::service().await;
+    let script = device.launching("", "& wait");
+    let inner = device.temp.path().join("inner");
+    std::fs::write(&inner, std::fs::read_to_string(&inner).unwrap().replace("trap '", "trap 'sleep 0.5; ")).unwrap();
+    device.upstream.offers("1", script.as_bytes());
+    device.start();
+    device.until("v1 is installed", |device| device.runs().is_some() && !device.log().is_empty()).await;
+    device.stop().await;
+    assert_eq!(device.log(), ["start 1", "end 1"]);
+}
+
+#[tokio::test]
+async fn a_version_that_hangs_later_is_reported_and_rolled_back() {
+    let mut device = Device::service().await;
+    let hung = device.temp.path().join("hung-");
+    device.settings.health = Health::Command(format!("kill -0 $TIDEGATE_PID && test ! -e {}$TIDEGATE_VERSION", hung.display()));
+    device.settings.rules = Rules { alive_ms: None, health_every_ms: 20, health_within_ms: 200, ..device.settings.rules };
+    device.start();
+    for version in ["1", "2"] {
+        device.upstream.offers(version, format!("{}# {version}", device.payload()).as_bytes());
+        device.until("it is installed", |device| device.runs().as_deref() == Some(version)).await;
+    }
+    std::fs::write(format!("{}2", hung.display()), "").unwrap();
+    device.until("v2 is given up", |device| device.has_reported("rolled_back_locally 2 UNHEALTHY")).await;
+    assert!(device.has_reported("crashed 2 UNHEALTHY"));
+    device.until("v1 runs again", |device| device.log().last().unwrap().starts_with("start 1")).await;
+    device.stop().await;
+}
+
+#[tokio::test]
+async fn an_install_command_gets_a_named_file_and_a_time_limit() {
+    let mut device =
+        Device::new(Job::Hook { command: "basename $TIDEGATE_FILE; cat $TIDEGATE_FILE; sleep 600".to_owned() }).await;
+    device.settings.install_within = Duration::from_secs(2);
+    device.upstream.offers("1", b"content");
+    device.start();
+    device.until("it is reported", |device| device.has_reported("failed 1 INSTALL_TIMEOUT")).await;
+    device.stop().await;
+    assert_eq!(device.upstream.recorded.lock().unwrap().events.last().unwrap()["message"], "timed out: app | content");
+}
+
+#[tokio::test]
+async fn many_services_share_one_check_and_are_reloaded() {
+    for has_batches in [true, false] {
+        let device = Device::service().await;
+        device.upstream.recorded.lock().unwrap().has_batches = has_batches;
+        device.upstream.offers("1", device.payload().as_bytes());
+        let services = device.temp.path().join("services");
+        std::fs::create_dir(&services).unwrap();
+        let write = |name: &str, argument: &str| {
+            let text = format!("run = true\nhealth = \"true\"\narguments = [\"{argument}\"]");
+            std::fs::write(services.join(format!("{name}.toml")), text).unwrap();
+        };
+        ["a", "b", "c"].iter().for_each(|name| write(name, name));
+        std::fs::write(services.join("broken.toml"), "run = ").unwrap();
+        let agent = device.spawn(&["--services", services.to_str().unwrap()]);
+        device.until("all run", |device| device.log().len() == 3).await;
+        if has_batches {
+            let is_batched = |device: &Device| device.upstream.recorded.lock().unwrap().requests.ends_with(&[3, 3]);
+            device.until("one request checks for all", is_batched).await;
+        }
+        let overview = Overview::read(&device.dir(), 0).unwrap();
+        assert_eq!(overview.services.keys().collect::<Vec<_>>(), ["a", "b", "c"]);
+        assert_eq!(overview.services["a"].device, overview.services["c"].device);
+
+        // A file that becomes invalid leaves its service running.
+        std::fs::write(services.join("a.toml"), "run = ").unwrap();
+        write("b", "changed");
+        std::fs::remove_file(services.join("c.toml")).unwrap();
+        signal(&agent, Signal::HUP);
+        device.until("it has reloaded", |device| device.log().len() == 6).await;
+        let mut changes = device.log().split_off(3);
+        changes.sort();
+        assert_eq!(changes, ["end 1", "end 1", "start 1 changed"]);
+        terminate(agent).await;
+        assert_eq!(device.log().len(), 8);
+    }
+}

@@ -171,7 +171,7 @@ async fn the_default_policy_of_the_cohort_wins() {
     };
     let line = format!("{DEPLOY} --bake 1s");
     let ((_, err), ()) = tokio::join!(site.run(&line, 0), approve);
-    assert_has(&err, &["using the default policy of cohort stable", "ignoring --bake", "does not complete automatically"]);
+    assert_has(&err, &["using the default policy of cohort stable", "ignoring --bake", "absent: d1 "]);
     let status = site.status().await;
     assert_eq!((&status["state"], &status["stage"]), (&json!("ACTIVE"), &json!("all")));
 }
@@ -225,4 +225,69 @@ async fn an_older_cluster_gets_a_fixed_limit_and_a_warning() {
     assert_has(&manifest, &["name: pilot", "max_failure_percent: 5"]);
     assert!(!manifest.contains("adaptive"), "{manifest}");
     assert_has(&err, &["tidegate cluster settings cluster_version=6"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_targeted_deploy_exits_with_its_result_and_can_be_repeated() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let machines = site.cluster.folder.path().join("machines.txt");
+    std::fs::write(&machines, "\u{feff}d1\r\nd2\r\nd9\r\n").expect("the test's folder can be written");
+    let line = format!("{DEPLOY} --to-file {} --stages all=100 --bake 1s", machines.display());
+    assert_has(&site.run(&format!("{line} --for 1s"), 5).await.1, &["matches 2 of 5 known devices", "never seen: d9"]);
+    site.run_with_devices(&line, 1, "failed").await;
+    assert_has(&site.run(&line, 1).await.1, &["nothing was changed", "app-2.0.0 is paused"]);
+    assert_has(&site.run(DEPLOY, 1).await.1, &["no targets were added"]);
+    site.run("rollout pause app-2.0.0", 1).await;
+    for verb in ["pause", "publish"] {
+        assert_has(&site.run(&format!("rollout {verb} app-2.0.0 --if-needed"), 0).await.0, &["PAUSED"]);
+    }
+    site.run("rollout undo app-2.0.0 --revert", 0).await;
+    assert_has(&site.run("rollout undo app-2.0.0", 0).await.1, &["are offered app-1.0.0"]);
+    assert_has(&site.run(&line, 1).await.1, &["was withdrawn"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_keeps_its_file_and_its_order() {
+    let site = Site::start("").await;
+    site.run(&format!("{CREATE} --publish"), 0).await;
+    assert_has(&site.run(&format!("{CREATE} --publish"), 0).await.0, &["unchanged"]);
+    std::fs::write(site.cluster.folder.path().join("app.bin"), "fix").expect("the test's folder can be written");
+    assert_has(&site.run(CREATE, 1).await.1, &["has other content"]);
+
+    let hotfix = "release create 1.0.1 --file FILE";
+    assert_has(&site.run(&format!("{hotfix} --publish"), 1).await.1, &["1.0.1 is below app-2.0.0", "--insert-unphased"]);
+    assert_has(&site.run(hotfix, 0).await.1, &["warning: 1.0.1 is below"]);
+    site.run("rollout publish app-1.0.1", 1).await;
+    site.run("rollout publish app-1.0.1 --insert-unphased", 0).await;
+    let (out, _) = site.run("check --product app --device d1 --release app-1.0.1", 0).await;
+    assert_has(&out, &["app-2.0.0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prune_keeps_the_holds_of_other_tokens_and_products() {
+    let site = Site::start("").await;
+    let path = |name: &str| site.cluster.folder.path().join(name).display().to_string();
+    let write = |name: &str, text: &str| std::fs::write(path(name), text).expect("the test's folder can be written");
+    let hold = |id: &str, product: &str| {
+        format!("- {{kind: hold, id: {id}, product: {product}, hold: freeze, scope: {{product: {product}}}}}\n")
+    };
+    site.cluster.apply(&hold("emergency", "app")).await;
+    write("token", &site.run("cluster token create --role admin pipeline", 0).await.0);
+    let with_token = |line: &str| format!("{line} -f {} --token-file {}", path("git.yaml"), path("token"));
+    write(
+        "git.yaml",
+        &[hold("kept", "app"), hold("removed", "app"), hold("foreign", "db"), "- {kind: product, id: db}".to_owned()].concat(),
+    );
+    site.run(&with_token("apply"), 0).await;
+    site.run(&with_token("diff --exit-code"), 0).await;
+
+    write("git.yaml", &hold("kept", "app"));
+    let (out, err) = site.run(&with_token("-o json diff --exit-code --prune app"), 1).await;
+    let changes = serde_json::from_str::<Value>(&out).expect("the diff is JSON")["changes"].clone();
+    assert_eq!(changes, json!([{"kind": "hold", "id": "removed", "effect": "deleted", "fields": []}]));
+    assert_has(&err, &["not pruning hold emergency"]);
+    site.run(&with_token("apply --prune db"), 2).await;
+    assert_has(&site.run(&with_token("apply --prune app"), 0).await.0, &["deleted"]);
+    site.run(&with_token("diff --exit-code --prune app"), 0).await;
 }

@@ -70,6 +70,11 @@ async fn services_with_agents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn configuration_in_git() {
+    follow("configuration-in-git.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn updaters_that_devices_have() {
     let folder = std::fs::read_dir(Path::new(GUIDES).join("updaters")).expect("the guides are part of the repository");
     let names = folder.map(|entry| format!("updaters/{}", entry.expect("it can be read").file_name().to_string_lossy()));

@@ -122,6 +122,7 @@ impl Admin {
             disk_bytes: disk.map(|disk| disk.total),
             fleet_state_unavailable: node.events.unavailable_reason().unwrap_or_default(),
             discarded_reports: node.events.recent_discards(),
+            principal: caller.principal().to_string(),
             supported_version: node.replica.config.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,
         })

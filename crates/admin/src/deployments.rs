@@ -3,7 +3,9 @@
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
 use tidegate_gateway::admission::Sender;
-use tidegate_model::{BundleId, Command, PAYLOADS, ProductId, ReleaseId, Transition, Verb};
+use tidegate_model::{BundleId, Command, DeviceKey, PAYLOADS, ProductId, VersionText};
+use tidegate_planning::machines;
+use tidegate_planning::release::{FIRST_COHORT, Target};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::edge::v1::Sighting;
@@ -13,9 +15,6 @@ use tidegate_replica::{RequestError, Result, codec};
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
-
-/// The cohort of a new service.
-const COHORT: &str = "stable";
 
 fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<tidegate_model::Document>> {
     codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
@@ -38,10 +37,10 @@ impl Admin {
             id: service.to_owned(),
             version_scheme: types::VersionScheme::Semver.into(),
             allow_unregistered: true,
-            default_cohort: Some(COHORT.to_owned()),
+            default_cohort: Some(FIRST_COHORT.to_owned()),
             ..types::Product::default()
         };
-        let cohort = types::Cohort { id: COHORT.to_owned(), product: service.to_owned(), ..types::Cohort::default() };
+        let cohort = types::Cohort { id: FIRST_COHORT.to_owned(), product: service.to_owned(), ..types::Cohort::default() };
         self.apply_specs(caller, vec![types::document::Spec::Product(product), types::document::Spec::Cohort(cohort)]).await
     }
 
@@ -87,7 +86,7 @@ impl Admin {
         Ok(admin::UploadNewPayloadsResponse { bundle, sha256, size })
     }
 
-    /// Publishes an uploaded version to the named machines.
+    /// Offers an uploaded version to the named machines.
     pub async fn request_deploy_payload_to_targets(
         &self,
         caller: &Caller,
@@ -98,36 +97,20 @@ impl Admin {
         if targets.is_empty() {
             return Err(RequestError::field("targets", "", "must name a machine"));
         }
-        let release = bundle_id(&service, &version)?;
-        let published = node.replica.published()?;
-        let product = id("service", &service, ProductId::new)?;
-        let product = published.state.catalog().products().get(&product);
-        let cohort = product.and_then(|product| product.body.default_cohort.as_ref()).map_or(COHORT, |cohort| cohort.as_str());
-        let spec = types::ReleaseSpec {
-            id: release.clone(),
-            product: service,
-            cohort: cohort.to_owned(),
-            bundle: release.clone(),
-            version_requirement: Some(format!("<{version}")),
-            version: Some(version),
-            ..types::ReleaseSpec::default()
-        };
-        let stage = types::Stage {
-            name: "targets".to_owned(),
-            selector: Some(types::Selector { devices: targets, ..types::Selector::default() }),
-            ..types::Stage::default()
-        };
-        let policy = types::Policy { release: release.clone(), stages: vec![stage], ..types::Policy::default() };
-        let documents = documents(vec![types::document::Spec::Release(spec), types::document::Spec::Policy(policy)])?;
-        let publish = Transition {
-            release: id("version", &release, ReleaseId::new)?,
-            expected_version: None,
-            reason: None,
-            // Machines that have the previous version keep it.
-            verb: Verb::Publish { supersede: true, insert_unphased: false },
-        };
-        self.execute(caller, &request_id, Command::Batch(vec![Command::Apply(documents), Command::Transition(publish)])).await?;
-        Ok(admin::RequestDeployPayloadToTargetsResponse { release })
+        let bundle = id("version", &bundle_id(&service, &version)?, BundleId::new)?;
+        let targets = targets.iter().map(|key| id("targets", key, DeviceKey::new)).collect::<Result<_>>()?;
+        let (product, version) = (id("service", &service, ProductId::new)?, id("version", &version, VersionText::new)?);
+        let published = node.replica.read_linearizable().await?;
+        let catalog = published.state.catalog();
+        let existing = catalog.products().get(&product).and_then(|stored| Target::existing(&stored.body, None));
+        let target = existing.unwrap_or_else(|| Target::new_product(product, None));
+        let version = version.normalized(target.scheme).unwrap_or(version);
+        let plan = machines::plan(catalog, &target, &bundle, &version, &targets)
+            .map_err(|invalid| RequestError::field("version", &invalid.value, invalid.rule))?;
+        if !plan.commands.is_empty() {
+            self.execute(caller, &request_id, Command::Batch(plan.commands)).await?;
+        }
+        Ok(admin::RequestDeployPayloadToTargetsResponse { release: plan.release.map(|id| id.to_string()).unwrap_or_default() })
     }
 
     /// Records the version that a machine runs.

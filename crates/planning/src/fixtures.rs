@@ -1,13 +1,18 @@
 //! Test fixtures.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
+use tidegate_machine::{Genesis, State};
 use tidegate_manifest::Source;
 use tidegate_model::{
-    BundleId, CohortId, GraphPlacement, InstallMode, Policy, ProductId, Release, ReleaseId, Rollout, RolloutState, Selector,
-    Spec, Timestamp, Urgency,
+    BundleId, Catalog, CatalogChange, CohortId, Command, Entry, GraphPlacement, InstallMode, Policy, Ppm, Principal, ProductId,
+    Release, ReleaseId, RequestId, Rollout, RolloutState, Seed, Selector, Spec, Timestamp, Transition, Urgency, Verb,
+    VersionText,
 };
 
 use crate::RolloutView;
+use crate::release::Target;
 use crate::staging::{DEFAULT_BAKE, Staging, parse_stages};
 
 /// A release of cohort `stable` in its first stage.
@@ -57,5 +62,87 @@ pub fn staging(stages: Option<&str>) -> Staging {
         max_failure_share: None,
         min_sample: None,
         selector: Selector::default(),
+    }
+}
+
+/// The time of everything in a [`Cluster`].
+pub const NOW: Timestamp = Timestamp::from_secs(1_800_000_000);
+
+pub fn version(text: &str) -> VersionText {
+    VersionText::new(text).unwrap()
+}
+
+pub fn withdraw() -> Verb {
+    Verb::Withdraw { revert_to: None, revert_share: Ppm::EVERYBODY, open_barrier: false }
+}
+
+/// A state machine with the product `web`.
+pub struct Cluster(State);
+
+impl Cluster {
+    /// With a completed release of each version.
+    pub fn with_versions(versions: &[&str]) -> Self {
+        let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false });
+        let mut cluster = Self(state.at_cluster_version(CLUSTER_VERSION_MAX));
+        cluster.apply("[{kind: product, id: web, default_cohort: stable, allow_unregistered: true}, {kind: cohort, id: stable, product: web}]");
+        for number in versions {
+            let plan = crate::release::plan(&cluster.target(), number, Vec::new(), None, None).unwrap();
+            cluster.run(plan.create_command()).unwrap();
+            cluster.transition(plan.release.as_str(), Verb::Publish { supersede: false, insert_unphased: false });
+            cluster.transition(plan.release.as_str(), Verb::Complete);
+        }
+        cluster
+    }
+
+    pub fn catalog(&self) -> &Catalog {
+        self.0.catalog()
+    }
+
+    /// The default cohort.
+    pub fn target(&self) -> Target {
+        Target::existing(&self.catalog().products().get("web").unwrap().body, None).unwrap()
+    }
+
+    pub fn run(&mut self, command: Command) -> Result<(), String> {
+        let index = self.0.applied_index() + 1;
+        let (principal, request_id) = (Principal::new("ops").unwrap(), RequestId::new(&format!("r{index}")).unwrap());
+        let entry = Entry { proposed_at: NOW, principal, auth_epoch: 0, request_id, seed: Seed([1; 32]), command };
+        tidegate_machine::apply(&mut self.0, index, &entry).result.map(drop).map_err(|rejection| rejection.to_string())
+    }
+
+    /// Applies manifests as the command line does.
+    pub fn apply(&mut self, text: &str) {
+        let parsed = tidegate_manifest::parse_desired(&[Source { name: "test".to_owned(), text: text.to_owned() }]).unwrap();
+        let documents = parsed.into_iter().map(|located| {
+            let stored = self.catalog().get(&located.value.document().spec.reference(&Principal::new("ops").unwrap()));
+            located.value.resolve(stored.as_ref())
+        });
+        let command = Command::Apply(documents.collect());
+        self.run(command).unwrap();
+    }
+
+    pub fn try_transition(&mut self, release: &str, verb: Verb) -> Result<(), String> {
+        let transition = Transition::new(ReleaseId::new(release).unwrap(), verb);
+        self.run(Command::Transition(Transition { reason: Some("test".to_owned()), ..transition }))
+    }
+
+    pub fn transition(&mut self, release: &str, verb: Verb) {
+        self.try_transition(release, verb).unwrap();
+    }
+
+    /// The version that a device is offered, or `-`.
+    pub fn offer(&self, device: &str, env: &str, runs: &str) -> String {
+        let changes: Vec<CatalogChange> = self.catalog().objects().map(CatalogChange::Put).collect();
+        let stamp = Stamp { config_version: self.0.config_version(), epoch: 1, applied_index: self.0.applied_index() };
+        let snapshot = compile(&Snapshot::empty(), self.catalog(), &changes, stamp);
+        let attributes = [("env", env)];
+        let request =
+            Request { product: "web", device: Some(device), version: Some(runs), attributes: &attributes, ..Request::default() };
+        let decision = decide(&snapshot, &request, NOW);
+        decision
+            .target
+            .filter(|_| decision.is_offer())
+            .and_then(|target| target.version)
+            .map_or("-".to_owned(), ToString::to_string)
     }
 }

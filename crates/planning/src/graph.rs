@@ -2,7 +2,57 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{CohortId, Release, ReleaseId, RolloutState};
+use tidegate_machine::stages::is_unconstrained;
+use tidegate_model::{Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionText};
+
+use crate::release::Target;
+
+/// The published releases of the target cohort.
+pub fn published<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Release> {
+    let releases = catalog.releases().values().map(|stored| &stored.body);
+    releases.filter(|release| release.linked && release.product == target.product && release.cohort == target.cohort).collect()
+}
+
+/// The policy of a release, or the implicit one.
+pub fn policy(catalog: &Catalog, release: &ReleaseId) -> Policy {
+    catalog.policies().get(release).map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone())
+}
+
+/// The latest release of the target cohort, if it still limits its rollout. A new one must supersede it.
+pub fn constrained_latest<'c>(catalog: &'c Catalog, target: &Target, now: Timestamp) -> Option<&'c Release> {
+    let latest = published(catalog, target).into_iter().find(|release| release.next.is_none());
+    latest.filter(|latest| !is_unconstrained(latest, &policy(catalog, &latest.id), now))
+}
+
+/// The release with the lowest version above `version` that is neither withdrawn nor `superseded`. If `version` became the latest
+/// release, devices would stop at it and never get that one.
+pub fn higher<'c>(
+    catalog: &'c Catalog,
+    target: &Target,
+    version: &VersionText,
+    superseded: Option<&Release>,
+) -> Option<&'c Release> {
+    let parse = |text: &VersionText| Version::parse(target.scheme, text.as_str()).ok();
+    let version = parse(version)?;
+    let is_live = |release: &&Release| {
+        release.rollout.state != RolloutState::RolledBack && superseded.is_none_or(|other| other.id != release.id)
+    };
+    let own_version =
+        |release: &'c Release| release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());
+    let versioned = published(catalog, target)
+        .into_iter()
+        .filter(is_live)
+        .filter_map(|release| Some((parse(own_version(release)?)?, release)));
+    let higher = versioned.filter(|(own, _)| version.is_below(own));
+    higher.reduce(|lowest, other| if other.0.is_below(&lowest.0) { other } else { lowest }).map(|(_, release)| release)
+}
+
+/// Places a draft on every path that leads to `next`, directly before it.
+pub fn insert_before(catalog: &Catalog, next: &ReleaseId, draft: &mut ReleaseSpec) {
+    let releases = catalog.releases().values().map(|stored| &stored.body);
+    draft.previous = releases.filter(|release| release.next.as_ref() == Some(next)).map(|release| release.id.clone()).collect();
+    draft.next = draft.previous.is_empty().then(|| next.clone());
+}
 
 /// The last release in a cohort's graph that is active or completed, enabled, and not a dead end.
 pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<&'r Release> {
@@ -41,7 +91,22 @@ pub fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) -> Option
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::fixtures::release;
+    use crate::fixtures::{Cluster, release, version, withdraw};
+
+    #[test]
+    fn a_hotfix_is_inserted_before_the_next_higher_version() {
+        let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);
+        let higher_than = |cluster: &Cluster, text| {
+            higher(cluster.catalog(), &cluster.target(), &version(text), None).map(|release| release.id.to_string())
+        };
+        assert_eq!(higher_than(&cluster, "1.0.1").as_deref(), Some("web-2.0.0"));
+        assert_eq!(higher_than(&cluster, "3.0.1"), None);
+        let mut draft = ReleaseSpec::of(&release("hotfix", RolloutState::Draft, None));
+        insert_before(cluster.catalog(), &ReleaseId::new("web-2.0.0").unwrap(), &mut draft);
+        assert_eq!((draft.previous.iter().map(ReleaseId::as_str).collect::<Vec<_>>(), draft.next), (vec!["web-1.0.0"], None));
+        cluster.transition("web-3.0.0", withdraw());
+        assert_eq!(higher_than(&cluster, "2.0.1"), None, "a fix may follow a withdrawn release");
+    }
 
     #[test]
     fn withdrawn_and_disabled_releases_are_skipped() {

@@ -7,13 +7,18 @@ pub mod comparison;
 pub mod diagnosis;
 #[cfg(test)]
 mod fixtures;
+#[cfg(test)]
+mod git_tests;
 pub mod graph;
 mod inventory;
+pub mod machines;
 mod plural;
+pub mod prune;
 pub mod reach;
 pub mod release;
 mod size;
 pub mod staging;
+pub mod targeting;
 pub mod time_based;
 mod view;
 pub mod wait;

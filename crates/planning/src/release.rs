@@ -11,6 +11,7 @@ use tidegate_model::{
 pub const FIRST_COHORT: &str = "stable";
 
 /// The product and cohort that receive a release.
+#[derive(Clone)]
 pub struct Target {
     /// Product ID.
     pub product: ProductId,
@@ -27,6 +28,13 @@ pub struct Target {
 }
 
 impl Target {
+    /// The ID that the release of a version gets by default.
+    pub fn release_id(&self, version: &VersionText) -> Result<ReleaseId, Error> {
+        let Self { product, cohort, .. } = self;
+        let id = if self.is_default_cohort { format!("{product}-{version}") } else { format!("{product}-{cohort}-{version}") };
+        ReleaseId::new(&id).map_err(Error::DerivedId)
+    }
+
     /// A product to create, with semantic versions and `cohort` (or [`FIRST_COHORT`]) as its default cohort.
     pub fn new_product(product: ProductId, cohort: Option<CohortId>) -> Self {
         let cohort = cohort.unwrap_or_else(|| CohortId::new(FIRST_COHORT).expect("a valid ID"));
@@ -89,12 +97,7 @@ pub fn plan(
     id: Option<ReleaseId>,
 ) -> Result<Plan, Error> {
     let version = version(target.scheme, number)?;
-    let Target { product, cohort, .. } = target;
-    let release = match id {
-        Some(id) => id,
-        None if target.is_default_cohort => ReleaseId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)?,
-        None => ReleaseId::new(&format!("{product}-{cohort}-{version}")).map_err(Error::DerivedId)?,
-    };
+    let release = id.map_or_else(|| target.release_id(&version), Ok)?;
     let bundle = bundle(target, number, artifacts, None)?;
     if let Some(error) = policy.and_then(|policy| policy.validate().into_iter().next()) {
         return Err(Error::Object(error));
@@ -122,7 +125,8 @@ pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Optio
     bundle.validate().into_iter().next().map_or(Ok(bundle), |error| Err(Error::Object(error)))
 }
 
-fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
+/// Parses and normalizes a version.
+pub fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
     let text = VersionText::new(number.trim()).map_err(Error::Version)?;
     text.normalized(scheme).ok_or_else(|| {
         let rule = Version::parse(scheme, text.as_str()).err();
@@ -131,7 +135,7 @@ fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
 }
 
 /// The version requirement admits devices on any older version, even one that was never released here.
-fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, version: &VersionText) -> ReleaseSpec {
+pub(crate) fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, version: &VersionText) -> ReleaseSpec {
     ReleaseSpec {
         version: Some(version.clone()),
         version_requirement: Some(format!("<{version}")),
@@ -216,9 +220,12 @@ mod tests {
             let attributes: Vec<_> = stage.selector.attributes.iter().map(|(key, values)| (key.as_str(), values.len())).collect();
             assert_eq!(attributes, [("env", 1), ("mf", 2)]);
         }
-        for wrong in ["prod", "=prod", "env="] {
-            let error = parse_selector(&[wrong.to_owned()]).map(drop).unwrap_err().to_string();
-            assert_eq!(error, format!("selector: {wrong:?} must be KEY=VALUE, e.g. env=prod"));
+        for (wrong, rule) in [
+            ("prod", "must be NAME=VALUE pairs, e.g. env=prod,region=eu"),
+            ("env=", "has no value for env"),
+            ("env=a,b", "has a comma in a value: write env=a,env=b or env=\"a,b\""),
+        ] {
+            assert_eq!(parse_selector(&[wrong.to_owned()]).unwrap_err().rule, rule);
         }
     }
 

@@ -1,5 +1,6 @@
 //! The built-in rollout policy, and the policies that flags derive from it. Start with [`built_in`] and [`Staging`].
 
+use tidegate_model::pairs::{self, Pair};
 use tidegate_model::{
     Basis, DefaultPolicy, Exposure, Gate, Invalid, OnGateFail, Ppm, Proven, Selector, SequentialTest, Span, Stage,
 };
@@ -91,13 +92,21 @@ impl Staging {
     }
 }
 
-/// Restricts every stage to the attribute values of `selector`.
+/// Restricts every stage to the attribute values and the devices of `selector`.
 ///
 /// # Errors
 /// A stage or one of its domains would have no device. Dropping it instead would skip its gate.
 pub fn narrow(policy: &DefaultPolicy, selector: &Selector) -> Result<DefaultPolicy, Invalid> {
     let mut policy = policy.clone();
     for stage in &mut policy.stages {
+        if !selector.devices.is_empty() {
+            let own = &mut stage.selector.devices;
+            *own = if own.is_empty() { selector.devices.clone() } else { &*own & &selector.devices };
+            if own.is_empty() {
+                let rule = format!("exclude all devices from stage {} of the cohort's default policy", stage.name);
+                return Err(Invalid::new("selector", "the listed devices", rule));
+            }
+        }
         for (key, wanted) in &selector.attributes {
             let values = stage.selector.attributes.entry(key.clone()).or_insert_with(|| wanted.clone());
             values.retain(|value| wanted.contains(value));
@@ -138,20 +147,29 @@ pub fn parse_stages(text: &str) -> Result<Vec<(String, Ppm)>, Invalid> {
     Ok(stages)
 }
 
-/// Parses `KEY=VALUE` pairs. Values of the same key are alternatives.
-pub fn parse_selector(pairs: &[String]) -> Result<Selector, Invalid> {
+/// Parses [pairs](pairs::parse). Values of the same key are alternatives.
+pub fn parse_selector(texts: &[String]) -> Result<Selector, Invalid> {
     let mut selector = Selector::default();
-    for part in pairs {
-        let pair = part.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
-        let (key, value) = pair
-            .filter(|(key, value)| !key.is_empty() && !value.is_empty())
-            .ok_or_else(|| Invalid::new("selector", part, "must be KEY=VALUE, e.g. env=prod"))?;
-        selector.attributes.entry(key.to_owned()).or_default().insert(value.to_owned());
+    for text in texts {
+        for Pair { name, value, is_quoted } in pairs::parse(text)? {
+            let rule = match value.split_once(',').filter(|_| !is_quoted) {
+                Some((first, rest)) => {
+                    format!("has a comma in a value: write {name}={first},{name}={rest} or {name}=\"{value}\"")
+                }
+                None if value.is_empty() => format!("has no value for {name}"),
+                None => {
+                    selector.attributes.entry(name).or_default().insert(value);
+                    continue;
+                }
+            };
+            return Err(Invalid::new("attributes", text, rule));
+        }
     }
     Ok(selector)
 }
 
-pub(crate) fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
+/// A policy of these stages that pauses when a gate fails.
+pub fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
     DefaultPolicy {
         stages,
         on_gate_fail: OnGateFail::Pause,

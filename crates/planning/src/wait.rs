@@ -1,7 +1,7 @@
 //! Whether a rollout has reached a state or stage.
 
 use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Invalid, Policy, RolloutState};
+use tidegate_model::{Invalid, Policy, RolloutState, StageState};
 
 use crate::RolloutView;
 
@@ -10,8 +10,10 @@ use crate::RolloutView;
 pub enum Until {
     /// The rollout is completed.
     Completed,
-    /// The rollout is completed, or its last stage has gone as far as it can without an operator.
+    /// The rollout is completed, or its last stage has passed and it does not complete automatically.
     Finished,
+    /// The stage with this index has passed.
+    Passed(usize),
     /// The stage with this name, or else this number (from 1), has opened.
     Stage(String),
 }
@@ -38,6 +40,7 @@ impl Until {
         let is_reached = match self {
             Self::Completed => false,
             Self::Finished => is_finished(view),
+            Self::Passed(index) => rollout.passed.len() > *index,
             Self::Stage(stage) => {
                 view.stage_index() >= stage_index(&view.policy(), stage)? && !rollout.waits_for_trigger(view.as_of)
             }
@@ -55,10 +58,10 @@ impl Until {
 
 fn is_finished(view: &RolloutView<'_>) -> bool {
     let (release, policy, now) = (view.release, view.policy(), view.as_of);
-    let is_last = view.stage_index() + 1 == policy.stages.len();
     let is_manual = policy.stages.last().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.manual);
+    let awaits_operator = is_manual && release.rollout.stage_state != StageState::Passed;
     let will_complete = policy.auto_complete && last_stage_is_for_everybody(release, &policy, now);
-    (is_last && is_manual) || (last_stage_has_passed(release, &policy, now) && !will_complete)
+    last_stage_has_passed(release, &policy, now) && !awaits_operator && !will_complete
 }
 
 fn stage_index(policy: &Policy, stage: &str) -> Result<usize, Invalid> {
@@ -71,8 +74,6 @@ fn stage_index(policy: &Policy, stage: &str) -> Result<usize, Invalid> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::StageState;
-
     use super::*;
     use crate::fixtures::{policy, release, staging, view};
 
@@ -90,7 +91,8 @@ mod tests {
         assert!(!is_finished("{name: a}, {name: b}", false, StageState::Open));
         assert!(!is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Baking));
         assert!(is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Passed));
-        assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", true, StageState::Open));
+        assert!(!is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Open));
+        assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Passed));
     }
 
     #[test]

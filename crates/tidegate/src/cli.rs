@@ -173,9 +173,16 @@ pub enum Config {
 
 #[derive(Debug, Args)]
 pub struct Files {
-    /// Manifest file, directory (not recursive), or - for standard input
+    /// Manifest file, directory, or - for standard input
     #[arg(short = 'f', long = "file", required = true, value_name = "FILE|DIR|-")]
     pub files: Vec<PathBuf>,
+    /// Also read subdirectories, except hidden ones; rollout tests are skipped
+    #[arg(short = 'R', long)]
+    pub recursive: bool,
+    /// Delete the holds, overrides, drafts, unused cohorts and device records of these products that are not in the manifests. Keeps
+    /// what another token or the controller has written
+    #[arg(long, value_name = "PRODUCT,...", value_delimiter = ',')]
+    pub prune: Vec<String>,
 }
 
 #[derive(Debug, Args)]
@@ -198,6 +205,9 @@ pub struct Apply {
 pub struct Diff {
     #[command(flatten)]
     pub files: Files,
+    /// Exit with 1 if there are differences, and with 2 or more on any error
+    #[arg(long)]
+    pub exit_code: bool,
     #[command(flatten)]
     pub fleet: Fleet,
 }

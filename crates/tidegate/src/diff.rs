@@ -1,65 +1,86 @@
 //! Field-by-field diff of two manifests.
 
+use std::fmt;
+
+use tidegate_client::Effect;
 use tidegate_manifest::print::Value;
 use tidegate_model::ObjectRef;
 
+use crate::output::{map, text};
+
 /// Write-only fields: they are never stored, so there is nothing to compare.
 const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];
+/// Fields that keep their stored value if a manifest omits them.
+const KEPT_IF_OMITTED: [&str; 6] = ["from", "starts_at", "disabled", "version_identifies_release", "security_epoch", "by"];
 
-/// Prints added (`+`), removed (`-`) and changed (`~`) fields, if any.
-pub fn show(reference: &ObjectRef, current: Option<&Value>, wanted: &Value) {
-    let lines = lines(current, wanted);
-    if lines.is_empty() {
-        return;
-    }
-    println!("{reference}{}", if current.is_none() { " (new)" } else { "" });
-    lines.iter().for_each(|line| println!("  {line}"));
+/// A field that differs. It is `None` where the manifest omits it.
+pub struct Field {
+    name: String,
+    before: Option<Value>,
+    after: Option<Value>,
 }
 
-fn lines(current: Option<&Value>, wanted: &Value) -> Vec<String> {
-    let (current, wanted) = (current.map(fields).unwrap_or_default(), fields(wanted));
-    let find = |list: &[(String, String)], name: &str| list.iter().find(|(n, _)| n == name).map(|(_, v)| v.clone());
-    let mut lines = Vec::new();
-    for (name, value) in &wanted {
-        match find(&current, name) {
-            None => lines.push(format!("+ {name}: {value}")),
-            Some(old) if old != *value => lines.push(format!("~ {name}: {old} -> {value}")),
-            Some(_) => {}
-        }
+impl Field {
+    /// For JSON and YAML output.
+    pub fn to_value(&self) -> Value {
+        let [before, after] = [&self.before, &self.after].map(|value| value.clone().unwrap_or(Value::Null));
+        map([("field", text(&self.name)), ("before", before), ("after", after)])
     }
-    for (name, old) in &current {
-        if find(&wanted, name).is_none() {
-            lines.push(format!("- {name}: {old}"));
-        }
-    }
-    lines
 }
 
-fn fields(value: &Value) -> Vec<(String, String)> {
-    match value {
-        Value::Map(fields) => fields
-            .iter()
-            .filter(|(name, _)| !WRITE_ONLY.contains(&name.as_str()))
-            .map(|(name, value)| (name.clone(), value.to_json()))
-            .collect(),
-        other => vec![(String::new(), other.to_json())],
+impl fmt::Display for Field {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = &self.name;
+        match [&self.before, &self.after].map(|value| value.as_ref().map(Value::to_json)) {
+            [Some(before), Some(after)] => write!(f, "~ {name}: {before} -> {after}"),
+            [Some(before), None] => write!(f, "- {name}: {before}"),
+            [None, after] => write!(f, "+ {name}: {}", after.unwrap_or_default()),
+        }
     }
+}
+
+/// Prints an object with its added (`+`), removed (`-`) and changed (`~`) fields.
+pub fn show(reference: &ObjectRef, effect: Effect, fields: &[Field]) {
+    let suffix = match effect {
+        Effect::Created => " (new)",
+        Effect::Deleted => " (deleted)",
+        Effect::Changed | Effect::Unchanged => "",
+    };
+    println!("{reference}{suffix}");
+    fields.iter().for_each(|field| println!("  {field}"));
+}
+
+/// The fields that applying `wanted` changes.
+pub fn fields(current: Option<&Value>, wanted: &Value) -> Vec<Field> {
+    let (current, wanted) = (current.map_or(&[][..], entries), entries(wanted));
+    let find = |list: &[(String, Value)], name: &str| list.iter().find(|(own, _)| own == name).map(|(_, value)| value.clone());
+    let omitted = current.iter().filter(|(name, _)| find(wanted, name).is_none() && !KEPT_IF_OMITTED.contains(&name.as_str()));
+    let names = wanted.iter().chain(omitted).map(|(name, _)| name).filter(|name| !WRITE_ONLY.contains(&name.as_str()));
+    let fields = names.map(|name| Field { name: name.clone(), before: find(current, name), after: find(wanted, name) });
+    fields.filter(|field| field.before != field.after).collect()
+}
+
+fn entries(manifest: &Value) -> &[(String, Value)] {
+    if let Value::Map(entries) = manifest { entries } else { &[] }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn map(entries: &[(&str, &str)]) -> Value {
-        Value::Map(entries.iter().map(|(name, value)| ((*name).to_owned(), Value::text(value))).collect())
+    fn lines(current: Option<&[(&str, &str)]>, wanted: &[(&str, &str)]) -> Vec<String> {
+        let map = |entries: &[(&str, &str)]| {
+            Value::Map(entries.iter().map(|(name, value)| ((*name).to_owned(), Value::text(value))).collect())
+        };
+        fields(current.map(map).as_ref(), &map(wanted)).iter().map(ToString::to_string).collect()
     }
 
     #[test]
     fn a_diff_names_added_changed_and_removed_fields() {
-        let current = map(&[("id", "a"), ("notes", "old"), ("gone", "x")]);
-        let wanted = map(&[("id", "a"), ("notes", "new"), ("more", "y"), ("adopt", "completed")]);
+        let current = [("id", "a"), ("notes", "old"), ("gone", "x"), ("from", "its creation")];
+        let wanted = [("id", "a"), ("notes", "new"), ("more", "y"), ("adopt", "completed")];
         assert_eq!(lines(Some(&current), &wanted), ["~ notes: \"old\" -> \"new\"", "+ more: \"y\"", "- gone: \"x\""]);
         assert!(lines(Some(&current), &current).is_empty());
-        assert_eq!(lines(None, &map(&[("id", "a")])), ["+ id: \"a\""]);
+        assert_eq!(lines(None, &[("id", "a")]), ["+ id: \"a\""]);
     }
 }

@@ -16,7 +16,7 @@ pub const CODES: &str = "Exit codes:
   2  invalid flag, file or manifest
   3  cluster unreachable
   4  outcome unknown: retry with the printed --request-id
-  5  `rollout wait` timed out";
+  5  `deploy` or `rollout wait` stopped waiting; the rollout continues";
 
 /// Why a command failed; decides the exit code.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ pub enum Failure {
     Unreachable(String),
     /// The write may have happened (4).
     Unknown(String),
-    /// A wait timed out (5).
+    /// A wait timed out or was interrupted (5).
     TimedOut(String),
     /// A local error: a file, a port, a child process (1).
     Local(anyhow::Error),

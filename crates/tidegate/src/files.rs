@@ -4,15 +4,17 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use tidegate_manifest::Source;
 use tidegate_manifest::limits::MANIFEST_BYTES_MAX;
 use tidegate_manifest::text::{self, NotText};
+use tidegate_manifest::{Source, tree};
 
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
 /// Skipped files beyond this number are only counted.
 const SKIPPED_NAMES_MAX: usize = 5;
+/// Deeper directories are an error, which also ends a loop of symbolic links.
+const DEPTH_MAX: usize = 16;
 
 /// Reads files, standard input (`-`), and the YAML and JSON files directly inside directories. Warns about other entries.
 pub fn sources(paths: &[impl AsRef<Path>]) -> Outcome<Vec<Source>> {
@@ -34,6 +36,71 @@ pub fn sources(paths: &[impl AsRef<Path>]) -> Outcome<Vec<Source>> {
         }
     }
     Ok(sources)
+}
+
+/// As [`sources`], with subdirectories. Skips hidden files and rollout tests in directories.
+pub fn sources_recursively(paths: &[PathBuf]) -> Outcome<Vec<Source>> {
+    let mut sources = Vec::new();
+    for path in paths {
+        if !path.is_dir() {
+            sources.push(read(path)?);
+            continue;
+        }
+        let files = walk(path, &|entry| !is_hidden(entry))?;
+        if files.is_empty() {
+            return Err(no_files_error(path, &entries(path)?));
+        }
+        for file in files {
+            sources.extend(Some(read(&file)?).filter(|source| !is_test(source)));
+        }
+    }
+    Ok(sources)
+}
+
+/// The YAML and JSON files below a directory, sorted. Only entries for which `is_included` holds are visited.
+pub fn walk(directory: &Path, is_included: &dyn Fn(&Path) -> bool) -> Outcome<Vec<PathBuf>> {
+    walk_from(directory, is_included, 0)
+}
+
+fn walk_from(directory: &Path, is_included: &dyn Fn(&Path) -> bool, depth: usize) -> Outcome<Vec<PathBuf>> {
+    if depth > DEPTH_MAX {
+        return Err(Failure::usage(format!("{}: nested more than {DEPTH_MAX} directories deep", directory.display())));
+    }
+    let (mut found, mut others) = (Vec::new(), Vec::new());
+    for path in entries(directory)?.into_iter().filter(|path| is_included(path)) {
+        if path.is_dir() {
+            found.extend(walk_from(&path, is_included, depth + 1)?);
+        } else if is_yaml_or_json(&path) {
+            found.push(path);
+        } else {
+            others.push(path);
+        }
+    }
+    warn_skipped(directory, &others);
+    Ok(found)
+}
+
+/// The first document of a file, or its first item.
+pub fn first_item(source: &Source) -> Option<tree::Node> {
+    let first = tree::read(&source.name, &source.text, &mut tree::Budget::default()).0.into_iter().next()?;
+    match first.data {
+        tree::Data::List(items) => items.into_iter().next(),
+        tree::Data::Map(_) | tree::Data::Scalar(_) => Some(first),
+    }
+}
+
+fn is_test(source: &Source) -> bool {
+    source.text.contains("steps") && first_item(source).is_some_and(|item| item.get("steps").is_some())
+}
+
+/// A subdirectory that [`sources`] would skip.
+pub fn skipped_directory(paths: &[PathBuf]) -> Option<PathBuf> {
+    let entries = paths.iter().filter(|path| path.is_dir()).flat_map(|path| entries(path).unwrap_or_default());
+    entries.into_iter().find(|entry| entry.is_dir() && !is_hidden(entry))
+}
+
+fn is_hidden(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
 }
 
 /// One text file, or standard input for `-`.
@@ -79,7 +146,7 @@ pub fn entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
 }
 
 /// Matches the extension case-insensitively.
-pub fn is_yaml_or_json(path: &Path) -> bool {
+fn is_yaml_or_json(path: &Path) -> bool {
     let extension = path.extension().unwrap_or_default();
     ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
@@ -91,8 +158,7 @@ pub fn no_files_error(directory: &Path, others: &[PathBuf]) -> Failure {
 }
 
 /// Warns about skipped entries, except hidden ones.
-pub fn warn_skipped(directory: &Path, others: &[PathBuf]) {
-    let is_hidden = |path: &&PathBuf| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+fn warn_skipped(directory: &Path, others: &[PathBuf]) {
     let (subdirectories, files): (Vec<_>, Vec<_>) =
         others.iter().filter(|path| !is_hidden(path)).cloned().partition(|path| path.is_dir());
     for path in subdirectories {

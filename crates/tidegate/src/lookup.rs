@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_client::admin::v1::VersionCount;
 use tidegate_client::{Client, Consistency, Error};
-use tidegate_model::{Object, ObjectKind, ObjectRef, ProductId, Stored, StoredBody};
+use tidegate_model::{Catalog, CatalogChange, Object, ObjectKind, ObjectRef, ProductId, Stored, StoredBody};
 
 use crate::exit::Outcome;
 
@@ -22,6 +22,22 @@ pub async fn find<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outc
 pub async fn list<T: StoredBody>(client: &Client, kind: ObjectKind, product: Option<&ProductId>) -> Outcome<Vec<T>> {
     let objects = client.list(kind, product, Consistency::Linearizable).await?.value;
     objects.into_iter().map(|object| Ok(downcast::<T>(&object)?.body.clone())).collect()
+}
+
+/// The objects of a product that decide about its releases, and the config version. Device records are left out: there may be millions.
+pub async fn catalog(client: &Client, product: &ProductId) -> Outcome<(Catalog, u64)> {
+    use ObjectKind::{Bundle, Cohort, Hold, Override, Policy, Release};
+    let lists =
+        [Cohort, Bundle, Release, Policy, Hold, Override].map(|kind| client.list(kind, Some(product), Consistency::Linearizable));
+    let (mut catalog, mut config_version) = (Catalog::default(), 0);
+    for list in futures_util::future::join_all(lists).await {
+        let Some(list) = optional(list)? else { continue };
+        config_version = config_version.max(list.config_version);
+        for object in list.value {
+            catalog.apply(&CatalogChange::Put(object));
+        }
+    }
+    Ok((catalog, config_version))
 }
 
 /// Device counts per installed release; empty if the product does not exist.

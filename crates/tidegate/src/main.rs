@@ -25,6 +25,7 @@ mod manifests;
 mod names;
 mod output;
 mod progress;
+mod prune;
 mod settings;
 mod stages;
 mod time;

@@ -2,31 +2,71 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_client::{Error as ClientError, FieldViolation, Refusal};
+use tidegate_client::{Client, Consistency, Error as ClientError, FieldViolation, Refusal, Run, Written};
+use tidegate_manifest::reconcile::Desired;
 use tidegate_manifest::tree::{self, Mark, Node};
 use tidegate_manifest::{Located, Source};
-use tidegate_model::{Document, ObjectRef};
+use tidegate_model::{Command, Delete, Document, Object, ObjectRef, RequestId};
 
 use crate::cli::Files;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
-use crate::{files, names};
+use crate::{files, names, prune};
 
 /// All documents of one call.
 #[derive(Debug)]
 pub struct Manifests {
     /// In request order.
     pub documents: Vec<Document>,
+    /// What `--prune` deletes.
+    pub deletions: Vec<Delete>,
     locations: Vec<Located<ObjectRef>>,
     sources: Vec<Source>,
 }
 
 impl Manifests {
-    /// Reads the `-f` paths, reporting all errors at once. Warns about empty files, which a failed export can leave behind.
-    pub fn read(files: &Files) -> Outcome<Self> {
-        let manifests = Self::parse(files::sources(&files.files)?)?;
+    /// Reads the `-f` paths, reporting all errors at once, and adapts them to the objects that the cluster has.
+    pub async fn read(client: &Client, files: &Files) -> Outcome<Self> {
+        let skipped = files::skipped_directory(&files.files).filter(|_| !files.recursive);
+        if let Some(skipped) = skipped.as_ref().filter(|_| !files.prune.is_empty()) {
+            return Err(Failure::usage(format!(
+                "--prune would delete what is defined in {}/: add --recursive",
+                skipped.display()
+            )));
+        }
+        let sources = if files.recursive { files::sources_recursively(&files.files) } else { files::sources(&files.files) };
+        if skipped.is_some() {
+            note("to read subdirectories, add --recursive");
+        }
+        let sources = sources?;
+        let located = tidegate_manifest::parse_desired(&sources)?;
+        let dependent = located.iter().filter(|located| located.value.depends_on_state());
+        let mut stored = BTreeMap::new();
+        for kind in dependent.map(|located| located.value.document().spec.kind()).collect::<BTreeSet<_>>() {
+            let objects = client.list(kind, None, Consistency::Linearizable).await?.value;
+            stored.extend(objects.into_iter().map(|object| (object.reference(), object)));
+        }
+        let mut manifests = Self::new(sources, located, &stored);
+        // A failed export can leave an empty file behind.
         manifests.empty().for_each(|name| note(format_args!("warning: {name}: has no document")));
+        let named = manifests.locations.iter().map(|location| location.value.clone()).collect();
+        manifests.deletions = prune::deletions(client, &files.prune, &named).await?;
         Ok(manifests)
+    }
+
+    /// The apply, followed by the deletions.
+    pub fn commands(&self) -> Vec<Command> {
+        [Command::Apply(self.documents.clone())].into_iter().chain(self.deletions.iter().cloned().map(Command::Delete)).collect()
+    }
+
+    /// Writes all changes as one log entry, or validates that.
+    pub async fn submit(&self, client: &Client, id: &RequestId, run: Run) -> Outcome<Written> {
+        let written = if self.deletions.is_empty() {
+            client.apply(&self.documents, id, run).await
+        } else {
+            client.batch(&self.commands(), id, run).await
+        };
+        written.map_err(|error| self.locate_error(error))
     }
 
     /// Sources without a document.
@@ -35,15 +75,13 @@ impl Manifests {
         self.sources.iter().map(|source| source.name.as_str()).filter(move |name| !full.contains(name))
     }
 
-    fn parse(sources: Vec<Source>) -> Outcome<Self> {
-        let located = tidegate_manifest::parse(&sources)?;
-        let location = |document: &Located<Document>| {
-            let Located { value, source_name, line, column } = document;
-            Located { value: names::of_document(value), source_name: source_name.clone(), line: *line, column: *column }
+    fn new(sources: Vec<Source>, located: Vec<Located<Desired>>, stored: &BTreeMap<ObjectRef, Object>) -> Self {
+        let resolve = |Located { value, source_name, line, column }: Located<Desired>| {
+            let name = names::of_document(value.document());
+            (value.resolve(stored.get(&name)), Located { value: name, source_name, line, column })
         };
-        let locations = located.iter().map(location).collect();
-        let documents = located.into_iter().map(|document| document.value).collect();
-        Ok(Self { documents, locations, sources })
+        let (documents, locations) = located.into_iter().map(resolve).unzip();
+        Self { documents, deletions: Vec::new(), locations, sources }
     }
 
     /// Adds the file and line of each rejected document to an error.
@@ -114,14 +152,18 @@ mod tests {
 
     use super::*;
 
+    fn parse(sources: Vec<Source>) -> Manifests {
+        let located = tidegate_manifest::parse_desired(&sources).unwrap();
+        Manifests::new(sources, located, &BTreeMap::new())
+    }
+
     fn manifests() -> Manifests {
         let source = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
         let release = "kind: release\nid: r1\nproduct: p\ncohort: c\nbundle: b\n";
-        Manifests::parse(vec![
+        parse(vec![
             source("a.yaml", "kind: product\nid: p\n"),
             source("b.yaml", &format!("# two\n- {{kind: cohort, id: c, product: p}}\n- {}", release.replace('\n', "\n  "))),
         ])
-        .unwrap()
     }
 
     fn refusal() -> Refusal {
@@ -165,7 +207,7 @@ mod tests {
     #[test]
     fn files_without_a_document_are_known() {
         let source = |name: &str, text: &str| Source { name: name.to_owned(), text: text.to_owned() };
-        let manifests = Manifests::parse(vec![source("a.yaml", "# nothing\n"), source("b.yaml", "kind: product\nid: p\n")]);
-        assert_eq!(manifests.unwrap().empty().collect::<Vec<_>>(), ["a.yaml"]);
+        let manifests = parse(vec![source("a.yaml", "# nothing\n"), source("b.yaml", "kind: product\nid: p\n")]);
+        assert_eq!(manifests.empty().collect::<Vec<_>>(), ["a.yaml"]);
     }
 }

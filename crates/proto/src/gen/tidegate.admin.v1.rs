@@ -2350,6 +2350,9 @@ pub struct GetStatusResponse {
     pub discarded_reports: ::prost::alloc::vec::Vec<
         super::super::storage::v1::DiscardedReports,
     >,
+    /// Name of the caller's token, or `anonymous`.
+    #[prost(string, tag = "41")]
+    pub principal: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
@@ -4648,7 +4651,7 @@ pub struct RequestDeployPayloadToTargetsRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RequestDeployPayloadToTargetsResponse {
-    /// The release, which can be watched, paused and withdrawn like any other.
+    /// The release, which can be watched, paused and withdrawn like any other. Empty if the machines were pinned by an override.
     #[prost(string, tag = "1")]
     pub release: ::prost::alloc::string::String,
 }
@@ -4777,7 +4780,8 @@ pub mod deployment_service_client {
                 );
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Offers a version to all these machines at once, replacing the previous targeted deployment.
+        /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
+        /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
         pub async fn request_deploy_payload_to_targets(
             &mut self,
             request: impl tonic::IntoRequest<super::RequestDeployPayloadToTargetsRequest>,
@@ -4860,7 +4864,8 @@ pub mod deployment_service_server {
             tonic::Response<super::UploadNewPayloadsResponse>,
             tonic::Status,
         >;
-        /// Offers a version to all these machines at once, replacing the previous targeted deployment.
+        /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
+        /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
         async fn request_deploy_payload_to_targets(
             &self,
             request: tonic::Request<super::RequestDeployPayloadToTargetsRequest>,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
+use super::release::{InsertUnphased, Targets};
 use super::{RequestId, Yes};
 use crate::complete;
 
@@ -112,10 +113,9 @@ pub struct Deploy {
     /// Version of the release, e.g. 1.3.0
     #[arg(long = "version", value_name = "VERSION")]
     pub number: String,
-    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
-    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
-    pub to: Vec<String>,
-    /// Target cohort; defaults to the product's default cohort
+    #[command(flatten)]
+    pub targets: Targets,
+    /// Target cohort; defaults to the cohort of the environment in --to, or else the product's default cohort
     #[arg(long, value_name = "COHORT", add = complete::cohorts())]
     pub cohort: Option<String>,
     /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
@@ -137,6 +137,11 @@ pub struct Deploy {
     /// Also withdraw the latest release if it is paused or only partly rolled out
     #[arg(long)]
     pub supersede: bool,
+    #[command(flatten)]
+    pub insert: InsertUnphased,
+    /// Exit with 5 if the rollout has not finished after this time, e.g. 2h; by default there is no timeout
+    #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
+    pub max_wait: Option<String>,
     /// Exit after publishing, without waiting for the rollout
     #[arg(long)]
     pub no_wait: bool,

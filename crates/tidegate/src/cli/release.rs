@@ -14,6 +14,26 @@ pub enum Release {
     Create(Box<ReleaseCreate>),
 }
 
+/// The devices that a release is for.
+#[derive(Clone, Debug, Args)]
+pub struct Targets {
+    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values. With an existing
+    /// version, adds these devices to its rollout
+    #[arg(long, value_name = "KEY=VALUE,...")]
+    pub to: Vec<String>,
+    /// Target only the devices in this file, or standard input with -: one key per line, or CSV with a `device` column
+    #[arg(long, value_name = "FILE|-")]
+    pub to_file: Option<PathBuf>,
+}
+
+/// For a hotfix of an older version.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct InsertUnphased {
+    /// Allow a version below the latest one: devices that cannot get a higher version are offered it at once, without stages
+    #[arg(long, conflicts_with_all = ["to", "to_file", "stages", "bake", "supersede", "max_failure_percent", "min_sample"])]
+    pub insert_unphased: bool,
+}
+
 #[derive(Debug, Args)]
 pub struct ReleaseCreate {
     /// Version of the release, e.g. 1.3.0
@@ -56,9 +76,8 @@ pub struct ReleaseCreate {
     /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
     #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
     pub time_based: bool,
-    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
-    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
-    pub to: Vec<String>,
+    #[command(flatten)]
+    pub targets: Targets,
     /// Release ID; defaults to PRODUCT-VERSION
     #[arg(long, value_name = "ID")]
     pub id: Option<String>,
@@ -70,6 +89,8 @@ pub struct ReleaseCreate {
     /// Also withdraw the latest release if it is only partly rolled out
     #[arg(long, requires = "publish")]
     pub supersede: bool,
+    #[command(flatten)]
+    pub insert: InsertUnphased,
     #[command(flatten)]
     pub yes: Yes,
     /// Print the equivalent manifest without uploading or changing anything

@@ -21,9 +21,16 @@ pub enum Rollout {
         /// Confirm that a release inserted before others is offered to every device on that path at once
         #[arg(long)]
         insert_unphased: bool,
+        #[command(flatten)]
+        repeat: IfNeeded,
     },
     /// Pause a rollout: stop offering the release until it is resumed
-    Pause(TransitionArgs),
+    Pause {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        repeat: IfNeeded,
+    },
     /// Resume a paused rollout
     Resume {
         #[command(flatten)]
@@ -33,6 +40,8 @@ pub enum Rollout {
         /// Acknowledge a failed gate
         #[arg(long)]
         acknowledge: bool,
+        #[command(flatten)]
+        repeat: IfNeeded,
     },
     /// Withdraw a release permanently
     Withdraw {
@@ -62,6 +71,8 @@ pub enum Rollout {
         on: TransitionArgs,
         #[command(flatten)]
         yes: Yes,
+        #[command(flatten)]
+        repeat: IfNeeded,
     },
     /// Pass the current stage, or one of its domains, manually
     Advance {
@@ -174,6 +185,14 @@ pub enum Rollout {
         #[arg(add = complete::releases())]
         release: String,
     },
+}
+
+/// For transitions that a pipeline may repeat.
+#[derive(Debug, Args)]
+pub struct IfNeeded {
+    /// Succeed without a change if this has already been done
+    #[arg(long)]
+    pub if_needed: bool,
 }
 
 /// Arguments of every rollout transition.

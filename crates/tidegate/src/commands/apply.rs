@@ -3,6 +3,7 @@
 use tidegate_client::{Client, Consistency, Effect, Run, Written};
 use tidegate_manifest::print::{self as manifest_print, Value};
 use tidegate_model::ObjectRef;
+use tidegate_planning::plural;
 
 use crate::cli::{Apply, Diff, Output};
 use crate::commands::compare;
@@ -10,11 +11,11 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::manifests::Manifests;
 use crate::output::{map, note, number, print, text};
-use crate::{diff, lookup, names};
+use crate::{diff, lookup};
 
 /// Applies all documents as one log entry, or previews that.
 pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcome {
-    let mut manifests = Manifests::read(&arguments.files)?;
+    let mut manifests = Manifests::read(client, &arguments.files).await?;
     if let Some(expected) = arguments.expected_version {
         let [document] = manifests.documents.as_mut_slice() else {
             return Err(Failure::usage("--expected-version requires exactly one document"));
@@ -26,7 +27,7 @@ pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcom
     }
     let id = request_id(client, &arguments.request)?;
     let run = if arguments.dry_run { Run::Dry } else { Run::Commit };
-    let written = client.apply(&manifests.documents, &id, run).await.map_err(|error| manifests.locate_error(error))?;
+    let written = manifests.submit(client, &id, run).await?;
     if output == Output::Table || !compare::is_requested(&arguments.fleet) {
         report(output, &written, arguments.dry_run);
     }
@@ -35,28 +36,70 @@ pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcom
 
 /// Prints the field diff and the fleet comparison. With `--devices`, JSON and YAML output contain only the comparison.
 pub async fn diff(client: &Client, output: Output, arguments: &Diff) -> Outcome {
-    let manifests = Manifests::read(&arguments.files)?;
-    let id = client.request_id();
-    let written = client.apply(&manifests.documents, &id, Run::Dry).await.map_err(|error| manifests.locate_error(error))?;
-    let are_fields_shown = output == Output::Table || !compare::is_requested(&arguments.fleet);
-    for document in manifests.documents.iter().filter(|_| are_fields_shown) {
-        let reference = names::of_document(document);
-        let current = lookup::optional(client.get(&reference, Consistency::Linearizable).await)?
-            .map(|read| manifest_print::manifest(&read.value));
-        diff::show(&reference, current.as_ref(), &manifest_print::document(document));
+    match show_changes(client, output, arguments).await {
+        Ok(count) if arguments.exit_code && count > 0 => {
+            Err(Failure::Refused(format!("{} would change", plural(count, "object"))))
+        }
+        // Exit code 1 is taken.
+        Err(failure @ (Failure::Refused(_) | Failure::Local(_))) if arguments.exit_code => Err(Failure::usage(failure)),
+        result => result.map(drop),
+    }
+}
+
+/// Returns the number of objects that would change. A dry run decides which those are, so that defaults never show as drift.
+async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outcome<usize> {
+    let manifests = Manifests::read(client, &arguments.files).await?;
+    let written = manifests.submit(client, &client.request_id(), Run::Dry).await?;
+    let wanted =
+        manifests.documents.iter().map(|document| Some(manifest_print::document(document))).chain(std::iter::repeat(None));
+    let mut changes = Vec::new();
+    for (outcome, wanted) in written.objects.iter().zip(wanted).filter(|(outcome, _)| outcome.effect != Effect::Unchanged) {
+        let mut fields = Vec::new();
+        if let Some(wanted) = wanted {
+            let read = if outcome.effect == Effect::Created {
+                None
+            } else {
+                lookup::optional(client.get(&outcome.object, Consistency::Linearizable).await)?
+            };
+            fields = diff::fields(read.map(|read| manifest_print::manifest(&read.value)).as_ref(), &wanted);
+        }
+        changes.push((outcome, fields));
+    }
+    if output == Output::Table {
+        changes.iter().for_each(|(outcome, fields)| diff::show(&outcome.object, outcome.effect, fields));
+    } else if !compare::is_requested(&arguments.fleet) {
+        let list = changes.iter().map(|(outcome, fields)| {
+            let (object, fields) = (&outcome.object, Value::List(fields.iter().map(diff::Field::to_value).collect()));
+            map([
+                ("kind", text(object.kind().as_str())),
+                ("id", text(object.id())),
+                ("effect", text(name(outcome.effect))),
+                ("fields", fields),
+            ])
+        });
+        print(output, &map([("changes", Value::List(list.collect())), ("config_version", number(written.config_version))]), &[]);
     }
     warn(&written);
-    compare::compare(client, output, &manifests, &arguments.fleet).await
+    compare::compare(client, output, &manifests, &arguments.fleet).await?;
+    Ok(changes.len())
 }
 
 /// Prints the result and warnings of a write.
 pub fn report(output: Output, written: &Written, is_dry: bool) {
+    print_effects(output, written, is_dry);
+    if output == Output::Table {
+        let verb = if is_dry { "nothing was changed; validated at" } else { "committed at" };
+        note(format!("{verb} config version {}", written.config_version));
+    }
+    warn(written);
+}
+
+/// Prints what a write did to each object.
+pub fn print_effects(output: Output, written: &Written, is_dry: bool) {
     let objects = written.objects.iter().map(|outcome| row(&outcome.object, outcome.effect, outcome.version)).collect();
     let value = Value::List(objects);
     if output == Output::Table {
         print(output, &value, &[("object", "kind"), ("id", "id"), ("effect", "effect"), ("version", "version")]);
-        let verb = if is_dry { "nothing was changed; validated at" } else { "committed at" };
-        note(format!("{verb} config version {}", written.config_version));
     } else {
         let result = map([
             ("objects", value),
@@ -66,7 +109,6 @@ pub fn report(output: Output, written: &Written, is_dry: bool) {
         ]);
         print(output, &result, &[]);
     }
-    warn(written);
 }
 
 /// Prints the warnings of a write.
@@ -76,17 +118,20 @@ pub fn warn(written: &Written) {
     }
 }
 
-fn row(object: &ObjectRef, effect: Effect, version: u64) -> Value {
-    let effect = match effect {
+fn name(effect: Effect) -> &'static str {
+    match effect {
         Effect::Created => "created",
         Effect::Changed => "changed",
         Effect::Unchanged => "unchanged",
         Effect::Deleted => "deleted",
-    };
+    }
+}
+
+fn row(object: &ObjectRef, effect: Effect, version: u64) -> Value {
     map([
         ("kind", text(object.kind().as_str())),
         ("id", text(object.id())),
-        ("effect", text(effect)),
+        ("effect", text(name(effect))),
         ("version", number(version)),
     ])
 }

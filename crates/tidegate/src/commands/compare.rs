@@ -4,7 +4,7 @@ use tidegate_check::CheckRequest;
 use tidegate_client::eligibility::Snapshot;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Command, Document, Object, ReleaseId, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ReleaseId, Timestamp, Transition, Verb};
 use tidegate_planning::comparison::{self, Decision, FleetComparison};
 
 use crate::cli::{Fleet, Output};
@@ -27,7 +27,7 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
     if !is_requested(fleet) && output != Output::Table {
         return Ok(());
     }
-    let commands = commands(&manifests.documents, fleet)?;
+    let commands = commands(manifests, fleet)?;
     // The caller has dry-run only the documents. Let the cluster validate the publications too.
     if !fleet.publish.is_empty() {
         client.batch(&commands, &client.request_id(), Run::Dry).await.map_err(|error| manifests.locate_error(error))?;
@@ -64,8 +64,8 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
 }
 
 /// The apply, followed by the requested publications.
-fn commands(documents: &[Document], fleet: &Fleet) -> Outcome<Vec<Command>> {
-    let mut commands = vec![Command::Apply(documents.to_vec())];
+fn commands(manifests: &Manifests, fleet: &Fleet) -> Outcome<Vec<Command>> {
+    let mut commands = manifests.commands();
     for release in &fleet.publish {
         commands.push(Command::Transition(Transition::new(
             ReleaseId::new(release).map_err(Failure::flag("--publish"))?,

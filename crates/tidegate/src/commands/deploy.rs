@@ -1,18 +1,19 @@
-//! `deploy`: `release create --publish`, followed by `rollout wait`.
+//! `deploy`: `release create --publish`, followed by a wait until the targets run the release.
 
 use tidegate_client::Client;
-use tidegate_planning::wait::Until;
+use tidegate_manifest::print::Value;
 
-use super::release::{Caller, Created, create};
-use super::rollout::wait::wait_until;
+use super::release::{Caller, Created, create, targets};
+use super::rollout::wait;
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
 use crate::cli::release::ReleaseCreate;
-use crate::exit::Outcome;
-use crate::output::note;
+use crate::exit::{Failure, Outcome};
+use crate::output::text;
 
-/// Uploads the file, publishes a release and waits until it is offered to all targeted devices.
+/// Uploads the file, publishes a release, and waits until the last gate for its targets has passed. Repeating it resumes the wait.
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
+    let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let release = ReleaseCreate {
         number: arguments.number.clone(),
         product: Some(arguments.product.clone()),
@@ -27,29 +28,29 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         max_failure_percent: arguments.max_failure_percent.clone(),
         min_sample: arguments.min_sample,
         time_based: arguments.time_based,
-        to: arguments.to.clone(),
+        targets: arguments.targets.clone(),
         id: None,
         deltas: arguments.deltas,
-        publish: !arguments.dry_run,
+        publish: true,
         supersede: arguments.supersede,
+        insert: arguments.insert,
         yes: arguments.yes.clone(),
         dry_run: arguments.dry_run,
         request: arguments.request.clone(),
     };
-    let Created { release, stages } = create(client, output, &release, Caller::Deploy).await?;
+    let Created { release, until, selector } = create(client, output, &release, Caller::Deploy).await?;
     if arguments.dry_run || arguments.no_wait {
         return Ok(());
     }
-    // A targeted rollout never completes, because completion would admit all devices.
-    let until = match stages.last() {
-        Some(last) if !arguments.to.is_empty() && !arguments.time_based => Until::Stage(last.name.clone()),
-        Some(_) | None => Until::Finished,
-    };
-    tokio::select! {
-        outcome = wait_until(client, output, &release, &until, None) => outcome,
+    let reached = tokio::select! {
+        reached = wait::wait_until(client, &release, &until, timeout) => reached?,
         _ = tokio::signal::ctrl_c() => {
-            note(format!("the rollout of {release} continues; to pause it: tidegate rollout pause {release}"));
-            Ok(())
+            let next = format!("repeat the command to follow it, or pause it: tidegate rollout pause {release}");
+            return Err(Failure::TimedOut(format!("interrupted, but the rollout of {release} continues; {next}")));
         }
-    }
+    };
+    let absent = targets::report_absent(client, &reached.release, &selector).await;
+    let absent = absent.map_or(Value::Null, |keys| Value::List(keys.iter().map(text).collect()));
+    wait::report(output, &reached, Some(("absent", absent)));
+    Ok(())
 }

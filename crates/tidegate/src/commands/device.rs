@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_client::admin::v1::{CountVersionsResponse, EventFilter, KnownDevice, VersionCount};
 use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
+use tidegate_model::pairs::{self, Pair};
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 
 use super::{forget, objects, simulated_devices};
@@ -51,23 +52,11 @@ fn filter(condition: &Condition) -> Outcome<Option<DeviceFilter>> {
     Ok(Some(DeviceFilter { attributes: pairs(attributes)?, tags: tags.clone(), runs }))
 }
 
-/// Parses `env=prod,mf=web`. A comma that is not followed by `NAME=` is part of the value.
+/// Parses `env=prod,mf=web`.
 fn pairs(input: &[String]) -> Outcome<BTreeMap<String, String>> {
-    let mut pairs: Vec<(String, String)> = Vec::new();
-    for one in input {
-        for (number, part) in one.split(',').enumerate() {
-            match (part.split_once('='), pairs.last_mut()) {
-                (Some((name, value)), _) if !name.is_empty() => pairs.push((name.to_owned(), value.to_owned())),
-                (None, Some((_, value))) if number > 0 => {
-                    value.push(',');
-                    value.push_str(part);
-                }
-                _ => return Err(Failure::usage(format!("--where: {one:?} must be NAME=VALUE pairs, e.g. env=prod,mf=web"))),
-            }
-        }
-    }
+    let pairs = input.iter().map(|text| pairs::parse(text)).collect::<Result<Vec<_>, _>>().map_err(Failure::flag("--where"))?;
     let mut found = BTreeMap::new();
-    for (name, value) in pairs {
+    for Pair { name, value, .. } in pairs.into_iter().flatten() {
         if let Some(other) = found.insert(name.clone(), value.clone()).filter(|other| *other != value) {
             return Err(Failure::usage(format!("--where: {name} cannot be both {other:?} and {value:?}")));
         }
@@ -218,7 +207,7 @@ mod tests {
         assert_eq!(read(&["env=prod,mf=web"]).unwrap(), [pair("env", "prod"), pair("mf", "web")]);
         assert_eq!(read(&["site=Ulm, Nord", "env=prod"]).unwrap(), [pair("env", "prod"), pair("site", "Ulm, Nord")]);
         assert_eq!(read(&["env="]).unwrap(), [pair("env", "")]);
-        assert_eq!(read(&["env"]).unwrap_err(), "--where: \"env\" must be NAME=VALUE pairs, e.g. env=prod,mf=web");
+        assert_eq!(read(&["env"]).unwrap_err(), "--where: \"env\" must be NAME=VALUE pairs, e.g. env=prod,region=eu");
         assert_eq!(read(&["env=a,env=b"]).unwrap_err(), "--where: env cannot be both \"a\" and \"b\"");
     }
 

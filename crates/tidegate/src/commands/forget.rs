@@ -17,7 +17,7 @@ use crate::cli::device::Forget;
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
 use crate::output::{map, note, number, print, print_documents, text};
-use crate::{confirm, files, names, progress};
+use crate::{confirm, names, progress};
 
 /// Rows of table output. The rest are only counted.
 const ROWS_MAX: usize = 10;
@@ -68,12 +68,7 @@ fn distinct_keys(arguments: &Forget, product: &ProductId) -> Outcome<Vec<DeviceK
     let given = arguments.devices.iter().map(|key| keys::typed(key).map_err(Failure::flag("KEY")));
     let mut distinct = given.collect::<Outcome<BTreeSet<_>>>()?;
     if let Some(path) = &arguments.file {
-        let source = files::read(path)?;
-        let list = keys::parse(&source.name, &source.text, product)?;
-        for line in list.title_lines {
-            note(format!("warning: {}:{line}: skipped a row above the header", source.name));
-        }
-        distinct.extend(list.keys);
+        distinct.extend(keys::read(path, product)?);
     }
     Ok(distinct.into_iter().collect())
 }

@@ -1,6 +1,9 @@
 //! `release create`: plans, uploads and creates a release.
 
+mod existing;
+pub mod order;
 mod policy;
+pub mod targets;
 
 use std::collections::BTreeSet;
 
@@ -8,13 +11,16 @@ use tidegate_client::{Client, Error, Run};
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Artifact, CohortId, Command, Digests, Document, ObjectKind, ObjectRef, Product, ProductId, Protocol, ReleaseId, Spec, Stage,
-    Transition, Verb,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Command, DefaultPolicy, Digests, Document, ObjectKind, ObjectRef, Product,
+    ProductId, Protocol, ReleaseId, Selector, Spec, Transition, Verb, VersionText,
 };
-use tidegate_planning::reach;
-use tidegate_planning::release::{Target, plan};
+use tidegate_planning::release::{Plan, Target, plan, version};
+use tidegate_planning::targeting::{self, Environment};
+use tidegate_planning::wait::Until;
+use tidegate_planning::{graph, reach};
 
 use self::policy::Choice;
+use super::hosted::full_files;
 use super::{apply, deltas, rollout, upload};
 use crate::cli::Output;
 use crate::cli::release::{Release, ReleaseCreate};
@@ -22,7 +28,7 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
 use crate::output::{note, print_text};
-use crate::{confirm, flags, lookup, names};
+use crate::{confirm, flags, lookup, names, time};
 
 /// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
@@ -40,80 +46,216 @@ pub enum Caller {
     Deploy,
 }
 
-/// A new release.
+/// A release that was created, or already existed.
 pub struct Created {
     /// Its ID.
     pub release: ReleaseId,
-    /// The stages of its policy.
-    pub stages: Vec<Stage>,
+    /// When the rollout has finished for the targets.
+    pub until: Until,
+    /// The targets within its cohort.
+    pub selector: Selector,
 }
 
-/// Creates the release. A failure changes no object, but an uploaded file is retained for a day.
+/// What the flags ask for, and the state that it meets.
+struct Request<'a> {
+    arguments: &'a ReleaseCreate,
+    caller: Caller,
+    catalog: Catalog,
+    config_version: u64,
+    /// The cohort that gets the release.
+    environment: Environment,
+    /// The cohort that the targets are in now, and their selector there. They differ if that of the release is new.
+    source: (CohortId, Selector),
+    version: VersionText,
+    artifact: &'a Artifact,
+    file: Option<&'a LocalFile>,
+}
+
+/// Creates the release, unless it exists with the same file. A failure changes no object, but an uploaded file is retained for a day.
 pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Created> {
-    let new_product = match caller {
-        Caller::Deploy => NewProduct::IfMissing,
-        Caller::ReleaseCreate if arguments.new_product => NewProduct::Only,
-        Caller::ReleaseCreate => NewProduct::Never,
-    };
-    let target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
+    let new_product = if caller == Caller::Deploy || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
+    let find_target = || target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product);
+    let mut target = find_target().await?;
     let (artifact, file) = artifact(arguments, &target.protocols)?;
-    let choice = policy::choose(client, &target, arguments, caller).await?;
+    let selector = targets::selector(&arguments.targets, &target.product)?;
     let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;
-    let mut plan = plan(&target, &arguments.number, vec![artifact], choice.own(), id)?;
-    let release = plan.release.clone();
-    let stages = choice.stages();
-    if arguments.dry_run {
-        client.batch(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(|error| refused(error, &release))?;
-        if let Choice::Inherited(policy) = &choice {
-            plan.documents.push(Document { spec: Spec::Policy(policy.of(release.clone())), expected_version: None });
+    let mut may_retry = true;
+    loop {
+        let (catalog, config_version) = lookup::catalog(client, &target.product).await?;
+        let version = version(target.scheme, &arguments.number)?;
+        let is_routed = caller == Caller::Deploy && arguments.cohort.is_none();
+        let own = is_routed.then(|| targeting::environment(&catalog, &target, &selector, &version, time::now())).flatten();
+        let environment =
+            own.unwrap_or_else(|| Environment { target: target.clone(), selector: selector.clone(), new_objects: Vec::new() });
+        let source = if environment.new_objects.is_empty() {
+            (environment.target.cohort.clone(), environment.selector.clone())
+        } else {
+            (target.cohort.clone(), selector.clone())
+        };
+        let release = id.clone().map_or_else(|| environment.target.release_id(&version), Ok)?;
+        let request = Request {
+            arguments,
+            caller,
+            catalog,
+            config_version,
+            environment,
+            source,
+            version,
+            artifact: &artifact,
+            file: file.as_ref(),
+        };
+        let result = match request.catalog.releases().get(&release) {
+            Some(stored) => existing::resume(client, output, &request, &stored.body).await,
+            None => create_new(client, output, &request, release).await,
+        };
+        match result? {
+            Attempt::Done(created) => return Ok(created),
+            Attempt::Overtaken(failure) if !may_retry => return Err(failure),
+            Attempt::Overtaken(_) => (target, may_retry) = (find_target().await?, false),
         }
-        let manifests: Vec<_> = plan.documents.iter().map(manifest_print::document).collect();
-        print_text(&manifest_print::to_yaml(&manifests));
-        note(match file {
+    }
+}
+
+/// The result of planning against one state.
+enum Attempt {
+    Done(Created),
+    /// A concurrent command has written the release or its policy.
+    Overtaken(Failure),
+}
+
+async fn create_new(client: &Client, output: Output, request: &Request<'_>, release: ReleaseId) -> Outcome<Attempt> {
+    let Request { arguments, environment: Environment { target, selector, .. }, .. } = request;
+    if arguments.new_product && !target.is_new {
+        return Err(Failure::Refused(format!("ALREADY_EXISTS: product {} already exists; omit --new-product", target.product)));
+    }
+    let options = order::Options {
+        is_publishing: arguments.publish,
+        supersede: arguments.supersede,
+        insert: arguments.insert.insert_unphased,
+    };
+    let next = order::successor(&request.catalog, target, &request.version, options)?;
+    let choice = if next.is_some() { Choice::Implicit } else { policy::choose(client, request).await? };
+    let mut plan = plan_documents(request, release.clone(), &choice, next.as_ref())?;
+    let created = Created { release: release.clone(), until: Until::Finished, selector: selector.clone() };
+    targets::announce(client, request).await;
+    let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: next.is_some() };
+    let publish = arguments.publish.then(|| Command::Transition(Transition::new(release.clone(), verb)));
+    if arguments.dry_run {
+        client.batch(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(flags::with_flag_names)?;
+        if let Choice::Inherited(policy) = &choice {
+            plan.documents.push(Document { spec: Spec::Policy(policy.of(release)), expected_version: None });
+        }
+        print_manifests(&plan.documents);
+        note(match request.file {
             Some(_) => {
                 "nothing was changed or uploaded; run this command without --dry-run to upload the file and create the release"
             }
             None => "nothing was changed; `tidegate apply -f` accepts this manifest",
         });
-        return Ok(Created { release, stages });
+        return Ok(Attempt::Done(created));
     }
-    if let Some(file) = file {
-        upload::upload(client, &file).await?;
-        for document in &mut plan.documents {
-            if let Spec::Bundle(bundle) = &mut document.spec {
-                deltas::add(client, bundle, &file, arguments.deltas.count).await?;
-            }
+    if let Some(latest) = graph::constrained_latest(&request.catalog, target, time::now()) {
+        order::require_supersede(latest, options, next.is_some())?;
+    }
+    for document in &mut plan.documents {
+        if let Spec::Bundle(bundle) = &mut document.spec {
+            request.upload(client, bundle).await?;
         }
     }
-    let mut commands = vec![plan.create_command()];
-    if arguments.publish {
-        if !arguments.yes.yes && stages.first().is_some_and(reach::admits_all_at_once) {
-            confirm::ask(&format!("{release} will be offered to all devices in cohort {} at once. Continue?", target.cohort))?;
-        }
-        let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: false };
-        commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason: None, verb }));
+    if arguments.publish && next.is_none() {
+        request.confirm(&release, &choice.policy())?;
     }
-    let id = request_id(client, &arguments.request)?;
-    let written = client.batch(&commands, &id, Run::Commit).await.map_err(|error| refused(error, &release))?;
-    apply::report(output, &written, false);
-    if arguments.publish {
-        note(rollout::reach_summary(client, &release).await);
-        rollout::ramp::warn_without_evidence(client, &release).await;
-        note(format!("watch it: tidegate rollout watch {release}"));
-    } else {
-        note(format!("created a draft; to publish it: tidegate rollout publish {release}"));
-    }
-    Ok(Created { release, stages })
+    let commands: Vec<Command> = [plan.create_command()].into_iter().chain(publish).collect();
+    commit(client, output, request, &commands, created).await
 }
 
-/// Adds a hint if the release already exists.
-fn refused(error: Error, release: &ReleaseId) -> Failure {
-    let exists = error.code() == "ALREADY_EXISTS";
-    let failure = Failure::from(flags::with_flag_names(error));
-    if !exists {
-        return failure;
+fn plan_documents(request: &Request<'_>, release: ReleaseId, choice: &Choice, next: Option<&ReleaseId>) -> Outcome<Plan> {
+    let Environment { target, new_objects, .. } = &request.environment;
+    let mut plan = plan(target, &request.arguments.number, vec![request.artifact.clone()], choice.own(), Some(release))?;
+    for document in &mut plan.documents {
+        match (&mut document.spec, next) {
+            // Cohorts share a bundle, whatever the file is called this time.
+            (Spec::Bundle(bundle), _) => {
+                if let Some(stored) = request.catalog.bundles().get(&bundle.id) {
+                    request.require_same_file(&stored.body)?;
+                    bundle.clone_from(&stored.body);
+                }
+            }
+            (Spec::Release(spec), Some(next)) => graph::insert_before(&request.catalog, next, spec),
+            _ => {} // The other documents are final.
+        }
     }
-    Failure::Refused(format!("{failure}\n  nothing was changed; see the existing release: tidegate rollout status {release}"))
+    plan.documents.splice(0..0, new_objects.iter().map(|spec| Document { spec: spec.clone(), expected_version: None }));
+    Ok(plan)
+}
+
+impl Request<'_> {
+    /// Fails unless an existing bundle has the requested file and can still be offered.
+    fn require_same_file(&self, bundle: &Bundle) -> Outcome {
+        let Artifact { sha256, size, url, .. } = self.artifact;
+        let problem = match full_files(bundle).find(|own| own.sha256 == *sha256 && own.size == *size) {
+            _ if bundle.product != self.environment.target.product => format!("belongs to product {}", bundle.product),
+            None => "has other content".to_owned(),
+            Some(own) if own.url != *url => "has another URL".to_owned(),
+            Some(_) if bundle.state == BundleState::Recalled => "was recalled".to_owned(),
+            Some(_) => return Ok(()),
+        };
+        Err(Failure::Refused(format!(
+            "ALREADY_EXISTS: bundle {} already exists and {problem}; nothing was changed. Use a new version",
+            bundle.id
+        )))
+    }
+
+    /// Uploads the file, or repairs it, and adds its deltas to a new bundle.
+    async fn upload(&self, client: &Client, bundle: &mut Bundle) -> Outcome {
+        let Some(file) = self.file else { return Ok(()) };
+        upload::upload(client, file).await?;
+        deltas::add(client, bundle, file, self.arguments.deltas.count).await
+    }
+
+    /// Prompts if these stages admit all devices at once.
+    fn confirm(&self, release: &ReleaseId, policy: &DefaultPolicy) -> Outcome {
+        if self.arguments.yes.yes || !policy.stages.first().is_some_and(reach::admits_all_at_once) {
+            return Ok(());
+        }
+        confirm::ask(&format!(
+            "{release} will be offered to all devices in cohort {} at once. Continue?",
+            self.environment.target.cohort
+        ))
+    }
+}
+
+async fn commit(
+    client: &Client,
+    output: Output,
+    request: &Request<'_>,
+    commands: &[Command],
+    created: Created,
+) -> Outcome<Attempt> {
+    let (arguments, release) = (request.arguments, &created.release);
+    let written = match client.batch(commands, &request_id(client, &arguments.request)?, Run::Commit).await {
+        Err(error) if is_overtaken(&error) && arguments.request.request_id.is_none() => {
+            return Ok(Attempt::Overtaken(error.into()));
+        }
+        written => written.map_err(flags::with_flag_names)?,
+    };
+    apply::report(output, &written, false);
+    if arguments.publish {
+        note(rollout::reach_summary(client, release).await);
+        rollout::ramp::warn_without_evidence(client, release).await;
+        note(format!("watch it: tidegate rollout watch {release}"));
+    } else if request.catalog.releases().get(release).is_none() {
+        note(format!("created a draft; to publish it: tidegate rollout publish {release}"));
+    }
+    Ok(Attempt::Done(created))
+}
+
+fn is_overtaken(error: &Error) -> bool {
+    matches!(error.code(), "ALREADY_EXISTS" | "CONFLICT")
+}
+
+fn print_manifests(documents: &[Document]) {
+    print_text(&manifest_print::to_yaml(&documents.iter().map(manifest_print::document).collect::<Vec<_>>()));
 }
 
 /// Whether the product may be new.
@@ -123,8 +265,6 @@ pub enum NewProduct {
     Never,
     /// It is created if necessary.
     IfMissing,
-    /// It must not exist.
-    Only,
 }
 
 /// Resolves `--product` and `--cohort`.
@@ -134,9 +274,6 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
     let mut target = match (lookup::find(client, &ObjectRef::Product(id.clone())).await?, new_product) {
         (None, NewProduct::Never) => return Err(no_product(client, &id).await),
         (None, _) => Target::new_product(id, cohort),
-        (Some(_), NewProduct::Only) => {
-            return Err(Failure::Refused(format!("ALREADY_EXISTS: product {id} already exists; omit --new-product")));
-        }
         (Some(product), _) => Target::existing(&product.body, cohort)
             .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };

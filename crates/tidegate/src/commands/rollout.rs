@@ -9,10 +9,10 @@ pub mod wait;
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Error, Moved, RolloutStatus};
+use tidegate_client::{Client, Consistency, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    CohortId, DeviceKey, ObjectKind, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
+    BundleState, CohortId, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
     Transition, Verb,
 };
 use tidegate_planning::reach::{self, Reach};
@@ -22,6 +22,7 @@ use self::list::list;
 use self::status::{status, watch};
 use self::wait::wait;
 use super::outcomes::outcomes;
+use super::release::order;
 use super::replay::replay;
 use crate::cli::{self, Output, Rollout, TransitionArgs};
 use crate::connect::request_id;
@@ -52,10 +53,52 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
     let (on, verb) = verb(command)?;
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
+    if let Rollout::Publish { supersede, insert_unphased, .. } = command
+        && let Some(placement) = order::place_draft(client, &transition.release, *supersede, *insert_unphased).await?
+    {
+        client.batch(&[placement], &client.request_id(), Run::Commit).await?;
+    }
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;
     }
-    execute(client, output, &transition, &on.request).await
+    let done = states_if_needed(command);
+    match execute(client, output, &transition, &on.request).await {
+        Err(Failure::Refused(message)) if !done.is_empty() && message.starts_with("ILLEGAL_TRANSITION") => {
+            let (release, moved) = current(client, &transition.release).await?;
+            if !done.contains(&release.rollout.state) {
+                return Err(Failure::Refused(message));
+            }
+            report_unchanged(output, &release, &moved);
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// The states in which a command with `--if-needed` has nothing to do. A repeated `publish` does not resume a paused rollout.
+fn states_if_needed(command: &Rollout) -> &'static [RolloutState] {
+    use RolloutState::{Active, Completed, Paused, RolledBack};
+    match command {
+        Rollout::Publish { repeat, .. } if repeat.if_needed => &[Active, Paused, Completed],
+        Rollout::Pause { repeat, .. } if repeat.if_needed => &[Paused, RolledBack],
+        Rollout::Resume { repeat, .. } if repeat.if_needed => &[Active, Completed],
+        Rollout::Complete { repeat, .. } if repeat.if_needed => &[Completed],
+        _ => &[], // No other command has the flag.
+    }
+}
+
+/// A release, and the result of a transition that leaves it as it is.
+async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Moved)> {
+    let read = client.get(&ObjectRef::Release(release.clone()), Consistency::Linearizable).await?;
+    let stored = lookup::downcast::<Release>(&read.value)?;
+    let written = Written { config_version: read.config_version, objects: Vec::new(), warnings: Vec::new() };
+    Ok((stored.body.clone(), Moved { version: stored.version, state: Some(stored.body.rollout.state), written }))
+}
+
+fn report_unchanged(output: Output, release: &Release, moved: &Moved) {
+    report(output, &release.id, moved, None);
+    note(format!("nothing was changed: {} is {}", release.id, release.rollout.state.as_str()));
+    release.rollout.revert_to.iter().for_each(|to| note(format!("devices that run it are offered {to}")));
 }
 
 async fn execute(client: &Client, output: Output, transition: &Transition, request: &cli::RequestId) -> Outcome {
@@ -81,18 +124,33 @@ async fn execute(client: &Client, output: Output, transition: &Transition, reque
     Ok(())
 }
 
-/// Withdraws a release and optionally reverts its devices to the previous one.
+/// Withdraws a release and optionally reverts its devices to the previous one. Repeating it keeps the options of the withdrawal.
 async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool) -> Outcome {
-    let release = id(&on.release)?;
-    let revert_to = if revert { Some(revert_target(client, &release).await?) } else { None };
-    let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false };
-    let transition = Transition { release, expected_version: on.expected_version, reason: on.reason.clone(), verb };
+    let (release, moved) = current(client, &id(&on.release)?).await?;
+    let rollout = &release.rollout;
+    let is_reverted = rollout.revert_to.is_some() && rollout.revert_share == Ppm::EVERYBODY;
+    let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
+    if rollout.state == RolloutState::RolledBack && (!revert || is_reverted) && is_expected {
+        report_unchanged(output, &release, &moved);
+        return Ok(());
+    }
+    let revert_to = match &rollout.revert_to {
+        None if revert => Some(revert_target(client, &release).await?),
+        stored => stored.clone(),
+    };
+    let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
+    let transition = Transition { release: release.id, expected_version: on.expected_version, reason: on.reason.clone(), verb };
     execute(client, output, &transition, &on.request).await
 }
 
-async fn revert_target(client: &Client, release: &ReleaseId) -> Outcome<ReleaseId> {
-    let Release { product, .. } = lookup::get(client, &ObjectRef::Release(release.clone())).await?;
-    let releases = lookup::list(client, ObjectKind::Release, Some(&product)).await?;
+async fn revert_target(client: &Client, Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
+    let (catalog, _) = lookup::catalog(client, product).await?;
+    let is_recalled = |release: &Release| {
+        catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
+    };
+    let releases = catalog.releases().values().map(|stored| &stored.body);
+    let releases: Vec<Release> =
+        releases.map(|release| Release { disabled: release.disabled || is_recalled(release), ..release.clone() }).collect();
     graph::revert_target(&releases, release).cloned().ok_or_else(|| {
         Failure::Refused(format!(
             "NOT_FOUND: no release before {release} can still be offered; nothing was changed. Omit --revert to only withdraw it"
@@ -163,7 +221,7 @@ fn verb(command: &Rollout) -> Outcome<(&TransitionArgs, Verb)> {
         Rollout::Publish { on, supersede, insert_unphased, .. } => {
             (on, Verb::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
         }
-        Rollout::Pause(on) => (on, Verb::Pause),
+        Rollout::Pause { on, .. } => (on, Verb::Pause),
         Rollout::Resume { on, acknowledge, .. } => (on, Verb::Resume { acknowledge: *acknowledge }),
         Rollout::Withdraw { on, revert_to, revert_percent, open_barrier } => {
             let revert_to = revert_to.as_deref().map(|id| release_at("--revert-to", id)).transpose()?;

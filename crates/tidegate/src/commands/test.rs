@@ -1,14 +1,14 @@
 //! `test`: finds rollout tests, runs them in parallel with `tidegate-scenario`, and reports the results.
 mod junit;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
 use tidegate_manifest::print::Value;
-use tidegate_manifest::{ManifestError, Source, tree};
+use tidegate_manifest::{ManifestError, Source};
 use tidegate_planning::plural;
 use tidegate_scenario::{Report, load_with_files, run};
 
@@ -17,8 +17,6 @@ use crate::exit::{Failure, Outcome};
 use crate::files;
 use crate::output::{map, note};
 
-/// Deeper directory nesting is an error.
-const DEPTH_MAX: usize = 16;
 /// More test files are an error.
 const FILES_MAX: usize = 100_000;
 const THREADS_MAX: usize = 16;
@@ -99,7 +97,7 @@ fn collect(path: &Path, sources: &mut Vec<Source>, skipped: &mut usize) -> Outco
         return Ok(());
     }
     let before = sources.len() + *skipped;
-    for file in walk(path, 0)? {
+    for file in files::walk(path, &|_| true)? {
         let source = files::read(&file)?;
         if is_manifest(&source) {
             *skipped += 1;
@@ -113,32 +111,9 @@ fn collect(path: &Path, sources: &mut Vec<Source>, skipped: &mut usize) -> Outco
     if sources.len() + *skipped == before { Err(files::no_files_error(path, &files::entries(path)?)) } else { Ok(()) }
 }
 
-fn walk(directory: &Path, depth: usize) -> Outcome<Vec<PathBuf>> {
-    if depth > DEPTH_MAX {
-        return Err(Failure::usage(format!("{}: nested more than {DEPTH_MAX} directories deep", directory.display())));
-    }
-    let (mut found, mut others) = (Vec::new(), Vec::new());
-    for path in files::entries(directory)? {
-        if path.is_dir() {
-            found.extend(walk(&path, depth + 1)?);
-        } else if files::is_yaml_or_json(&path) {
-            found.push(path);
-        } else {
-            others.push(path);
-        }
-    }
-    files::warn_skipped(directory, &others);
-    Ok(found)
-}
-
 /// Whether the first document, or its first item, has a `kind` and no `steps`.
 fn is_manifest(source: &Source) -> bool {
-    let (documents, _) = tree::read(&source.name, &source.text, &mut tree::Budget::default());
-    let has_kind = |node: &tree::Node| node.get("kind").is_some() && node.get("steps").is_none();
-    documents.first().is_some_and(|node| match &node.data {
-        tree::Data::List(items) => items.first().is_some_and(has_kind),
-        tree::Data::Map(_) | tree::Data::Scalar(_) => has_kind(node),
-    })
+    files::first_item(source).is_some_and(|item| item.get("kind").is_some() && item.get("steps").is_none())
 }
 
 /// Runs the files in parallel and returns the results in input order.

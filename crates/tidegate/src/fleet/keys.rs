@@ -1,6 +1,8 @@
 //! Reads the device keys of a file: one key per line, or a device list as [`super::devices`] reads it.
 //!
-//! The keys are about to be erased, so a line that could mean something else is an error.
+//! The devices are about to be erased or updated, so a line that could mean something else is an error.
+
+use std::path::Path;
 
 use tidegate_eligibility::spelling::{self, trimmed};
 use tidegate_model::{DeviceKey, Invalid, ProductId};
@@ -11,9 +13,27 @@ use super::columns::{self, Column, ROWS_ABOVE_MAX, SEPARATORS};
 use super::devices::{Defaults, from_json};
 use super::rows::{LineError, Rows};
 use crate::exit::{Failure, Outcome};
+use crate::files;
+use crate::output::note;
 
 /// Common titles of a column of keys. As the first line of a file, they are more likely a header than a key.
-const TITLES: [&str; 9] = ["devices", "deviceid", "device_key", "key", "keys", "id", "name", "serial", "serial_number"];
+const TITLES: [&str; 15] = [
+    "host",
+    "hosts",
+    "hostname",
+    "hostnames",
+    "machine",
+    "machines",
+    "devices",
+    "deviceid",
+    "device_key",
+    "key",
+    "keys",
+    "id",
+    "name",
+    "serial",
+    "serial_number",
+];
 const ADD_HEADER: &str = "add a header row that names the key column `device`";
 
 /// The content of a file.
@@ -28,6 +48,16 @@ pub struct KeyList {
 /// A key as a person typed it, normalized like the key of an install event.
 pub fn typed(text: &str) -> Result<DeviceKey, Invalid> {
     DeviceKey::new(&spelling::plain(text))
+}
+
+/// Reads a file, or standard input for `-`.
+pub fn read(path: &Path, product: &ProductId) -> Outcome<Vec<DeviceKey>> {
+    let source = files::read(path)?;
+    let list = parse(&source.name, &source.text, product)?;
+    for line in list.title_lines {
+        note(format!("warning: {}:{line}: skipped a row above the header", source.name));
+    }
+    Ok(list.keys)
 }
 
 /// Parses the decoded text of the file `name`. Fails if it has no key, or names another product.

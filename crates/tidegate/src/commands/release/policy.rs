@@ -1,20 +1,17 @@
 //! Chooses the policy of a new release: `--stages` or `--time-based`, else the cohort's default policy, else the built-in one.
 
-use tidegate_client::{Client, Consistency, DeviceFilter};
+use tidegate_client::Client;
 use tidegate_machine::settings::ADAPTIVE_GATES;
-use tidegate_model::{Cohort, DefaultPolicy, ObjectRef, Selector, Stage};
+use tidegate_model::{DefaultPolicy, Selector, Stage};
 use tidegate_planning::release::Target;
 use tidegate_planning::staging::{self, DEFAULT_BAKE, FIXED_SAMPLE, Staging};
 use tidegate_planning::time_based;
 
-use super::{Caller, cluster_version};
+use super::{Caller, Request, cluster_version, targets};
 use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{flags, lookup, time};
-
-/// Enough devices to give a 1% stage its full sample.
-const COUNTED_DEVICES_MAX: usize = 10_000;
 
 /// The policy of a new release.
 pub enum Choice {
@@ -35,22 +32,24 @@ impl Choice {
         }
     }
 
-    /// The stages that will apply.
-    pub fn stages(&self) -> Vec<Stage> {
+    /// The policy that will apply.
+    pub fn policy(&self) -> DefaultPolicy {
         match self {
-            Self::Implicit => vec![Stage::everybody()],
-            Self::Inherited(policy) | Self::Own(policy) => policy.stages.clone(),
+            Self::Implicit => staging::template(vec![Stage::everybody()], false),
+            Self::Inherited(policy) | Self::Own(policy) => policy.clone(),
         }
     }
 }
 
 /// Chooses the policy, and reports whatever it overrides.
-pub async fn choose(client: &Client, target: &Target, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Choice> {
-    let staging = parse(arguments, caller)?;
-    let cohort = lookup::find::<Cohort>(client, &ObjectRef::Cohort(target.product.clone(), target.cohort.clone())).await?;
+pub(super) async fn choose(client: &Client, request: &Request<'_>) -> Outcome<Choice> {
+    let (arguments, caller, target, (source, targets)) =
+        (request.arguments, request.caller, &request.environment.target, &request.source);
+    let staging = parse(arguments, caller, request.environment.selector.clone())?;
+    let cohort = request.catalog.cohorts().get(&(target.product.clone(), source.clone()));
     let default = cohort.and_then(|cohort| cohort.body.default_policy.clone());
     let stage_flag = if arguments.time_based { Some("--time-based") } else { arguments.stages.as_ref().map(|_| "--stages") };
-    if caller == Caller::ReleaseCreate && stage_flag.is_none() && arguments.bake.is_none() && arguments.to.is_empty() {
+    if caller == Caller::ReleaseCreate && stage_flag.is_none() && arguments.bake.is_none() && staging.selector.is_everybody() {
         return Ok(default.map_or(Choice::Implicit, Choice::Inherited));
     }
     match (default, stage_flag) {
@@ -63,14 +62,14 @@ pub async fn choose(client: &Client, target: &Target, arguments: &ReleaseCreate,
     } else if cluster_version(client).await? < ADAPTIVE_GATES {
         fixed(client, target, &staging, caller).await?
     } else if staging.derives_sample() {
-        staging.adaptive(count_targeted(client, target, &staging.selector).await?)
+        staging.adaptive(targets::matching(client, &target.product, source, targets).await?.devices.len() as u64)
     } else {
         staging.adaptive(0)
     };
     Ok(Choice::Own(policy))
 }
 
-fn parse(arguments: &ReleaseCreate, caller: Caller) -> Outcome<Staging> {
+fn parse(arguments: &ReleaseCreate, caller: Caller, selector: Selector) -> Outcome<Staging> {
     let bake = arguments.bake.as_deref().map(|bake| time::duration("--bake", bake)).transpose()?;
     let percent = |text: &str| flags::percent("--max-failure-percent", text.trim_end_matches(['%', ' ']));
     Ok(Staging {
@@ -78,7 +77,7 @@ fn parse(arguments: &ReleaseCreate, caller: Caller) -> Outcome<Staging> {
         is_manual: bake.is_none() && caller == Caller::ReleaseCreate,
         max_failure_share: arguments.max_failure_percent.as_deref().map(percent).transpose()?,
         min_sample: arguments.min_sample,
-        selector: staging::parse_selector(&arguments.to).map_err(Failure::flag("--to"))?,
+        selector,
         stages: arguments.stages.as_deref().map(staging::parse_stages).transpose().map_err(Failure::flag("--stages"))?,
     })
 }
@@ -113,14 +112,4 @@ async fn fixed(client: &Client, target: &Target, staging: &Staging, caller: Call
     }
     let counts = lookup::installed_versions(client, &target.product).await?;
     Ok(staging.fixed(staging::default_min_sample(counts.iter().map(|count| count.devices).sum())))
-}
-
-/// A lower bound of the known devices that the release targets.
-async fn count_targeted(client: &Client, target: &Target, selector: &Selector) -> Outcome<u64> {
-    // A filter takes one value per key.
-    let pairs = selector.attributes.iter().filter_map(|(key, values)| Some((key.clone(), values.first()?.clone())));
-    let attributes = pairs.chain([("cohort".to_owned(), target.cohort.to_string())]).collect();
-    let filter = DeviceFilter { attributes, ..DeviceFilter::default() };
-    let devices = client.known_devices(&target.product, &filter, COUNTED_DEVICES_MAX, Consistency::Linearizable).await;
-    Ok(lookup::optional(devices)?.map_or(0, |devices| devices.len() as u64))
 }

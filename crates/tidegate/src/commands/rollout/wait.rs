@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Error, RolloutStatus};
-use tidegate_model::{Release, ReleaseId, RolloutState};
+use tidegate_manifest::print::Value;
+use tidegate_model::{Release, ReleaseId};
 use tidegate_planning::wait::{Progress, Until};
 use tidegate_planning::{RolloutView, plural};
 use tokio::time::Instant;
@@ -12,21 +13,34 @@ use super::held;
 use super::narrator::{Narrator, Observation};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, text};
+use crate::output::{note, number, print, text};
 use crate::time;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Polls until the condition holds. Fails if the rollout is paused or withdrawn, or on timeout.
 pub async fn wait(client: &Client, output: Output, release: &ReleaseId, until: &str, timeout: Option<&str>) -> Outcome {
-    wait_until(client, output, release, &parse_until(until)?, timeout).await
+    report(output, &wait_until(client, release, &parse_until(until)?, parse_timeout(timeout)?).await?, None);
+    Ok(())
+}
+
+/// A rollout that has met a condition.
+pub struct Reached {
+    /// Its release.
+    pub release: Release,
+    /// Name of its current stage.
+    stage: String,
+}
+
+/// Parses `--for`.
+pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
+    Ok(text.map(|text| time::duration("--for", text)).transpose()?.map(Duration::from))
 }
 
 /// Like [`wait`], with a parsed condition. A held rollout may continue, so it does not end the wait.
-pub async fn wait_until(client: &Client, output: Output, release: &ReleaseId, until: &Until, timeout: Option<&str>) -> Outcome {
-    let timeout = timeout.map(|text| time::duration("--for", text)).transpose()?;
+pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, timeout: Option<Duration>) -> Outcome<Reached> {
     let started = Instant::now();
-    let deadline = timeout.map(|span| started + Duration::from_millis(span.as_millis()));
+    let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
     let mut narrator = Narrator::default();
     loop {
         let now = match client.rollout_status(release, Consistency::Linearizable).await {
@@ -35,12 +49,7 @@ pub async fn wait_until(client: &Client, output: Output, release: &ReleaseId, un
                 let rollout = &view.release.rollout;
                 let stopped = |state| Err(Failure::Refused(format!("{release} {state}{}", reason(&rollout.reason))));
                 match until.progress(&view).map_err(Failure::flag("--until"))? {
-                    Progress::Reached => {
-                        if *until == Until::Finished && rollout.state == RolloutState::Active {
-                            note(format!("{release} does not complete automatically; see `tidegate rollout status {release}`"));
-                        }
-                        return report(output, view.release, &status.stage);
-                    }
+                    Progress::Reached => return Ok(Reached { release: view.release.clone(), stage: status.stage.clone() }),
                     Progress::Paused => {
                         status
                             .progress
@@ -80,6 +89,10 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
     );
     if index + 1 < policy.stages.len() && stage.is_some_and(|stage| stage.automatic_gate().is_none()) {
         state.push_str(&format!("; to open the next stage: tidegate rollout advance {}", view.release.id));
+    } else if stage.and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.manual)
+        && view.release.rollout.passed.len() <= index
+    {
+        state.push_str(&format!("; to pass the stage: tidegate rollout advance {}", view.release.id));
     }
     let counts = status.progress.as_ref().filter(|progress| progress.known > 0).map(|progress| {
         let counts = progress.counts.unwrap_or_default();
@@ -106,15 +119,16 @@ fn reason(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
-fn report(output: Output, release: &Release, stage: &str) -> Outcome {
-    let value = map([
+/// Prints the state of the rollout, and in JSON and YAML one more field.
+pub fn report(output: Output, Reached { release, stage }: &Reached, more: Option<(&str, Value)>) {
+    let fields = [
         ("release", text(release.id.as_str())),
         ("state", text(release.rollout.state.as_str())),
         ("stage", text(stage)),
         ("stage_number", number(u64::from(release.rollout.stage_index) + 1)),
-    ]);
+    ];
+    let value = Value::Map(fields.into_iter().chain(more).map(|(name, value)| (name.to_owned(), value)).collect());
     print(output, &value, &[("release", "release"), ("state", "state"), ("stage", "stage")]);
-    Ok(())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Lifecycle transitions and the status of a rollout.
 
 use tidegate_machine::lifecycle;
-use tidegate_model::{Command, Object, ObjectRef, Policy, Ppm, ReleaseId, RolloutState, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ObjectRef, Policy, Ppm, ReleaseId, RolloutState, Span, Timestamp, Transition, Verb};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{Published, RequestError, Result, codec};
@@ -46,7 +46,9 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let release = id("release", &request.release, ReleaseId::new)?;
         let published = node.replica.read(request.consistency).await?;
+        // The decision time can trail the leader's clock slightly. A stage that has just opened must not look scheduled.
         let now = node.replica.decision_time();
+        let now = published.state.log_time().clamp(now, now.plus(Span::from_secs(1)));
         let mut status = status(&published, &release, now)?;
         status.progress = node.events.progress(&release).await;
         Ok(status)

@@ -10,6 +10,7 @@ pub mod commands;
 pub mod data_dir;
 pub mod download;
 mod error;
+mod flags;
 mod health;
 mod host;
 pub mod limits;
@@ -28,5 +29,6 @@ pub mod token;
 mod unpack;
 mod upstreams;
 
-pub use cli::{Arguments, Command, RunArguments, run};
+pub use cli::{Arguments, Command, run};
 pub use error::Error;
+pub use flags::RunArguments;

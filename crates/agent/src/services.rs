@@ -12,9 +12,9 @@ use tokio::sync::mpsc;
 use tracing::Instrument as _;
 
 use crate::agent::{self, AgentError, Control};
-use crate::cli::RunArguments;
 use crate::data_dir::DataDir;
 use crate::error::Error;
+use crate::flags::RunArguments;
 use crate::host::Host;
 use crate::settings::Settings;
 use crate::state::State;

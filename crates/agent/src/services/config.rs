@@ -7,8 +7,8 @@ use clap::{CommandFactory as _, Parser};
 use tidegate_platform::{Vfs, text};
 use toml::{Table, Value};
 
-use crate::cli::RunArguments;
 use crate::data_dir::DataDir;
+use crate::flags::RunArguments;
 use crate::limits::{SERVICE_FILE_BYTES_MAX, SERVICES_MAX};
 use crate::settings::Settings;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::release::{InsertUnphased, Targets};
+use super::release::{Deltas, InsertUnphased, Targets};
 use super::{RequestId, Yes};
 use crate::complete;
 
@@ -74,14 +74,6 @@ pub enum Bucket {
         #[arg(short = 'y', long)]
         yes: bool,
     },
-}
-
-/// Delta generation.
-#[derive(Clone, Copy, Debug, Args)]
-pub struct Deltas {
-    /// Generate deltas from the N most common installed versions
-    #[arg(long = "deltas", value_name = "N", default_value_t = 2)]
-    pub count: usize,
 }
 
 #[derive(Debug, Args)]

@@ -5,13 +5,20 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::{RequestId, Yes};
-use crate::cli::bundle::Deltas;
 use crate::complete;
 
 #[derive(Debug, Subcommand)]
 pub enum Release {
     /// Create the bundle, release and policy of a new version atomically
     Create(Box<ReleaseCreate>),
+}
+
+/// Delta generation.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Deltas {
+    /// Generate deltas from the N most common installed versions
+    #[arg(long = "deltas", value_name = "N", default_value_t = 2)]
+    pub count: usize,
 }
 
 /// The devices that a release is for.

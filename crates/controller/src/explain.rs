@@ -266,7 +266,8 @@ fn waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts:
         // The lines about the stage would promise progress.
         return vec![format!("capacity: {}", held.message)];
     } else if round.freezes.stop(view.release(), round.now) {
-        waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
+        let cause = round.freezes.unavailable(view.release()).unwrap_or("a freeze of its product or cohort");
+        waits.push(format!("{cause}: ramps and bakes are suspended"));
     }
     if let Some(Grace { until, .. }) = round.reports.grace(view) {
         waits.push(format!(

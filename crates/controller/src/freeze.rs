@@ -1,6 +1,7 @@
-//! Freezes of an entire product or cohort, which suspend its ramps and bakes.
+//! Freezes of an entire product or cohort, which suspend its ramps and bakes. A gated release that is disabled or recalled counts as
+//! frozen too: its gates would otherwise take the devices that cannot get it for absent, and pass.
 
-use tidegate_model::{Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
+use tidegate_model::{BundleState, Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
 
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -21,6 +22,7 @@ fn stops(hold: &Hold, release: &Release) -> bool {
 
 /// The freezes of a cluster.
 pub(crate) struct Freezes<'a> {
+    catalog: &'a Catalog,
     holds: Vec<&'a Hold>,
     log_time: Timestamp,
 }
@@ -29,12 +31,27 @@ impl<'a> Freezes<'a> {
     /// All freezes, in force or not. `log_time`: that of the last entry.
     pub(crate) fn of(catalog: &'a Catalog, log_time: Timestamp) -> Self {
         let holds = catalog.holds().values().map(|stored| &stored.body);
-        Self { holds: holds.filter(|hold| hold.kind == HoldKind::Freeze).collect(), log_time }
+        Self { catalog, holds: holds.filter(|hold| hold.kind == HoldKind::Freeze).collect(), log_time }
     }
 
     /// True if one is in force for the release.
     pub(crate) fn stop(&self, release: &Release, now: Timestamp) -> bool {
-        self.concerning(release).any(|hold| hold.is_in_force(now))
+        self.concerning(release).any(|hold| hold.is_in_force(now)) || self.unavailable(release).is_some()
+    }
+
+    /// Why no device can get a release that has gates.
+    pub(crate) fn unavailable(&self, release: &Release) -> Option<&'static str> {
+        let is_recalled =
+            || self.catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled);
+        let cause =
+            if release.disabled { Some("the release is disabled") } else { is_recalled().then_some("its bundle is recalled") };
+        let has_gate = || {
+            self.catalog
+                .policies()
+                .get(&release.id)
+                .is_some_and(|policy| policy.body.stages.iter().any(|stage| stage.gate.is_some()))
+        };
+        cause.filter(|_| has_gate())
     }
 
     /// The step that records the start or end of a freeze.
@@ -46,7 +63,12 @@ impl<'a> Freezes<'a> {
         let is_frozen = self.stop(release, now);
         match rollout.frozen_since {
             None if is_frozen => {
-                let began = self.concerning(release).filter(|hold| hold.is_in_force(now)).map(|hold| hold.from).min()?;
+                let began = self
+                    .concerning(release)
+                    .filter(|hold| hold.is_in_force(now))
+                    .map(|hold| hold.from)
+                    .min()
+                    .unwrap_or(self.log_time);
                 Some(StepAction::Freeze { since: began.max(rollout.stage_opened_at?).max(self.log_time).min(now) })
             }
             Some(since) if !is_frozen => {

@@ -91,12 +91,12 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
         Some(Command::Status) if is_ambiguous => {
             let overview = Overview::read(&dir, platform.clock.wall_ms())?;
             let text = if is_json { overview.to_json() } else { overview.to_string() };
-            return Ok(writeln!(std::io::stdout().lock(), "{}", text.trim_end())?);
+            return print(&text);
         }
         Some(Command::Status) => {
             let status = Status::read(&dir, platform.clock.wall_ms())?;
             let text = if is_json { status.to_json() } else { status.to_string() };
-            return Ok(writeln!(std::io::stdout().lock(), "{}", text.trim_end())?);
+            return print(&text);
         }
         Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
         Some(Command::Confirm) => UserCommand::Confirm,
@@ -112,6 +112,14 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
     let is_running = crate::commands::submit(&dir, &user_command, platform.clock.wall_ms())?;
     let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };
     Ok(writeln!(std::io::stdout().lock(), "{when}")?)
+}
+
+/// A reader such as `head` may close the pipe early.
+fn print(text: &str) -> Result<(), Error> {
+    match writeln!(std::io::stdout().lock(), "{}", text.trim_end()) {
+        Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Ok(()),
+        written => Ok(written?),
+    }
 }
 
 async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform) -> Result<(), Error> {

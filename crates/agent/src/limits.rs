@@ -90,6 +90,9 @@ pub const PROBE_RETRY_MS_MIN: i64 = 100;
 /// Longest such delay.
 pub const PROBE_RETRY_MS_MAX: i64 = 10_000;
 
+/// How long a new version runs beside the old one before it is probed.
+pub const BESIDE_OVERLAP_MS: i64 = 5_000;
+
 /// Intervals for which probes must fail before a healthy version counts as unhealthy: three probes, or one that times out.
 pub const UNHEALTHY_INTERVALS: i64 = 2;
 

@@ -4,6 +4,7 @@ mod config;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
@@ -16,8 +17,9 @@ use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::flags::RunArguments;
 use crate::host::Host;
+use crate::process::{Owner, Scope, stop_orphans};
 use crate::settings::Settings;
-use crate::state::State;
+use crate::state::{Phase, State};
 use crate::unpack::allow_traversal;
 
 /// A service whose event loop runs.
@@ -47,6 +49,9 @@ pub async fn run(
         .with_batches();
     let load = |wanted: &BTreeMap<String, Settings>| config::load(&*platform.vfs, directory, &flags, &root, wanted);
     let (mut wanted, errors) = load(&BTreeMap::new());
+    for name in root.service_names().iter().filter(|name| !wanted.contains_key(*name)) {
+        stop_abandoned(name, &root, flags.grace).await;
+    }
     if wanted.is_empty() && !errors.is_empty() {
         return Err(Error::Usage(errors.join("\n")));
     }
@@ -89,6 +94,16 @@ pub async fn run(
         }
     }
     Ok(())
+}
+
+/// Stops a service that a killed agent has left running, and whose file is now invalid or gone.
+async fn stop_abandoned(name: &str, root: &DataDir, grace: Duration) {
+    let Ok(Some(state)) = root.service(name).read_state() else { return };
+    let is_on_trial = state.update.is_some_and(|update| matches!(update.phase, Phase::Trying { .. }));
+    let was_running = is_on_trial || state.installed.is_some_and(|installed| installed.run.is_up);
+    if was_running && stop_orphans(&Owner::new(&state.id), Scope::Service, grace).await > 0 {
+        tracing::warn!(service = name, "stopped an orphaned service that has no valid file");
+    }
 }
 
 fn report(wanted: &BTreeMap<String, Settings>, errors: &[String]) {

@@ -5,7 +5,7 @@
 //! restarts the service too.
 
 use super::{Exit, ExitStatus, Machine, Mode};
-use crate::limits::{PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS};
+use crate::limits::{BESIDE_OVERLAP_MS, PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS};
 use crate::messages::Target;
 use crate::state::Phase;
 
@@ -84,6 +84,8 @@ impl Machine {
             let began_ms = if self.is_service() { probe.since_ms } else { now };
             let due_ms = match self.rules.alive_ms {
                 Some(alive_ms) => (is_update && self.is_service()).then_some(began_ms + alive_ms),
+                // The old version would respond before the new one even listens.
+                None if probe.is_beside_old => Some(began_ms + (self.rules.health_within_ms / 2).min(BESIDE_OVERLAP_MS)),
                 None => (is_update || self.rules.health_every_ms > 0).then_some(now),
             };
             let allowance_ms = began_ms + self.rules.health_within_ms;

@@ -103,7 +103,7 @@ async fn many_services_share_one_check_and_are_reloaded() {
         };
         ["a", "b", "c"].iter().for_each(|name| write(name, name));
         std::fs::write(services.join("broken.toml"), "run = ").unwrap();
-        let agent = device.spawn(&["--services", services.to_str().unwrap()]);
+        let mut agent = device.spawn(&["--services", services.to_str().unwrap()]);
         device.until("all run", |device| device.log().len() == 3).await;
         if has_batches {
             let is_batched = |device: &Device| device.upstream.recorded.lock().unwrap().requests.ends_with(&[3, 3]);
@@ -122,7 +122,12 @@ async fn many_services_share_one_check_and_are_reloaded() {
         let mut changes = device.log().split_off(3);
         changes.sort();
         assert_eq!(changes, ["end 1", "end 1", "start 1 changed"]);
+
+        // The next agent cannot run that service, and must not leave it orphaned.
+        agent.kill().await.unwrap();
+        let agent = device.spawn(&["--services", services.to_str().unwrap()]);
+        device.until("both orphans are stopped, and one is replaced", |device| device.log().len() == 9).await;
         terminate(agent).await;
-        assert_eq!(device.log().len(), 8);
+        assert_eq!(device.log().len(), 10);
     }
 }

@@ -54,6 +54,7 @@ fn the_allowance_counts_from_each_start_and_ends_with_a_probe() {
 #[test]
 fn the_old_version_cannot_pass_the_probe_for_the_new_one() {
     let mut device = trying(Mode::Service { is_beside: true });
+    assert_eq!(device.machine.probe_due_ms(), Some(device.now + 5_000), "the new one gets time to listen");
     device.passes_probe();
     assert_eq!((wanted(&device), device.runs(), device.machine.probe()), (vec!["r2".to_owned()], "r1", None));
     device.stops_surplus().pass(30_000).fails_probe();

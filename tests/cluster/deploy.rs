@@ -100,7 +100,7 @@ impl Site {
     }
 
     async fn report(&self, device: &str, kind: &str) {
-        let events = json!([{"event_id": device, "product": "app", "device": device, "release": "app-2.0.0", "kind": kind}]);
+        let events = json!([{"event_id": format!("{device}-{kind}"), "product": "app", "device": device, "release": "app-2.0.0", "kind": kind}]);
         wait::until("the event is accepted", TIMEOUT, || async {
             self.cluster.device(0).report(&events, TIMEOUT).await.ok()?.status.is_success().then_some(())
         })
@@ -290,4 +290,34 @@ async fn prune_keeps_the_holds_of_other_tokens_and_products() {
     site.run(&with_token("apply --prune db"), 2).await;
     assert_has(&site.run(&with_token("apply --prune app"), 0).await.0, &["deleted"]);
     site.run(&with_token("diff --exit-code --prune app"), 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_target_blocks_nothing_and_late_failures_fail_a_repeated_deploy() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let line = format!("{DEPLOY} --stages all=100 --bake 1s");
+    assert_has(
+        &site.run(&format!("{line} --to env=tset --no-wait"), 0).await.1,
+        &["matches 0 of 5 known devices", "no known device"],
+    );
+    assert_has(&site.run_with_devices(&line, 0, "succeeded").await.1, &["skipping stage all"]);
+    for device in ACTIVE {
+        site.report(device, "rolled_back_locally").await;
+    }
+    let file = site.cluster.folder.path().join("app.bin").display().to_string();
+    wait::until("the repeated deploy fails", TIMEOUT, || async {
+        let (code, _, err) = site.cluster.try_run(&["deploy", &file, "--product", "app", "--version", "2.0.0"]).await;
+        (code == Some(1) && err.contains("has passed its gates, but")).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recall_ends_the_wait() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("bundle recall app-2.0.0", 0).await;
+    assert_has(&site.run("rollout wait app-2.0.0", 1).await.1, &["its bundle was recalled"]);
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["its bundle is recalled"]);
 }

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use tidegate_machine::stages::is_unconstrained;
-use tidegate_model::{Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionText};
+use tidegate_model::{
+    BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionText,
+};
 
 use crate::release::Target;
 
@@ -11,6 +13,11 @@ use crate::release::Target;
 pub fn published<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Release> {
     let releases = catalog.releases().values().map(|stored| &stored.body);
     releases.filter(|release| release.linked && release.product == target.product && release.cohort == target.cohort).collect()
+}
+
+/// Whether the bundle of a release is recalled.
+pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
+    catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
 }
 
 /// The policy of a release, or the implicit one.
@@ -24,7 +31,7 @@ pub fn constrained_latest<'c>(catalog: &'c Catalog, target: &Target, now: Timest
     latest.filter(|latest| !is_unconstrained(latest, &policy(catalog, &latest.id), now))
 }
 
-/// The release with the lowest version above `version` that is neither withdrawn nor `superseded`. If `version` became the latest
+/// The release with the lowest version above `version` that is not withdrawn, recalled or `superseded`. If `version` became the latest
 /// release, devices would stop at it and never get that one.
 pub fn higher<'c>(
     catalog: &'c Catalog,
@@ -35,7 +42,9 @@ pub fn higher<'c>(
     let parse = |text: &VersionText| Version::parse(target.scheme, text.as_str()).ok();
     let version = parse(version)?;
     let is_live = |release: &&Release| {
-        release.rollout.state != RolloutState::RolledBack && superseded.is_none_or(|other| other.id != release.id)
+        release.rollout.state != RolloutState::RolledBack
+            && !is_recalled(catalog, release)
+            && superseded.is_none_or(|other| other.id != release.id)
     };
     let own_version =
         |release: &'c Release| release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());

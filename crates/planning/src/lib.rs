@@ -20,6 +20,7 @@ mod size;
 pub mod staging;
 pub mod targeting;
 pub mod time_based;
+pub mod verdict;
 mod view;
 pub mod wait;
 

@@ -156,6 +156,9 @@ pub fn parse_selector(texts: &[String]) -> Result<Selector, Invalid> {
                 Some((first, rest)) => {
                     format!("has a comma in a value: write {name}={first},{name}={rest} or {name}=\"{value}\"")
                 }
+                None if value.contains('|') && !is_quoted => {
+                    format!("has a | in a value: repeat the key, as in {name}=a,{name}=b")
+                }
                 None if value.is_empty() => format!("has no value for {name}"),
                 None => {
                     selector.attributes.entry(name).or_default().insert(value);

@@ -81,8 +81,10 @@ fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selec
     let mut passed = latest.rollout.passed.iter().zip(&policy.stages);
     let admits_all =
         passed.any(|(passed, stage)| stage.selector.covers(rule) && passed.exposure.is_everybody(None, Timestamp::default()));
-    let candidate =
-        |release: &Release| Release { disabled: release.disabled || (release.id == latest.id && !admits_all), ..release.clone() };
+    let candidate = |release: &Release| Release {
+        disabled: release.disabled || graph::is_recalled(catalog, release) || (release.id == latest.id && !admits_all),
+        ..release.clone()
+    };
     let releases: Vec<Release> = graph::published(catalog, target).into_iter().map(candidate).collect();
     graph::latest_offered(&releases, &target.cohort).cloned()
 }
@@ -179,6 +181,16 @@ mod tests {
         cluster.transition("web-prod-3.0.0", Verb::Pause);
         cluster.transition("web-test-3.0.0", Verb::Pause);
         assert_eq!(offers(&cluster), ["1.0.0", "2.0.0", "1.0.0"], "each cohort starts with what its devices were offered");
+    }
+
+    #[test]
+    fn a_new_cohort_does_not_start_with_a_recalled_release() {
+        let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+        cluster.apply("{kind: bundle, id: web-2.0.0, product: web, version: 2.0.0, recalled: true}");
+        deploy(&mut cluster, "3.0.0", "prod").unwrap();
+        deploy(&mut cluster, "4.0.0", "test").unwrap();
+        cluster.transition("web-test-4.0.0", Verb::Pause);
+        assert_eq!(offers(&cluster), ["1.0.0", "3.0.0", "1.0.0"]);
     }
 
     #[test]

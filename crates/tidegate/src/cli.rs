@@ -242,8 +242,8 @@ pub struct Export {
     /// Export the cohort's releases as a Sparkle appcast, as far as that format can express them
     #[arg(long, requires_all = ["product", "cohort"])]
     pub appcast: bool,
-    /// Product to export
-    #[arg(long, requires = "appcast")]
+    /// Export only this product
+    #[arg(long)]
     pub product: Option<String>,
     /// Cohort to export as the default channel
     #[arg(long, requires = "appcast")]

@@ -49,6 +49,9 @@ pub async fn diff(client: &Client, output: Output, arguments: &Diff) -> Outcome 
 /// Returns the number of objects that would change. A dry run decides which those are, so that defaults never show as drift.
 async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outcome<usize> {
     let manifests = Manifests::read(client, &arguments.files).await?;
+    if arguments.exit_code && manifests.documents.is_empty() {
+        return Err(Failure::usage("the manifests have no document, so there is nothing to compare"));
+    }
     let written = manifests.submit(client, &client.request_id(), Run::Dry).await?;
     let wanted =
         manifests.documents.iter().map(|document| Some(manifest_print::document(document))).chain(std::iter::repeat(None));

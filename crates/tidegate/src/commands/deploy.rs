@@ -1,9 +1,11 @@
 //! `deploy`: `release create --publish`, followed by a wait until the targets run the release.
 
+mod result;
+
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
 
-use super::release::{Caller, Created, create, targets};
+use super::release::{Caller, Created, create};
 use super::rollout::wait;
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
@@ -49,8 +51,12 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
             return Err(Failure::TimedOut(format!("interrupted, but the rollout of {release} continues; {next}")));
         }
     };
-    let absent = targets::report_absent(client, &reached.release, &selector).await;
-    let absent = absent.map_or(Value::Null, |keys| Value::List(keys.iter().map(text).collect()));
+    let summary = result::summarize(client, &reached, &selector).await;
+    let absent = summary.as_ref().map_or(Value::Null, |summary| Value::List(summary.absent.iter().map(text).collect()));
     wait::report(output, &reached, Some(("absent", absent)));
-    Ok(())
+    let Some(problem) = summary.and_then(|summary| summary.problem) else { return Ok(()) };
+    wait::note_failures(client, &release).await;
+    Err(Failure::Refused(format!(
+        "{release} has passed its gates, but {problem}\n  to take it back: tidegate rollout undo {release} --revert"
+    )))
 }

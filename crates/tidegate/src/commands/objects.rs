@@ -150,9 +150,13 @@ async fn deleted(client: &Client, kind: ObjectKind, id: &str, product: Option<&s
 
 /// Prints manifests that recreate everything in an empty cluster, or a cohort as a feed.
 pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outcome {
-    let objects = client.export(None, Consistency::Linearizable).await?.value;
-    if let (true, Some(product), Some(cohort)) = (arguments.appcast, &arguments.product, &arguments.cohort) {
-        let product = ProductId::new(product).map_err(Failure::flag("--product"))?;
+    let product = arguments.product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+    let objects = client.export(product.as_ref().filter(|_| !arguments.appcast), Consistency::Linearizable).await?.value;
+    if let Some(product) = product.as_ref().filter(|_| !arguments.appcast) {
+        // Fails if it does not exist.
+        client.get(&ObjectRef::Product(product.clone()), Consistency::Linearizable).await?;
+    }
+    if let (true, Some(product), Some(cohort)) = (arguments.appcast, product, &arguments.cohort) {
         let cohort = CohortId::new(cohort).map_err(Failure::flag("--cohort"))?;
         let now = time::now();
         let feed = appcast::export(&objects, &product, &cohort, arguments.channels, now);

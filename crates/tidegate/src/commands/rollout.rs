@@ -12,8 +12,7 @@ use std::time::Duration;
 use tidegate_client::{Client, Consistency, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    BundleState, CohortId, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
-    Transition, Verb,
+    CohortId, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _, Transition, Verb,
 };
 use tidegate_planning::reach::{self, Reach};
 use tidegate_planning::{RolloutView, graph};
@@ -145,9 +144,7 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
 
 async fn revert_target(client: &Client, Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
     let (catalog, _) = lookup::catalog(client, product).await?;
-    let is_recalled = |release: &Release| {
-        catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
-    };
+    let is_recalled = |release: &Release| graph::is_recalled(&catalog, release);
     let releases = catalog.releases().values().map(|stored| &stored.body);
     let releases: Vec<Release> =
         releases.map(|release| Release { disabled: release.disabled || is_recalled(release), ..release.clone() }).collect();

@@ -1,7 +1,7 @@
 //! A repeated `deploy` or `release create`: does only what is still missing, which may be to add targets.
 
 use tidegate_client::{Client, Effect, ObjectOutcome, Written};
-use tidegate_model::{Command, Document, ObjectRef, Policy, Release, RolloutState, Spec, Transition, Verb};
+use tidegate_model::{Command, Document, ObjectRef, Policy, Release, RolloutState, Spec, Stage, Transition, Verb};
 use tidegate_planning::wait::Until;
 use tidegate_planning::{graph, targeting};
 
@@ -33,7 +33,11 @@ pub(super) async fn resume(client: &Client, output: Output, request: &Request<'_
         return Ok(Attempt::Done(created));
     }
     request.upload(client, &mut bundle.body.clone()).await?;
-    let mut commands: Vec<Command> = (!documents.is_empty()).then_some(Command::Apply(documents)).into_iter().collect();
+    let mut commands = Vec::new();
+    if !documents.is_empty() {
+        commands.push(Command::Apply(documents));
+        commands.extend(skip_empty_stages(client, request, release).await?);
+    }
     if is_published_now {
         let (supersede, insert_unphased) = (arguments.supersede, arguments.insert.insert_unphased);
         commands.extend(order::place_draft(client, id, supersede, insert_unphased).await?);
@@ -60,6 +64,32 @@ pub(super) async fn resume(client: &Client, output: Output, request: &Request<'_
         ));
     }
     Ok(Attempt::Done(created))
+}
+
+/// Passes the next stages as long as they select no known device, as after a mistyped selector. They would block all later ones.
+async fn skip_empty_stages(client: &Client, request: &Request<'_>, release: &Release) -> Outcome<Vec<Command>> {
+    let (policy, mut commands) = (graph::policy(&request.catalog, &release.id), Vec::new());
+    let is_skippable = |stage: &&Stage| {
+        release.rollout.state == RolloutState::Active && stage.automatic_gate().is_some() && stage.domains.is_none()
+    };
+    for stage in policy.stages.iter().skip(release.rollout.passed.len()).take_while(is_skippable) {
+        let matches = targets::matching(client, &release.product, &release.cohort, &stage.selector).await?;
+        let awaits_approval = stage.gate.as_ref().is_some_and(|gate| gate.approvals > 0);
+        if !matches.devices.is_empty() || matches.is_partial || awaits_approval {
+            break;
+        }
+        note(format!("warning: skipping stage {}, which selects no known device", stage.name));
+        let advance = Transition::new(release.id.clone(), Verb::Advance { domain: None });
+        // Only the first can be conditional, which makes the batch so.
+        let stored = request.catalog.releases().get(&release.id).filter(|_| commands.is_empty());
+        let reason = Some("the stage selects no known device".to_owned());
+        commands.push(Command::Transition(Transition {
+            reason,
+            expected_version: stored.map(|stored| stored.version),
+            ..advance
+        }));
+    }
+    Ok(commands)
 }
 
 fn require_same_release(request: &Request<'_>, release: &Release) -> Outcome {

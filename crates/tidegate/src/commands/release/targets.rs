@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::KnownDevice;
+use tidegate_client::eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_client::{Client, Consistency, DeviceFilter};
-use tidegate_model::{CohortId, DeviceFacts, ObjectKind, OverrideTarget, ProductId, Release, Selector, Timestamp};
+use tidegate_model::{CohortId, DeviceFacts, ObjectRef, OverrideTarget, Product, ProductId, Selector};
 use tidegate_planning::{plural, staging};
 
 use super::{Caller, Request};
@@ -19,10 +20,10 @@ use crate::{lookup, time};
 /// Devices that are read. It is enough to give a 1% stage its full sample.
 const DEVICES_MAX: usize = 10_000;
 /// Devices that a message names.
-const NAMES_MAX: usize = 20;
+pub const NAMES_MAX: usize = 20;
 const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 /// The counts are only information, and not worth a long scan of a large fleet.
-const COUNT_TIMEOUT: Duration = Duration::from_secs(15);
+pub const COUNT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The selector of the flags.
 pub fn selector(flags: &Targets, product: &ProductId) -> Outcome<Selector> {
@@ -39,11 +40,11 @@ pub struct Matches {
     /// Those that were found.
     pub devices: Vec<KnownDevice>,
     /// Those that match, but are in another cohort.
-    elsewhere: Vec<KnownDevice>,
+    pub elsewhere: Vec<KnownDevice>,
     /// The listed keys that no known device has.
-    unknown: Vec<String>,
+    pub unknown: Vec<String>,
     /// Whether more may match than were read.
-    is_partial: bool,
+    pub is_partial: bool,
 }
 
 struct Facts<'a>(&'a KnownDevice);
@@ -111,12 +112,29 @@ pub(super) async fn announce(client: &Client, request: &Request<'_>) {
         Ok(Err(failure)) => note(format!("warning: cannot count the matching devices: {failure}")),
         Err(_) => note("warning: cannot count the matching devices in time"),
     }
+    warn_of_short_bake(client, request).await;
     for pin in catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.is_in_force(time::now())) {
         let devices = match &pin.target {
             OverrideTarget::Devices(devices) => names(devices.iter().map(ToString::to_string).collect()),
             OverrideTarget::Selector(_) => "some devices".to_owned(),
         };
         note(format!("warning: override {} keeps {devices} on {}", pin.id, pin.bundle));
+    }
+}
+
+/// A gate takes devices that have not checked within its bake for absent.
+async fn warn_of_short_bake(client: &Client, request: &Request<'_>) {
+    let bake = request
+        .arguments
+        .bake
+        .as_deref()
+        .filter(|_| !request.arguments.time_based)
+        .and_then(|bake| time::duration("--bake", bake).ok());
+    let Some(bake) = bake else { return };
+    let product = lookup::get::<Product>(client, &ObjectRef::Product(request.environment.target.product.clone())).await;
+    let interval = product.ok().and_then(|product| product.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
+    if bake < interval.times(3) {
+        note(format!("warning: --bake {bake} is less than three check intervals; the product's poll_interval is {interval}"));
     }
 }
 
@@ -152,43 +170,6 @@ async fn count(client: &Client, request: &Request<'_>) -> Outcome<Vec<String>> {
         ));
     }
     Ok(lines)
-}
-
-/// Prints and returns the targets that do not run the release; `None` if they cannot be read.
-pub async fn report_absent(client: &Client, release: &Release, selector: &Selector) -> Option<Vec<String>> {
-    let read = async {
-        let releases: Vec<Release> = lookup::list(client, ObjectKind::Release, Some(&release.product)).await?;
-        Ok::<_, Failure>((releases, matching(client, &release.product, &release.cohort, selector).await?))
-    };
-    let Ok(Ok((releases, matches))) = tokio::time::timeout(COUNT_TIMEOUT, read).await else {
-        note("warning: cannot list the targets that do not run it; see `tidegate device versions`");
-        return None;
-    };
-    // A device does not install a bundle again that it got from another cohort.
-    let runs_it =
-        |device: &KnownDevice| releases.iter().any(|other| other.bundle == release.bundle && other.id.as_str() == device.runs);
-    let named_elsewhere = matches.elsewhere.into_iter().filter(|_| !selector.devices.is_empty());
-    let (running, absent): (Vec<_>, Vec<_>) = matches.devices.into_iter().chain(named_elsewhere).partition(runs_it);
-    let total = running.len() + absent.len() + matches.unknown.len();
-    note(format!(
-        "{} runs on {} of {}{}",
-        release.id,
-        running.len(),
-        if matches.is_partial { "the first " } else { "" },
-        plural(total, "target")
-    ));
-    let describe = |device: &KnownDevice| {
-        let seen =
-            device.seen_at_ms.map_or("never seen".to_owned(), |at| format!("last recorded {}", Timestamp::from_millis(at)));
-        format!("{} (runs {}, {seen})", device.key, if device.runs.is_empty() { "no known release" } else { &device.runs })
-    };
-    let lines = absent.iter().map(describe).chain(matches.unknown.iter().map(|key| format!("{key} (never seen)")));
-    lines.take(NAMES_MAX).for_each(|line| note(format!("warning: absent: {line}")));
-    let keys: Vec<String> = absent.into_iter().map(|device| device.key).chain(matches.unknown).collect();
-    if keys.len() > NAMES_MAX {
-        note(format!("warning: {} more are absent; -o json lists them", keys.len() - NAMES_MAX));
-    }
-    Some(keys)
 }
 
 fn names(mut names: Vec<String>) -> String {

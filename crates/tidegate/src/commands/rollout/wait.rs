@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use tidegate_client::admin::v1::{EventFilter, RolloutProgress};
+use tidegate_client::device::v1::InstallEventKind;
 use tidegate_client::{Client, Consistency, Error, RolloutStatus};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Release, ReleaseId};
+use tidegate_model::{Bundle, BundleState, ObjectRef, Policy, Release, ReleaseId};
 use tidegate_planning::wait::{Progress, Until};
 use tidegate_planning::{RolloutView, plural};
 use tokio::time::Instant;
@@ -14,9 +16,11 @@ use super::narrator::{Narrator, Observation};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, number, print, text};
-use crate::time;
+use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Failure reports that are shown when a gate fails, and the time limit for finding them.
+const FAILURES_SHOWN: (usize, Duration) = (3, Duration::from_secs(2));
 
 /// Polls until the condition holds. Fails if the rollout is paused or withdrawn, or on timeout.
 pub async fn wait(client: &Client, output: Output, release: &ReleaseId, until: &str, timeout: Option<&str>) -> Outcome {
@@ -28,6 +32,10 @@ pub async fn wait(client: &Client, output: Output, release: &ReleaseId, until: &
 pub struct Reached {
     /// Its release.
     pub release: Release,
+    /// Its policy.
+    pub policy: Policy,
+    /// Its counts, if the leader responded.
+    pub progress: Option<RolloutProgress>,
     /// Name of its current stage.
     stage: String,
 }
@@ -49,7 +57,14 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 let rollout = &view.release.rollout;
                 let stopped = |state| Err(Failure::Refused(format!("{release} {state}{}", reason(&rollout.reason))));
                 match until.progress(&view).map_err(Failure::flag("--until"))? {
-                    Progress::Reached => return Ok(Reached { release: view.release.clone(), stage: status.stage.clone() }),
+                    Progress::Reached => {
+                        return Ok(Reached {
+                            release: view.release.clone(),
+                            policy: view.policy().into_owned(),
+                            progress: status.progress.clone(),
+                            stage: status.stage.clone(),
+                        });
+                    }
                     Progress::Paused => {
                         status
                             .progress
@@ -57,10 +72,16 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                             .filter(|_| rollout.gate_failed)
                             .flat_map(|progress| &progress.waits)
                             .for_each(note);
+                        if rollout.gate_failed {
+                            note_failures(client, release).await;
+                        }
                         return stopped("is paused");
                     }
                     Progress::Withdrawn => return stopped("was withdrawn"),
                     Progress::Unpublished => Observation::of("is not published yet".to_owned()),
+                    Progress::Running if is_recalled(client, view.release).await => {
+                        return stopped("cannot finish: its bundle was recalled");
+                    }
                     Progress::Running => observe(status, &view),
                 }
             }
@@ -77,6 +98,24 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
     }
 }
 
+async fn is_recalled(client: &Client, release: &Release) -> bool {
+    let bundle = lookup::get::<Bundle>(client, &ObjectRef::Bundle(release.bundle.clone())).await;
+    bundle.is_ok_and(|bundle| bundle.state == BundleState::Recalled)
+}
+
+/// Prints the newest failure reports of a release, if they are found quickly.
+pub async fn note_failures(client: &Client, release: &ReleaseId) {
+    let (count, timeout) = FAILURES_SHOWN;
+    for kind in [InstallEventKind::Failed, InstallEventKind::Crashed] {
+        let filter = EventFilter { release: Some(release.to_string()), kind: kind.into(), ..EventFilter::default() };
+        let Ok(Ok(page)) = tokio::time::timeout(timeout, client.newest_events(&filter, count)).await else { continue };
+        for event in page.events.into_iter().filter_map(|recorded| recorded.event) {
+            let parts = [event.device, event.code, event.message].map(|part| part.replace(char::is_control, " "));
+            note(format!("reported by {}", parts.join(": ").trim_end_matches([':', ' '])));
+        }
+    }
+}
+
 fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
     let (policy, index) = (view.policy(), view.stage_index());
     let stage = policy.stages.get(index);
@@ -87,7 +126,9 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
         status.stage,
         status.sub_status.as_deref().unwrap_or_default()
     );
-    if index + 1 < policy.stages.len() && stage.is_some_and(|stage| stage.automatic_gate().is_none()) {
+    if view.release.disabled {
+        state.push_str(&format!("; it is disabled, to continue: tidegate rollout enable {}", view.release.id));
+    } else if index + 1 < policy.stages.len() && stage.is_some_and(|stage| stage.automatic_gate().is_none()) {
         state.push_str(&format!("; to open the next stage: tidegate rollout advance {}", view.release.id));
     } else if stage.and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.manual)
         && view.release.rollout.passed.len() <= index
@@ -98,7 +139,7 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
         let counts = progress.counts.unwrap_or_default();
         // Only a roster has an exact number of admitted devices.
         let has_roster = stage.is_some_and(|stage| stage.exposure.needs_roster());
-        let admitted = if has_roster { format!("{} admitted, ", progress.admitted) } else { String::new() };
+        let admitted = if has_roster { format!("{} admitted, ", progress.admitted.min(progress.known)) } else { String::new() };
         let known = plural(progress.known, "known device");
         format!("has {known}: {admitted}{} tried, {} succeeded, {} failed", counts.attempted, counts.succeeded, counts.failed)
     });
@@ -120,7 +161,7 @@ fn reason(reason: &str) -> String {
 }
 
 /// Prints the state of the rollout, and in JSON and YAML one more field.
-pub fn report(output: Output, Reached { release, stage }: &Reached, more: Option<(&str, Value)>) {
+pub fn report(output: Output, Reached { release, stage, .. }: &Reached, more: Option<(&str, Value)>) {
     let fields = [
         ("release", text(release.id.as_str())),
         ("state", text(release.rollout.state.as_str())),

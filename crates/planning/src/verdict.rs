@@ -1,0 +1,59 @@
+//! Whether the targets of a finished rollout are healthy. Its gates may have passed long ago, or before failures were reported.
+
+use tidegate_model::{Policy, Ppm};
+
+/// The share of failed targets that is too much for a policy that sets no limit, as for the built-in one.
+const STOP_PPM_DEFAULT: u32 = 100_000;
+
+/// The active targets of a release. Absent ones say nothing about it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Targets {
+    /// Those that run it.
+    pub running: u64,
+    /// Those that failed to install it, or rolled it back.
+    pub failed: u64,
+    /// Those that a freeze or a safeguard keeps it from.
+    pub blocked: u64,
+    /// Crashes and failed health checks that were reported for it.
+    pub crashes: u64,
+    /// The total time for which devices have run it.
+    pub run_minutes: u64,
+}
+
+impl Targets {
+    /// Why they are not healthy; `None` if they are, within the tolerance of the last gate.
+    pub fn problem(&self, policy: &Policy) -> Option<String> {
+        let Self { running, failed, blocked, crashes, run_minutes } = *self;
+        let gate = policy.stages.iter().rev().find_map(|stage| stage.gate.as_ref());
+        let limit = gate.and_then(|gate| gate.max_failure_share.max(gate.sequential_test.map(|test| test.stop)));
+        let active = running + failed + blocked;
+        if (failed + blocked) * u64::from(Ppm::EVERYBODY.get()) > active * u64::from(limit.map_or(STOP_PPM_DEFAULT, Ppm::get)) {
+            return Some(format!(
+                "runs on only {running} of {active} active targets: {failed} failed, and a hold blocks {blocked}"
+            ));
+        }
+        // Crashes add up, so they count only while there is more than one per device and hour.
+        (crashes * 2 >= running.max(1) && crashes * 60 > run_minutes)
+            .then(|| format!("has crashed or been unhealthy {crashes} times on {running} targets"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::policy;
+
+    #[test]
+    fn failures_after_the_last_gate_count() {
+        let is_healthy =
+            |gate: &str, targets: Targets| targets.problem(&policy(&format!("{{name: a, gate: {{bake: 1m{gate}}}}}"))).is_none();
+        let five = Targets { running: 5, ..Targets::default() };
+        assert!(is_healthy("", five) && is_healthy("", Targets::default()));
+        assert!(is_healthy("", Targets { running: 99, failed: 1, crashes: 3, ..five }));
+        assert!(!is_healthy("", Targets { running: 0, failed: 5, ..five }));
+        assert!(!is_healthy("", Targets { blocked: 2, ..five }));
+        assert!(is_healthy(", max_failure_percent: 50", Targets { failed: 2, ..five }));
+        assert!(!is_healthy("", Targets { crashes: 6, ..five }));
+        assert!(is_healthy("", Targets { crashes: 6, run_minutes: 5 * 24 * 60, ..five }));
+    }
+}

@@ -308,6 +308,7 @@ async fn a_mistyped_target_blocks_nothing_and_late_failures_fail_a_repeated_depl
     let file = site.cluster.folder.path().join("app.bin").display().to_string();
     wait::until("the repeated deploy fails", TIMEOUT, || async {
         let (code, _, err) = site.cluster.try_run(&["deploy", &file, "--product", "app", "--version", "2.0.0"]).await;
+        eprintln!("exit code {code:?}: {err}");
         (code == Some(1) && err.contains("has passed its gates, but")).then_some(())
     })
     .await;

@@ -53,9 +53,12 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
     // The counts of the rollout are those of all devices, so they compare only with a complete list.
     let progress = progress.clone().filter(|_| !matches.is_partial).unwrap_or_default();
     let reported: u64 = progress.stages.iter().filter_map(|stage| stage.counts).map(|counts| counts.failed).sum();
+    // A device that has rolled back is listed with the release until its next check.
+    let known = (running.len() + absent.len()) as u64;
+    let failed = count(&["HOLD_BACKOFF"]).max(reported.min(known));
     let targets = Targets {
-        running: running.len() as u64,
-        failed: count(&["HOLD_BACKOFF"]).max(reported.min(absent.len() as u64)),
+        running: (running.len() as u64).min(known - failed),
+        failed,
         blocked: count(&["HOLD_FREEZE", "HOLD_SAFEGUARD"]),
         crashes: progress.crashes,
         run_minutes: progress.run_minutes,

@@ -68,7 +68,12 @@ pub fn response(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
 #[must_use]
 pub fn artifact<'a>(request: &CheckRequest, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
     let attribute = |name: &str| request.attribute(name).unwrap_or_default();
-    select_artifact(artifacts, Protocol::Electron, attribute("platform"), attribute("arch"))
+    // On Linux, the name of the channel file has a suffix for every architecture except x86-64.
+    let arch = match (attribute("platform"), attribute("arch")) {
+        ("linux", "") => "x86_64",
+        (_, arch) => arch,
+    };
+    select_artifact(artifacts, Protocol::Electron, attribute("platform"), arch)
 }
 
 #[cfg(test)]
@@ -91,6 +96,16 @@ mod tests {
             assert_eq!(request.attribute("cohort"), Some("stable"));
         }
         assert!(parse_request(segments("app/stable/app.exe").unwrap(), None, None).is_none());
+    }
+
+    #[test]
+    fn linux_without_a_suffix_is_x86_64() {
+        let files =
+            ["linux-aarch64", "linux-x86_64"].map(|own| Artifact { platform: Some(own.to_owned()), ..testing::artifact() });
+        let request = |file: &str| parse_request(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
+        assert_eq!(artifact(&request("latest-linux.yml"), &files), Some(&files[1]));
+        assert_eq!(artifact(&request("latest-linux.yml"), &files[..1]), None);
+        assert_eq!(artifact(&request("latest-linux-arm64.yml"), &files), Some(&files[0]));
     }
 
     #[test]

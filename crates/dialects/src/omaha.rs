@@ -9,6 +9,9 @@ mod json;
 mod xml;
 
 use tidegate_check::{BadRequest, CheckRequest};
+use tidegate_model::{Artifact, Protocol};
+
+use crate::{platform, select_artifact};
 
 pub use cup::{CupKey, CupQuery};
 pub use events::{RawEvent, UpdateEvent};
@@ -152,6 +155,12 @@ impl App {
     }
 
     /// Adds an attribute unless it is empty or already set.
+    /// The file for the architecture that the app reports, if it reports one.
+    fn artifact<'a>(&self, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
+        let arch = self.attributes.iter().find(|(name, value)| name == "arch" && platform::is_processor(value));
+        select_artifact(artifacts, Protocol::Omaha, "", arch.map_or("", |(_, value)| value))
+    }
+
     fn add_attribute(&mut self, name: &str, value: &str) {
         if !value.is_empty() && self.attributes.iter().all(|(known, _)| known != name) {
             self.attributes.push((name.to_owned(), value.to_owned()));

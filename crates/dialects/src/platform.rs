@@ -22,6 +22,11 @@ fn processor(name: &str) -> String {
     }
 }
 
+/// Whether `name` is an architecture. A board name, for example, need not be one.
+pub(crate) fn is_processor(name: &str) -> bool {
+    ["x86_64", "aarch64", "i686", "armv7", "riscv64"].contains(&processor(name).as_str())
+}
+
 /// Whether a file for `platform`, such as `linux-x86_64` or `macos`, suits the client. Empty values match anything.
 pub(crate) fn fits(platform: &str, client_system: &str, client_processor: &str) -> bool {
     let (own_system, own_processor) = platform.split_once('-').unwrap_or((platform, ""));

@@ -4,12 +4,10 @@ use std::fmt::Write as _;
 
 use quick_xml::escape::{escape, unescape};
 use quick_xml::events::{BytesStart, Event};
-use tidegate_model::Protocol;
 
 use super::events::RawEvent;
 use super::{App, AppResponse, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
-use crate::select_artifact;
 
 /// The well-formed attributes of a tag.
 fn attributes(tag: &BytesStart<'_>) -> Vec<(String, String)> {
@@ -78,22 +76,20 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
         }
         out.push_str(&"<event status=\"ok\"/>".repeat(app.events.len()));
         if app.has_updatecheck {
-            updatecheck(&mut out, response);
+            updatecheck(&mut out, app, response);
         }
         out.push_str("</app>");
     }
     out + "</response>\n"
 }
 
-fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
+fn updatecheck(out: &mut String, app: &App, response: &AppResponse<'_>) {
     let (offer, retry_after_s) = match response {
         AppResponse::Unknown => return out.push_str("<updatecheck status=\"error-internal\"/>"),
         AppResponse::NoUpdate { retry_after_s } => (None, retry_after_s),
         AppResponse::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
     };
-    let Some((offer, artifact)) =
-        offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
-    else {
+    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, app.artifact(offer.artifacts())?))) else {
         return out.push_str(&format!("<updatecheck status=\"noupdate\" PollInterval=\"{retry_after_s}\"/>"));
     };
     let (codebase, name) = split(artifact.url.as_deref().unwrap_or_default());
@@ -158,6 +154,27 @@ mod tests {
         assert!(nothing.contains(r#"<updatecheck status="noupdate" PollInterval="7"/>"#), "{nothing}");
         let unknown = write([(&request.apps[0], &AppResponse::Unknown)].into_iter());
         assert!(unknown.contains(r#"status="error-unknownApplication""#), "{unknown}");
+    }
+
+    #[test]
+    fn a_board_gets_only_the_image_of_its_architecture() {
+        let image = |platform: &str| tidegate_model::Artifact {
+            platform: Some(platform.to_owned()),
+            url: Some(format!("https://dl.example/{platform}/update.gz")),
+            ..artifact()
+        };
+        let images = [image("linux-x86_64"), image("linux-aarch64")];
+        for (board, images, expected) in [
+            ("amd64-usr", &images[..], "/linux-x86_64/"),
+            ("arm64-usr", &images[..], "/linux-aarch64/"),
+            ("arm64-usr", &images[..1], "noupdate"),
+            ("eve", &images[..], "/linux-x86_64/"),
+        ] {
+            let request = read(&FLATCAR.replace("amd64-usr", board));
+            let update = AppResponse::Update { offer: &offer(images), retry_after_s: 300 };
+            let response = write([(&request.apps[0], &update)].into_iter());
+            assert!(response.contains(expected), "{board}: {response}");
+        }
     }
 
     #[test]

@@ -43,3 +43,24 @@ async fn an_import_changes_only_the_fields_that_it_carries() {
     assert!(notes.contains("device tokens that the import replaces: 1 (first: d1)"), "{notes}");
     assert_stored(edited(SHA256_OF_ABC)).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_product_serves_the_clients_of_its_source() {
+    let cluster = Cluster::start(1).await;
+    let path = cluster.folder.path().join("latest.json");
+    let file = path.to_str().expect("it is text");
+    let import = async |version: &str| {
+        let platforms = r#"{"linux-x86_64":{"signature":"c2ln","url":"https://dl.example/a.AppImage"}}"#;
+        std::fs::write(&path, format!(r#"{{"version":"{version}","platforms":{platforms}}}"#))
+            .expect("the folder can be written");
+        cluster.try_run(&["import", "tauri", file, "--product", "notes"]).await
+    };
+    let (code, _, notes) = import("latest").await;
+    assert!(code == Some(2) && notes.contains("skipped latest") && notes.contains("nothing was imported"), "{notes}");
+    for _ in 0..2 {
+        let (code, _, notes) = import("1.0.0.17").await;
+        assert!(code == Some(0) && !notes.contains("protocols"), "{notes}");
+    }
+    let (_, product, _) = cluster.try_run(&["-o", "json", "get", "product", "notes"]).await;
+    assert!(product.contains("\"tauri\"") && product.contains("\"dotted\""), "{product}");
+}

@@ -12,6 +12,8 @@ mod tauri;
 #[cfg(test)]
 mod tests;
 
+use tidegate_model::Protocol;
+
 pub use self::found::{Found, FoundDevice, FoundVersion};
 use self::reader::Reader;
 use crate::Source;
@@ -34,13 +36,27 @@ pub enum Updater {
     Hawkbit,
 }
 
+impl Updater {
+    /// The protocol that its clients use.
+    #[must_use]
+    pub fn protocol(&self) -> Protocol {
+        match self {
+            Self::Electron => Protocol::Electron,
+            Self::Tauri => Protocol::Tauri,
+            Self::Nebraska { .. } => Protocol::Omaha,
+            Self::Hawkbit => Protocol::Ddi,
+        }
+    }
+}
+
 /// Parses the files of one updater. Relative URLs are resolved against `base_url`.
 ///
 /// # Errors
 /// A file is malformed or has another format.
 pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Result<Found, Vec<ManifestError>> {
-    let mut reader = Reader { name: "", base_url, found: Found::default() };
+    let base_url = base_url.map(folder_url);
     let mut hawkbit = hawkbit::Parts::default();
+    let mut reader = Reader { name: "", base_url: base_url.as_deref(), found: Found::default() };
     for source in sources {
         let node = document(source)?;
         reader.name = &source.name;
@@ -54,6 +70,12 @@ pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Re
     }
     hawkbit.join(&mut reader);
     Ok(reader.found)
+}
+
+/// A base URL names a folder, with or without a final slash, unless it is the URL of the update file.
+fn folder_url(url: &str) -> String {
+    let url = url.trim().split(['?', '#']).next().unwrap_or_default();
+    if ["/", ".yml", ".yaml", ".json"].iter().any(|end| url.ends_with(end)) { url.to_owned() } else { format!("{url}/") }
 }
 
 fn document(source: &Source) -> Result<Node, Vec<ManifestError>> {

@@ -3,7 +3,7 @@
 use tidegate_model::{Digests, Invalid};
 
 use super::digest;
-use super::reader::{File, Reader, integer, list, missing_field, text};
+use super::reader::{File, Reader, list, missing_field, text};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {
@@ -33,7 +33,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
             continue;
         }
         let digests = Digests { sha512, ..Digests::default() };
-        let size = integer(file, "size");
+        let size = reader.size(file);
         reader.file(
             file,
             &mut artifacts,
@@ -42,6 +42,9 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
     }
     if let Some(share) = text(node, "stagingPercentage") {
         reader.warn(node, format_args!("stagingPercentage {share} is not imported: set it with --stages, or in a policy"));
+    }
+    if let Some(minimum) = text(node, "minimumSystemVersion") {
+        reader.warn(node, format_args!("minimumSystemVersion {minimum} is not imported: older systems are offered this version"));
     }
     reader.extend_version(version, text(node, "releaseNotes"), artifacts);
     Ok(())

@@ -11,6 +11,8 @@ pub struct FoundVersion {
     pub notes: String,
     /// What devices fetch.
     pub artifacts: Vec<Artifact>,
+    /// Whether devices must install it before a later version.
+    pub is_required: bool,
 }
 
 /// A device from another updater. It is a separate type from [`Device`], so that it cannot overwrite a record.

@@ -3,7 +3,7 @@
 use tidegate_model::{Digests, Invalid};
 
 use super::digest;
-use super::reader::{File, Reader, integer, list, missing_field, text};
+use super::reader::{File, Reader, list, missing_field, text};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result<(), Invalid> {
@@ -36,7 +36,10 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result
             _ => None, // For all.
         };
         let mut artifacts = Vec::new();
-        let size = integer(package, "size");
+        let size = reader.size(package);
+        for extra in list(package, "extra_files") {
+            reader.warn(extra, format_args!("extra file {} is not imported", text(extra, "name").unwrap_or_default()));
+        }
         reader.file(package, &mut artifacts, File { url: &url, size, sha256, digests, platform, signature: None });
         reader.extend_version(version, text(package, "description"), artifacts);
     }

@@ -2,7 +2,6 @@
 
 use tidegate_model::Invalid;
 
-use super::found::FoundVersion;
 use super::reader::{File, Reader, missing_field, text};
 use crate::tree::{Data, Node};
 
@@ -22,7 +21,6 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
         let (signature, platform) = (Some(signature.to_owned()), Some(platform.name.clone()));
         reader.file(file, &mut artifacts, File { url, signature, platform, ..File::default() });
     }
-    let notes = text(node, "notes").unwrap_or_default().to_owned();
-    reader.found.versions.push(FoundVersion { version: version.trim_start_matches('v').to_owned(), notes, artifacts });
+    reader.extend_version(version.trim_start_matches('v'), text(node, "notes"), artifacts);
     Ok(())
 }

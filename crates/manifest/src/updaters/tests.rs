@@ -91,7 +91,61 @@ fn pages_of_hawkbit_are_put_together() {
     assert_eq!(shown(&found), ["1.4", "- 7 https://dl.example/fw%201.4.swu"]);
     let tokens: Vec<_> = found.devices.iter().map(|device| (device.key.as_str(), device.token_sha256.as_deref())).collect();
     assert_eq!(tokens, [("d1", Some("ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad")), ("d2", None)]);
-    assert!(found.warnings.iter().any(|warning| warning.contains("distribution set old 1.0 has no files here")));
+    assert!(
+        found
+            .warnings
+            .iter()
+            .any(|warning| warning.contains("old 1.0 is left out: the input lacks the artifacts of software module 9"))
+    );
+}
+
+#[track_caller]
+fn assert_warns(found: &Found, parts: &[&str]) {
+    for part in parts {
+        assert!(found.warnings.iter().any(|warning| warning.contains(part)), "{part:?} is not in {:?}", found.warnings);
+    }
+}
+
+#[test]
+fn platforms_may_share_a_file_and_an_input_may_be_repeated() {
+    let file = r#"{"signature":"c2ln","url":"a.tar.gz"}"#;
+    let notes = "€".repeat(2_000);
+    let text =
+        format!(r#"{{"version":"2.0.0","notes":"{notes}","platforms":{{"darwin-aarch64":{file},"darwin-x86_64":{file}}}}}"#);
+    let sources = [source("latest.json", &text), source("copy.json", &text)];
+    for base in ["https://dl.example/app", "https://dl.example/app/", "https://dl.example/app/latest.json"] {
+        let found = found(&Updater::Tauri, &sources, Some(base));
+        let url = "https://dl.example/app/a.tar.gz";
+        assert_eq!(shown(&found), ["2.0.0".to_owned(), format!("darwin-aarch64 0 {url}"), format!("darwin-x86_64 0 {url}")]);
+        let names: Vec<&str> = found.versions[0].artifacts.iter().map(|artifact| artifact.name.as_str()).collect();
+        assert_eq!(names, ["a.tar.gz", "darwin-x86_64-a.tar.gz"]);
+        assert_eq!(found.versions[0].notes, "€".repeat(1_365));
+        assert_warns(&found, &["truncated from 6000 to 4095 bytes"]);
+    }
+    assert_warns(&found(&Updater::Tauri, &sources, None), &["needs a base URL (--url)"]);
+}
+
+#[test]
+fn what_hawkbit_devices_install_is_imported_or_named() {
+    let sets = r#"{"total":60,"content":[
+        {"id":1,"version":"1","requiredMigrationStep":true,"modules":[{"id":1}]}, {"id":2,"version":"2","modules":[{"id":2}]},
+        {"id":3,"version":"3","valid":false,"modules":[{"id":1}]}, {"id":4,"version":"4","modules":[{"id":1},{"id":7}]},
+        {"id":5,"version":"2","modules":[{"id":1}]}]}"#;
+    let file = |module: u8, size: &str| {
+        let (sha1, links) =
+            (module.to_string().repeat(40), format!(r#"{{"self":{{"href":"/softwaremodules/{module}/artifacts/1"}}}}"#));
+        source(
+            "file.json",
+            &format!(r#"{{"providedFilename":"a.swu","size":{size},"hashes":{{"sha1":"{sha1}"}},"_links":{links}}}"#),
+        )
+    };
+    let targets = source("targets.json", r#"{"total":1234,"content":[{"controllerId":"d1"}]}"#);
+    let sources = [targets.clone(), targets, source("sets.json", sets), file(1, "1002.0"), file(2, "\"2 kB\"")];
+    let found = found(&Updater::Hawkbit, &sources, Some("https://dl.example"));
+    assert_eq!(shown(&found), ["1", "- 1002 https://dl.example/a.swu", "2", "- 0 https://dl.example/2/a.swu"]);
+    assert!(found.versions[0].is_required && !found.versions[1].is_required);
+    assert_warns(&found, &["1 of hawkBit's 1234 targets", "5 of hawkBit's 60 distribution sets", "size \"2 kB\"", "to 2/a.swu"]);
+    assert_warns(&found, &["sets.json:3: distribution set  3 is left out: it was invalidated", "module 7", "an earlier set"]);
 }
 
 #[test]

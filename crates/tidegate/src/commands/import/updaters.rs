@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print as manifest_print;
 use tidegate_manifest::updaters::{self, Found, FoundDevice, FoundVersion, Updater};
-use tidegate_model::{Bundle, Command, Device, DeviceKey, Document, ObjectRef, Release, ReleaseId, Spec, StoredBody as _};
-use tidegate_planning::release::{Plan, Target, containers, plan};
+use tidegate_model::{
+    Bundle, Command, Device, DeviceKey, Document, ObjectRef, Product, Protocol, Release, ReleaseId, Spec, StoredBody as _,
+    VersionScheme,
+};
+use tidegate_planning::release::{Plan, Target, containers, plan, version};
 
 use super::fits_one_entry;
 use crate::cli::Output;
@@ -23,27 +26,44 @@ const DEVICES_PER_ENTRY: usize = 2_000;
 /// Runs one of these imports.
 pub async fn import(client: &Client, output: Output, updater: &Updater, arguments: &ImportFiles) -> Outcome {
     let sources = files::sources(&arguments.files)?;
-    let target = target(client, Some(&arguments.product), arguments.cohort.as_deref(), NewProduct::IfMissing).await?;
+    let mut target = target(client, Some(&arguments.product), arguments.cohort.as_deref(), NewProduct::IfMissing).await?;
     let base_url = arguments.url.as_deref();
     let Found { versions, devices, warnings } = updaters::read(updater, &sources, base_url)?;
     for warning in warnings {
         note(format!("warning: {warning}"));
     }
+    if target.is_new {
+        target.scheme = scheme(&versions);
+    }
+    let mut plans = Vec::new();
+    for version in &versions {
+        match importable(&target, version) {
+            Ok(plan) => plans.push((version, plan)),
+            Err(problem) => note(format!("warning: skipped {}: {problem}", version.version)),
+        }
+    }
+    if plans.is_empty() && devices.is_empty() {
+        return Err(Failure::usage("nothing was imported: the input has no usable version or device"));
+    }
     let mut drafts = Vec::new();
     let mut commands = Vec::new();
-    for version in &versions {
-        let Some(Plan { release, documents }) = new_release(client, &target, version).await? else { continue };
-        // Only the first release creates the product and cohort.
-        let is_first = commands.is_empty();
-        let documents =
-            documents.into_iter().filter(|document| is_first || !matches!(document.spec, Spec::Product(_) | Spec::Cohort(_)));
+    for (version, plan) in plans {
+        let Some(Plan { release, documents }) = new_release(client, plan, version).await? else { continue };
+        let documents = documents.into_iter().filter(|document| !matches!(document.spec, Spec::Product(_) | Spec::Cohort(_)));
         commands.push(Command::Apply(documents.collect()));
-        drafts.push(release);
+        drafts.push((release, version.is_required));
     }
     let records = changed_records(client, &target, devices).await?;
-    if target.is_new && commands.is_empty() && !records.is_empty() {
-        commands.push(Command::Apply(
-            containers(&target).into_iter().map(|spec| Document { spec, expected_version: None }).collect(),
+    let protocol = updater.protocol();
+    if target.is_new {
+        commands.insert(0, create_product(&target, protocol));
+    } else if lookup::find::<Product>(client, &ObjectRef::Product(target.product.clone()))
+        .await?
+        .is_some_and(|product| !product.body.protocols.contains(&protocol))
+    {
+        let (name, product) = (protocol.as_str(), &target.product);
+        note(format!(
+            "warning: add {name} to the `protocols` of product {product}: unless `protocols.all` is set, its clients get 404"
         ));
     }
     if arguments.dry_run {
@@ -62,13 +82,33 @@ pub async fn import(client: &Client, output: Output, updater: &Updater, argument
     Ok(())
 }
 
-/// Plans a release, unless it exists or has no files.
-async fn new_release(client: &Client, target: &Target, found: &FoundVersion) -> Outcome<Option<Plan>> {
+/// The version scheme of a new product: dotted numbers if that accepts more versions, such as `1.0.0.17`.
+fn scheme(versions: &[FoundVersion]) -> VersionScheme {
+    let accepted = |scheme| versions.iter().filter(|found| version(scheme, &found.version).is_ok()).count();
+    if accepted(VersionScheme::Dotted) > accepted(VersionScheme::SemVer) { VersionScheme::Dotted } else { VersionScheme::SemVer }
+}
+
+/// The product and its cohort. The product lists `protocol`, unless the cluster is too old for that.
+fn create_product(target: &Target, protocol: Protocol) -> Command {
+    let documents = containers(target).into_iter().map(|mut spec| {
+        if let Spec::Product(product) = &mut spec {
+            product.protocols.extend(target.protocols.get(&protocol));
+        }
+        Document { spec, expected_version: None }
+    });
+    Command::Apply(documents.collect())
+}
+
+/// The plan of a version, or why it has none.
+fn importable(target: &Target, found: &FoundVersion) -> Result<Plan, String> {
     if found.artifacts.is_empty() {
-        note(format!("skipped {}: it has no downloadable file", found.version));
-        return Ok(None);
+        return Err("it has no downloadable file".to_owned());
     }
-    let mut plan = plan(target, &found.version, found.artifacts.clone(), None, None)?;
+    plan(target, &found.version, found.artifacts.clone(), None, None).map_err(|error| error.to_string())
+}
+
+/// Completes the plan of a release, unless the release exists.
+async fn new_release(client: &Client, mut plan: Plan, found: &FoundVersion) -> Outcome<Option<Plan>> {
     if lookup::find::<Release>(client, &ObjectRef::Release(plan.release.clone())).await?.is_some() {
         note(format!("{} already exists", plan.release));
         return Ok(None);
@@ -76,6 +116,7 @@ async fn new_release(client: &Client, target: &Target, found: &FoundVersion) -> 
     for document in &mut plan.documents {
         if let Spec::Release(release) = &mut document.spec {
             release.notes.clone_from(&found.notes);
+            release.required = found.is_required;
         }
         // Another cohort may use the bundle already. The cluster refuses the import if the imported fields differ.
         if let Spec::Bundle(bundle) = &mut document.spec
@@ -153,11 +194,14 @@ async fn write_devices(client: &Client, records: &[Document]) -> Outcome {
     Ok(())
 }
 
-fn report_drafts(drafts: &[ReleaseId]) {
+fn report_drafts(drafts: &[(ReleaseId, bool)]) {
+    for (step, _) in drafts.iter().filter(|(_, is_required)| *is_required) {
+        note(format!("{step} is a required step: publish and complete it before any later version, or devices skip it"));
+    }
     match drafts {
         [] => {}
-        [draft] => note(format!("created a draft; to publish it: tidegate rollout publish {draft}")),
-        [.., newest] => {
+        [(draft, _)] => note(format!("created a draft; to publish it: tidegate rollout publish {draft}")),
+        [.., (newest, _)] => {
             note(format!("created {} drafts; to publish the latest: tidegate rollout publish {newest}", drafts.len()))
         }
     }

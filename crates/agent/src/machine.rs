@@ -113,6 +113,8 @@ pub struct Machine {
     probing: Option<health::Probing>,
     /// With `is_beside`: the new version has passed a probe, and must pass again without the old one.
     is_trial_alone: bool,
+    /// With `is_beside`: the new version has failed alone, so it is next probed at the end of its allowance.
+    has_failed_alone: bool,
     /// When the last check ended.
     checked_ms: Option<i64>,
     /// The cluster could not place this device without a version, so it reports the oldest one.
@@ -129,6 +131,7 @@ impl Machine {
             batch_max: crate::limits::EVENTS_BATCH_MAX,
             probing: None,
             is_trial_alone: false,
+            has_failed_alone: false,
             checked_ms: None,
             reports_oldest: false,
         };

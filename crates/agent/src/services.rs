@@ -43,7 +43,7 @@ pub async fn run(
     let _lock = root.lock()?;
     let state = State { device: None, ..root.load(&*platform.random)? };
     root.save(&state)?;
-    let flags = RunArguments { device: flags.device.clone().or(Some(state.id)), ..flags.clone() };
+    let flags = RunArguments { device: flags.device.clone().or(Some(state.id.clone())), ..flags.clone() };
     let host = Host::new(platform.clone(), &flags.upstreams()?, flags.ca.clone(), flags.sharing())
         .map_err(AgentError::from)?
         .with_batches();
@@ -55,7 +55,7 @@ pub async fn run(
     if wanted.is_empty() && !errors.is_empty() {
         return Err(Error::Usage(errors.join("\n")));
     }
-    report(&wanted, &errors);
+    report(&root, &state, &wanted, errors);
     let services_dir = root.path().join("services");
     platform.vfs.create_dir_all(&services_dir)?;
     [root.path(), &services_dir].into_iter().try_for_each(allow_traversal)?;
@@ -87,7 +87,7 @@ pub async fn run(
                 }
                 let errors;
                 (wanted, errors) = load(&wanted);
-                report(&wanted, &errors);
+                report(&root, &state, &wanted, errors);
                 // A full channel already holds a reload.
                 running.values().filter_map(|service| service.control.as_ref()).for_each(|control| control.try_send(Control::Reload).unwrap_or_default());
             }
@@ -106,7 +106,11 @@ async fn stop_abandoned(name: &str, root: &DataDir, grace: Duration) {
     }
 }
 
-fn report(wanted: &BTreeMap<String, Settings>, errors: &[String]) {
+/// Logs the result of a load, and saves its errors for `status`.
+fn report(root: &DataDir, state: &State, wanted: &BTreeMap<String, Settings>, errors: Vec<String>) {
     errors.iter().for_each(|error| tracing::error!(error, "invalid service file"));
     tracing::info!(services = wanted.len(), invalid = errors.len(), "loaded the service files");
+    if let Err(error) = root.save(&State { invalid_files: errors, ..state.clone() }) {
+        tracing::warn!(error = causes(&error), "cannot save the list of invalid service files");
+    }
 }

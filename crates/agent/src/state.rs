@@ -49,6 +49,9 @@ pub struct State {
     /// The last error.
     #[serde(rename = "trouble")]
     pub last_error: Option<ErrorRecord>,
+    /// With `--services`: one message per file that was invalid at the last reload.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub invalid_files: Vec<String>,
 }
 
 impl State {

@@ -114,6 +114,8 @@ impl Status {
 pub struct Overview {
     /// By name.
     pub services: BTreeMap<String, Status>,
+    /// One message per service file that was invalid at the last reload.
+    pub invalid_files: Vec<String>,
 }
 
 impl Overview {
@@ -126,7 +128,8 @@ impl Overview {
             Err(DataDirError::Empty(_)) => None,
             status => Some(status.map(|status| (name, status))),
         };
-        Ok(Self { services: dir.service_names().into_iter().filter_map(read).collect::<Result<_, _>>()? })
+        let invalid_files = dir.read_state()?.map(|state| state.invalid_files).unwrap_or_default();
+        Ok(Self { invalid_files, services: dir.service_names().into_iter().filter_map(read).collect::<Result<_, _>>()? })
     }
 
     /// The overview as JSON.
@@ -155,7 +158,8 @@ impl fmt::Display for Overview {
         rows.iter().try_for_each(|row| {
             let line: String = row.iter().enumerate().map(|(column, cell)| format!("{cell:<0$}", width(column))).collect();
             writeln!(f, "{}", line.trim_end())
-        })
+        })?;
+        self.invalid_files.iter().try_for_each(|error| writeln!(f, "invalid service file {}", sanitize(error)))
     }
 }
 

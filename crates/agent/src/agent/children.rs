@@ -105,8 +105,13 @@ impl Agent {
         let is_due = self.probe.is_none() && self.machine.probe_due_ms().is_some_and(|due_ms| due_ms <= now);
         let Some(probe) = subject.filter(|_| is_due) else { return };
         let (environment, network) = (self.environment(&probe.target, &probe.sha256), Arc::clone(&self.host.platform.network));
-        let work =
-            health::probe(self.settings.health.clone(), self.settings.health_timeout, environment, self.owner.clone(), network);
+        let work = health::probe(
+            self.settings.health.clone(),
+            self.machine.probe_timeout(self.settings.health_timeout),
+            environment,
+            self.owner.clone(),
+            network,
+        );
         self.probe = Some(RunningProbe { probe, started_ms: now, work: Box::pin(work) });
     }
 

@@ -4,8 +4,12 @@
 //! probed at an interval, and is unhealthy when probes have failed for two intervals. None of this is stored: a restart of the agent
 //! restarts the service too.
 
+use std::time::Duration;
+
 use super::{Exit, ExitStatus, Machine, Mode};
-use crate::limits::{BESIDE_OVERLAP_MS, PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS};
+use crate::limits::{
+    BESIDE_ALONE_MS, BESIDE_OVERLAP_MS, BESIDE_PROBE_TIMEOUT, PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS,
+};
 use crate::messages::Target;
 use crate::state::Phase;
 
@@ -26,6 +30,7 @@ pub struct Probe {
 #[derive(Debug)]
 pub(super) struct Probing {
     probe: Probe,
+    /// When these probes began.
     began_ms: i64,
     /// When the next probe starts; `None` if there is none.
     due_ms: Option<i64>,
@@ -74,6 +79,12 @@ impl Machine {
         self.probing.as_ref().filter(|probing| self.is_current(&probing.probe))?.due_ms
     }
 
+    /// The time limit of the next probe. While the old version is stopped for it, a hung probe is an outage.
+    #[must_use]
+    pub fn probe_timeout(&self, configured: Duration) -> Duration {
+        if self.is_trial_alone && !self.has_failed_alone { configured.min(BESIDE_PROBE_TIMEOUT) } else { configured }
+    }
+
     /// Begins to probe a new process or installation.
     pub(super) fn track_health(&mut self, now: i64) {
         if self.probing.as_ref().is_some_and(|probing| self.is_current(&probing.probe)) {
@@ -84,6 +95,7 @@ impl Machine {
             let began_ms = if self.is_service() { probe.since_ms } else { now };
             let due_ms = match self.rules.alive_ms {
                 Some(alive_ms) => (is_update && self.is_service()).then_some(began_ms + alive_ms),
+                None if is_update && self.has_failed_alone => Some(began_ms + self.rules.health_within_ms),
                 // The old version would respond before the new one even listens.
                 None if probe.is_beside_old => Some(began_ms + (self.rules.health_within_ms / 2).min(BESIDE_OVERLAP_MS)),
                 None => (is_update || self.rules.health_every_ms > 0).then_some(now),
@@ -96,7 +108,7 @@ impl Machine {
                 // The process may have run for long, beside a version that has failed.
                 (false, _) => allowance_ms.max(now + UNHEALTHY_INTERVALS * self.rules.health_every_ms),
             };
-            Probing { probe, began_ms, due_ms, deadline_ms: Some(deadline_ms), has_passed: false, reports: 0 }
+            Probing { probe, began_ms: now, due_ms, deadline_ms: Some(deadline_ms), has_passed: false, reports: 0 }
         });
     }
 
@@ -125,6 +137,11 @@ impl Machine {
         let deadline_ms = *probing.deadline_ms.get_or_insert(started_ms + UNHEALTHY_INTERVALS * every_ms);
         // A probe that hangs until its timeout has failed all that time.
         if (if probing.has_passed { now } else { started_ms }) < deadline_ms {
+            if self.is_trial_alone && now >= probing.began_ms + BESIDE_ALONE_MS {
+                // It is broken or still starting. The old version serves until that is decided.
+                (self.is_trial_alone, self.has_failed_alone, probing.due_ms) = (false, true, Some(deadline_ms));
+                return false;
+            }
             // A starting process is probed often at first, so that a quick one is not kept waiting.
             let while_starting = ((now - probing.began_ms) / 2).clamp(PROBE_RETRY_MS_MIN, PROBE_RETRY_MS_MAX);
             probing.due_ms = Some((now + if probing.has_passed { every_ms } else { while_starting }).min(deadline_ms));

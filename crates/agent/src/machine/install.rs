@@ -120,7 +120,7 @@ impl Machine {
     /// Starts to install the downloaded update.
     pub(super) fn install(&mut self, now: i64) {
         self.report_once(Kind::Installing, "", "", now);
-        self.is_trial_alone = false;
+        (self.is_trial_alone, self.has_failed_alone) = (false, false);
         let Some(update) = &mut self.state.update else { return };
         let running = self.state.installed.as_ref().and_then(|installed| installed.sha256.as_ref());
         match self.rules.mode {
@@ -244,6 +244,7 @@ impl Machine {
     /// Aborts the installation. The previous version restarts if it was stopped.
     pub(super) fn abort_update(&mut self, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
+        self.is_trial_alone = false;
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
         let is_rolled_back = was_started && self.state.installed.is_some();
         self.record_failure(&update.target, is_rolled_back, code, message, now);

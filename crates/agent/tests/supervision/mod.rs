@@ -112,6 +112,7 @@ async fn many_services_share_one_check_and_are_reloaded() {
         let overview = Overview::read(&device.dir(), 0).unwrap();
         assert_eq!(overview.services.keys().collect::<Vec<_>>(), ["a", "b", "c"]);
         assert_eq!(overview.services["a"].device, overview.services["c"].device);
+        assert!(overview.to_string().contains("broken.toml: line 1"), "{overview}");
 
         // A file that becomes invalid leaves its service running.
         std::fs::write(services.join("a.toml"), "run = ").unwrap();

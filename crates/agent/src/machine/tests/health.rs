@@ -63,6 +63,16 @@ fn the_old_version_cannot_pass_the_probe_for_the_new_one() {
 }
 
 #[test]
+fn the_old_version_returns_while_a_slow_new_one_starts() {
+    let mut device = trying(Mode::Service { is_beside: true });
+    let started = device.now;
+    device.passes_probe().stops_surplus().pass(1_000).fails_probe();
+    assert_eq!(device.starts(), "r1");
+    assert_eq!(device.machine.probe_due_ms(), Some(started + 30_000));
+    assert_eq!(device.passes_probe().stops_surplus().passes_probe().runs(), "r2");
+}
+
+#[test]
 fn an_installation_that_becomes_unhealthy_is_reported() {
     let mut device = Device::new(HOOK);
     device.receives(&offer("r1")).fetches().receives(&offer("r1")).machine.hook_starting(None);

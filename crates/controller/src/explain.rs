@@ -266,7 +266,7 @@ fn waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts:
         // The lines about the stage would promise progress.
         return vec![format!("capacity: {}", held.message)];
     } else if round.freezes.stop(view.release(), round.now) {
-        let cause = round.freezes.unavailable(view.release()).unwrap_or("a freeze of its product or cohort");
+        let cause = round.freezes.unavailable(view.release()).unwrap_or("a freeze of its targets");
         waits.push(format!("{cause}: ramps and bakes are suspended"));
     }
     if let Some(Grace { until, .. }) = round.reports.grace(view) {

@@ -1,23 +1,36 @@
-//! Freezes of an entire product or cohort, which suspend its ramps and bakes. A gated release that is disabled or recalled counts as
-//! frozen too: its gates would otherwise take the devices that cannot get it for absent, and pass.
+//! Freezes of an entire product, cohort or stage, which suspend its ramps and bakes. A gated release that is disabled or recalled counts
+//! as frozen too: its gates would otherwise take the devices that cannot get it for absent, and pass.
 
-use tidegate_model::{BundleState, Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
+use tidegate_model::{BundleState, Catalog, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Timestamp, missing_files};
 
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
-/// True if this hold stops the rollouts of the release's cohort: a freeze of all of it, not of one bundle or of some devices.
+/// True if this hold stops the rollout: a freeze of all of its current targets, not of one bundle or of some devices.
 /// The hold on a bundle with missing files stops that bundle's rollouts too, and so does the hold of a full fleet quota.
-fn stops(hold: &Hold, release: &Release) -> bool {
+fn stops(catalog: &Catalog, hold: &Hold, release: &Release) -> bool {
     let is_of_all = match &hold.scope {
         HoldScope::Product => true,
         HoldScope::Cohort(cohort) => *cohort == release.cohort,
-        HoldScope::Device(_) | HoldScope::Selector(_) => false,
+        HoldScope::Selector(selector) => covers_gated_stage(catalog, selector, release),
+        HoldScope::Device(_) => false,
     };
     let lacks_files = hold.bundle.as_ref() == Some(&release.bundle) && hold.id == missing_files::hold_id(&release.bundle);
     let lacks_reports = hold.release.as_ref() == Some(&release.id) && hold.id == quota::hold_id(&release.id);
     let is_of_rollout = !hold.is_limited() || lacks_files || lacks_reports;
     hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && is_of_rollout
+}
+
+/// Whether the current stage has a gate, and the selector matches all that the stage or the rules of the cohort select.
+fn covers_gated_stage(catalog: &Catalog, selector: &Selector, release: &Release) -> bool {
+    let stage =
+        catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.get(release.rollout.stage_index as usize));
+    let is_default =
+        catalog.products().get(&release.product).is_some_and(|it| it.body.default_cohort.as_ref() == Some(&release.cohort));
+    let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone())).filter(|_| !is_default);
+    let rules = cohort.map_or(&[][..], |cohort| &cohort.body.rules);
+    let covers_cohort = !rules.is_empty() && rules.iter().all(|rule| selector.covers(rule));
+    stage.is_some_and(|stage| stage.gate.is_some() && (covers_cohort || selector.covers(&stage.selector)))
 }
 
 /// The freezes of a cluster.
@@ -86,6 +99,6 @@ impl<'a> Freezes<'a> {
     }
 
     fn concerning(&self, release: &Release) -> impl Iterator<Item = &'a Hold> {
-        self.holds.iter().copied().filter(|hold| stops(hold, release))
+        self.holds.iter().copied().filter(|hold| stops(self.catalog, hold, release))
     }
 }

@@ -157,6 +157,24 @@ fn freezes_of_one_bundle_or_of_some_devices_stop_no_bake() {
 }
 
 #[test]
+fn a_freeze_of_all_that_a_stage_selects_suspends_its_bake() {
+    let env = |value: &str| tidegate_model::Selector {
+        attributes: [("env".to_owned(), [value.to_owned()].into())].into(),
+        ..Default::default()
+    };
+    for (frozen, stage_index) in [("prod", 0), ("test", 1)] {
+        let mut policy = canary("r1", Gate { bake: Span::from_secs(HOUR), ..Gate::default() });
+        policy.stages[0].selector = env("prod");
+        let mut runner = Runner::with(policy);
+        let mut freeze = hold("f", HoldKind::Freeze, HoldScope::Selector(env(frozen)));
+        freeze.until = Some(after(3 * HOUR));
+        runner.apply(vec![Spec::Hold(freeze)]).at(4 * HOUR - 1);
+        assert_eq!(runner.release("r1").rollout.stage_index, stage_index, "{frozen}");
+        runner.at(4 * HOUR).expect("r1", "Active all RUNNING");
+    }
+}
+
+#[test]
 fn g_71_concurrent_advances_by_operator_and_controller_conflict() {
     let gate = Gate { bake: Span::from_secs(HOUR), ..Gate::default() };
     let third = stage("three", Exposure::All, Some(gate.clone()));

@@ -37,6 +37,8 @@ pub(crate) struct Ledger {
     labels: Labels,
     entries: Entries,
     candidates: Candidates,
+    /// The candidates that have checked since the stage opened.
+    present: Candidates,
     leases: Leases,
     ages: Ages,
     /// `None` after a change, until the next [`Ledger::advance`].
@@ -59,6 +61,8 @@ pub(crate) struct Summary {
     pub(crate) roster_members: u64,
     /// Devices on the roster that have been healthy for the soak.
     pub(crate) proven: u64,
+    /// Devices that have checked since the stage opened, but not while they had a slot.
+    pub(crate) missed_slots: u64,
     /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
     pub(crate) has_registered: bool,
 }
@@ -70,6 +74,8 @@ pub(crate) struct Candidate<'a> {
     pub(crate) is_new: bool,
     /// Empty if it has none, or the gate is not adaptive.
     pub(crate) model: &'a str,
+    /// Whether it has checked since an adaptive stage opened.
+    pub(crate) is_present: bool,
 }
 
 /// How many devices have each entry, now and later. No map stores a zero.
@@ -99,6 +105,7 @@ impl Ledger {
             labels: Labels::default(),
             entries,
             candidates: Candidates::default(),
+            present: Candidates::default(),
             leases: Leases::new(now),
             ages: Ages::default(),
             summary: None,
@@ -116,7 +123,7 @@ impl Ledger {
 
     /// Whether the roster needs candidates that were dropped.
     pub(crate) fn needs_candidates(&self) -> bool {
-        self.candidates.needs_refill()
+        self.candidates.needs_refill() || self.present.needs_refill()
     }
 
     /// Starts an update at `now`, which will advance to `as_of`.
@@ -131,6 +138,9 @@ impl Ledger {
         self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
         self.leases.apply(row.known.key, self.rules.slot(row), change, self.rules.lease_terms);
         if let Some(candidate) = self.rules.candidate(row, &mut self.labels) {
+            if candidate.details.is_present {
+                self.present.apply(candidate.clone(), change);
+            }
             self.candidates.apply(candidate, change);
         }
         if let Some((installed_at, failed_at)) = self.rules.lifetime(row) {
@@ -142,7 +152,8 @@ impl Ledger {
 
     /// Moves to `now` and brings the summary up to date. Returns whether anything has changed since the last call.
     pub(crate) fn advance(&mut self, now: Timestamp) -> bool {
-        let has_changed = self.candidates.expire(now) | self.entries.advance(now) | self.summary.is_none();
+        let has_changed =
+            self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | self.summary.is_none();
         if has_changed {
             let current = self
                 .entries
@@ -168,9 +179,19 @@ impl Ledger {
 
     /// The devices that join the roster next, in order.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = Candidate<'_>> {
-        self.candidates.in_order(self.summary().has_registered, self.entries.now).map(|(rank, details)| Candidate {
+        self.in_order(&self.candidates)
+    }
+
+    /// The candidates that have checked since the stage opened, in order.
+    pub(crate) fn present(&self) -> impl Iterator<Item = Candidate<'_>> {
+        self.in_order(&self.present)
+    }
+
+    fn in_order<'a>(&'a self, queue: &'a Candidates) -> impl Iterator<Item = Candidate<'a>> {
+        queue.in_order(self.summary().has_registered, self.entries.now).map(|(rank, details)| Candidate {
             key: &rank.key,
             is_new: rank.is_new,
+            is_present: details.is_present,
             model: details.model.map_or("", |model| self.labels.text(model)),
         })
     }

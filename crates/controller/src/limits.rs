@@ -88,6 +88,12 @@ pub const PERIOD_DEFAULT: Span = Span::from_secs(60 * 60);
 pub const HELD_AFTER_PERIODS: u64 = 5;
 /// Bakes for which an adaptive gate waits for most admitted devices to check. Then it takes the others to be absent.
 pub const ABSENT_AFTER_PERIODS: u64 = 4;
+
+/// Bakes of presence tracking after which a device that has not checked gets no roster slot.
+pub const PRESENCE_PERIODS: u64 = 2;
+
+/// The time that nodes and edges need to begin presence tracking and to deliver its sightings.
+pub const PRESENCE_LAG: Span = Span::from_secs(10);
 /// Deadlines after which an adaptive gate no longer expects a stalled device to finish.
 pub const LOST_AFTER_DEADLINES: u64 = 5;
 /// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.

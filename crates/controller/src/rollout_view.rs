@@ -47,9 +47,7 @@ impl<'a> RolloutView<'a> {
 
     /// The time scale of the current stage: its bake or soak.
     pub(crate) fn period(&self) -> Span {
-        let bake = self.stage().and_then(|stage| stage.gate.as_ref()).map_or(Span::ZERO, |gate| gate.bake);
-        let period = self.stage().and_then(soak_of).map_or(bake, |soak| soak.max(bake));
-        if period == Span::ZERO { crate::limits::PERIOD_DEFAULT } else { period }
+        self.stage().and_then(Stage::period).unwrap_or(crate::limits::PERIOD_DEFAULT)
     }
 
     /// When the current stage opened, shifted by the pauses and freezes since.

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use tidegate_controller::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::{Event, count_outcomes};
+use tidegate_model::presence::Tracking;
 use tidegate_model::{Basis, Exposure, Gate, Policy, Proven, SequentialTest, Span, Verb};
 
 use crate::support::{ADVANCE, HOUR, Runner, START, domains, event, percent, release_id, share, stage, staged};
@@ -56,6 +57,9 @@ fn play(
 ) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
     for _ in 0..3 * bakes {
+        if Tracking::of(runner.state.catalog(), runner.release("r1")).is_some() {
+            active.clone().for_each(|device| runner.refresh(device));
+        }
         for device in runner.offered(active.end, "r1").split_off(&active.start) {
             if reached.insert(device) {
                 runner.offer(device);
@@ -77,6 +81,28 @@ fn a_good_release_completes_at_every_size_although_devices_are_absent() {
             runner.expect("r1", "Completed all -");
         }
     }
+}
+
+#[test]
+fn the_few_live_devices_of_a_stale_fleet_are_found() {
+    for policy in [built_in(), policy(percent(1, Basis::Hash), &gate()), policy(percent(1, Basis::Roster), &gate())] {
+        let mut runner = with_fleet(policy, 3_000);
+        assert_eq!(play(&mut runner, 0..5, 16, |_| &[Succeeded]).len(), 5);
+        runner.expect("r1", "Completed all -");
+    }
+    let mut runner = with_fleet(built_in(), 3_000);
+    assert!(play(&mut runner, 0..50, 5, |_| &[Failed]).len() <= 10);
+    runner.expect("r1", PAUSED);
+}
+
+#[test]
+fn devices_that_check_rarely_are_not_taken_for_absent() {
+    let mut runner = with_fleet(built_in(), 1_000);
+    for hour in 1..16 {
+        play(&mut runner, 0..1, 1, |_| &[Succeeded]);
+        (5 * hour..5 * hour + 5).for_each(|device| runner.refresh(device));
+    }
+    runner.expect("r1", "Active canary RUNNING");
 }
 
 #[test]

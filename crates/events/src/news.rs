@@ -1,10 +1,11 @@
 //! Decides which sightings the evidence needs. Nodes forward only these, and the leader logs only these.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_controller::{Event, Health};
 use tidegate_gateway::refresh_interval;
-use tidegate_model::{Catalog, DeviceKey, ProductId, Timestamp};
+use tidegate_model::presence::Tracking;
+use tidegate_model::{Catalog, DeviceKey, ProductId, Span, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 
 use crate::convert::{SightingReader, TimedSighting};
@@ -16,6 +17,8 @@ pub(crate) struct NewsFilter<'a> {
     at: Timestamp,
     /// Devices with news earlier in the batch. A return to their stored state is news too.
     changed: BTreeSet<(ProductId, DeviceKey)>,
+    /// Read at the first sighting.
+    tracking: Option<BTreeMap<&'a ProductId, Tracking>>,
 }
 
 /// A sighting that the evidence needs.
@@ -26,14 +29,16 @@ pub(crate) struct News {
 
 impl<'a> NewsFilter<'a> {
     pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, at: Timestamp) -> Self {
-        Self { catalog, health, at, changed: BTreeSet::new() }
+        Self { catalog, health, at, changed: BTreeSet::new(), tracking: None }
     }
 
-    /// A sighting is news if it implies an outcome, or the device is new, has changed, or would soon count as inactive.
+    /// A sighting is news if it implies an outcome, or the device is new, has changed, or would soon count as inactive or absent.
     pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at }: &mut TimedSighting) -> Option<News> {
         let inferred = self.health.reconcile(self.catalog, sighting, *checked_at, self.at);
         let product = self.catalog.products().get(&sighting.product);
-        let refresh_ms = product.map_or(0, |product| refresh_interval(&product.body).as_millis());
+        let tracking = self.tracking.get_or_insert_with(|| Tracking::by_product(self.catalog)).get(&sighting.product).copied();
+        let usual = product.map_or(Span::ZERO, |product| refresh_interval(&product.body));
+        let refresh_ms = Tracking::refresh_age(tracking, usual, self.at).as_millis();
         let device = (sighting.product.clone(), sighting.device.clone());
         if inferred.is_none() && !self.changed.contains(&device) && !self.health.is_informative(sighting, self.at, refresh_ms) {
             return None;
@@ -55,7 +60,7 @@ impl<'a> NewsFilter<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use tidegate_model::{CatalogChange, Created, Object, Product, Span, Stored};
+    use tidegate_model::{CatalogChange, Created, Object, Product, Stored};
 
     use super::*;
     use crate::convert::sightings_in;

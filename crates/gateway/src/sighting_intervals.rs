@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
+use tidegate_model::presence::Tracking;
 use tidegate_model::{Product, ProductId, Release, RolloutState, Span};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
@@ -52,9 +53,11 @@ enum Name<'a> {
 impl SightingIntervals {
     pub(crate) fn of(snapshot: &Snapshot) -> Self {
         let (catalog, source) = (snapshot.catalog(), source(snapshot));
-        let mut products = BTreeMap::new();
+        let (mut products, tracking) = (BTreeMap::new(), Tracking::by_product(catalog));
         for stored in catalog.products().values() {
             let interval = Span::from_millis(refresh_interval(&stored.body).as_millis() / SIGHTING_REPEATS_PER_REFRESH);
+            let interval =
+                tracking.get(&stored.body.id).map_or(interval, |it| interval.min(it.interval).min(SIGHTING_REPEAT_SHORT));
             let default = Suppression { interval, context: hash((source.0, stored.created)) };
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }

@@ -34,6 +34,7 @@ pub mod overrides;
 pub mod pairs;
 pub mod policy;
 pub mod position;
+pub mod presence;
 pub mod product;
 pub mod protocol;
 pub mod release;

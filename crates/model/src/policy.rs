@@ -9,7 +9,7 @@ use crate::limits;
 use crate::named_enum;
 use crate::position::Ppm;
 use crate::selector::Selector;
-use crate::time::Timestamp;
+use crate::time::{Span, Timestamp};
 use crate::validate::FieldErrors;
 
 // The path in the first release.
@@ -189,6 +189,13 @@ impl Stage {
     #[must_use]
     pub fn is_adaptive(&self) -> bool {
         self.gate.as_ref().is_some_and(|gate| gate.adaptive)
+    }
+
+    /// Its time scale: the longer of its bake and its soak, if it has either.
+    #[must_use]
+    pub fn period(&self) -> Option<Span> {
+        let soak = if let Exposure::Proven(proven) = self.exposure { Some(proven.soak) } else { None };
+        self.gate.as_ref().map(|gate| gate.bake).max(soak).filter(|period| *period != Span::ZERO)
     }
 
     /// Whether it admits the roster in addition to a share by position, which may contain no active device.

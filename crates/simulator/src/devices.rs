@@ -1,6 +1,7 @@
 //! What each device does: it checks, installs, reports, and shows the release's fault.
 
 use tidegate_controller::EventKind;
+use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, Ppm, Span, Timestamp};
 
 use crate::agenda::{Action, Agenda, Message, Random, percent_of};
@@ -24,6 +25,8 @@ pub(crate) struct Devices<'a> {
     offers: Vec<Offer>,
     inbox: Inbox,
     random: Random,
+    /// Devices whose check has been scheduled since presence tracking began.
+    tracked: usize,
     events_sent: u64,
     pub(crate) agenda: Agenda,
     pub(crate) totals: Totals,
@@ -90,6 +93,7 @@ impl<'a> Devices<'a> {
             offers: vec![Offer::default(); fleet.groups.len()],
             inbox: Inbox::new(&fleet.groups, cluster),
             random: Random::new(seed),
+            tracked: 0,
             events_sent: 0,
             agenda: Agenda::default(),
             totals: Totals::default(),
@@ -103,6 +107,9 @@ impl<'a> Devices<'a> {
         for member in self.population.grow(cluster, &self.fleet.groups, now, &mut self.random) {
             self.add(cluster, member, now);
         }
+        let is_tracking = Tracking::of(cluster.state.catalog(), cluster.rollout().release()).is_some();
+        let tracked = if is_tracking { self.devices.len() } else { 0 };
+        (std::mem::replace(&mut self.tracked, tracked)..tracked).for_each(|index| self.schedule_check(index, now, Action::Check));
         let offers = offers::by_group(cluster, &self.fleet.groups, now);
         let first_affected = if offers == self.offers { existing } else { 0 };
         self.offers = offers;

@@ -1,6 +1,7 @@
 //! The path from a device to the evidence: messages are lost, duplicated and delayed, then ingested as a node does it.
 
 use tidegate_controller::{Event, EventKind, Sighting};
+use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use crate::agenda::{Message, Random};
@@ -90,7 +91,9 @@ impl Inbox {
                 let implied = health.reconcile(catalog, sighting, Some(at), now);
                 // With an unlimited interval, only a change is informative.
                 let is_change = implied.is_some() || health.is_informative(sighting, now, u64::MAX);
-                if is_change || health.is_informative(sighting, now, SIGHTING_REFRESH.as_millis()) {
+                let tracking = catalog.releases().get(&cluster.release).and_then(|release| Tracking::of(catalog, &release.body));
+                let refresh = Tracking::refresh_age(tracking, SIGHTING_REFRESH, now);
+                if is_change || health.is_informative(sighting, now, refresh.as_millis()) {
                     health.record_sighting(sighting, now);
                 }
                 if let Some(event) = &implied {

@@ -10,7 +10,10 @@ use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Tim
 use super::assessment::Outlook;
 use super::{Census, Population, Tests};
 use crate::ledger::{Ledger, Slot};
-use crate::limits::{ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, ROSTER_KEYS_MAX, SIGHTING_LAG};
+use crate::limits::{
+    ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX,
+    SIGHTING_LAG,
+};
 use crate::rollout_view::RolloutView;
 
 /// The admissions of an adaptive stage at one instant.
@@ -73,12 +76,32 @@ impl<'a> Slots<'a> {
     /// When time alone changes the roster or the outlook.
     pub(crate) fn edges(&self) -> impl Iterator<Item = Timestamp> {
         let domains = self.view.rollout().cells.keys().map(|domain| self.absent_at(Some(domain)));
-        [self.ledger.leases().next_expiry(), self.top_up_at(), self.absent_at(None)].into_iter().chain(domains).flatten()
+        [self.ledger.leases().next_expiry(), self.top_up_at(), self.absent_at(None), self.presence_known_at()]
+            .into_iter()
+            .chain(domains)
+            .flatten()
     }
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
         let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
         Some(opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS)).plus(SIGHTING_LAG))
+    }
+
+    /// Whether slots go to present devices first: some were wasted, and a device that has checked usually checks again in time.
+    fn prefers_present(&self) -> bool {
+        !self.view.rollout().dismissed.is_empty() && self.ledger.summary().missed_slots <= self.population.admitted.started()
+    }
+
+    /// When every active device has been seen by [presence tracking](tidegate_model::presence). That has run without a break at least
+    /// since as many devices were dismissed as the roster has slots now, filled or not.
+    fn presence_known_at(&self) -> Option<Timestamp> {
+        let rollout = self.view.rollout();
+        let slots = rollout.admitted.len().saturating_add(usize::try_from(self.free()).ok()?).max(1);
+        if rollout.dismissed.len() < slots || !self.prefers_present() {
+            return None;
+        }
+        let (since, _) = self.ledger.leases().queue(Slot::Dismissed).nth(slots - 1)?;
+        Some(since.plus(self.view.period().times(PRESENCE_PERIODS)).plus(PRESENCE_LAG).max(self.absent_at(None)?))
     }
 
     /// When the devices within a share have had the time to check.
@@ -114,7 +137,13 @@ impl<'a> Slots<'a> {
     /// Devices that have never had a slot, each with its model, as many as the roster can still take.
     fn fresh(&self) -> impl Iterator<Item = (&'a DeviceKey, &'a str)> + use<'a> {
         let has_capacity = self.taken() < ROSTER_KEYS_MAX;
-        self.ledger.candidates().take_while(move |_| has_capacity).map(|candidate| (candidate.key, candidate.model))
+        let prefers_present = self.prefers_present();
+        let are_others_absent =
+            self.population.admitted.started() > 0 && self.presence_known_at().is_some_and(|at| at <= self.now);
+        let present = self.ledger.present().take_while(move |_| prefers_present);
+        let others = self.ledger.candidates().take_while(move |_| !are_others_absent);
+        let others = others.filter(move |candidate| !(prefers_present && candidate.is_present));
+        present.chain(others).take_while(move |_| has_capacity).map(|candidate| (candidate.key, candidate.model))
     }
 
     /// Dismissed devices that may rejoin. If the cohort has registered devices by now, only those may.

@@ -19,6 +19,7 @@ pub(super) struct Rank {
 }
 
 /// A device that matches the stage and is not on its roster.
+#[derive(Clone)]
 pub(super) struct Candidate {
     pub(super) rank: Rank,
     pub(super) details: Details,
@@ -30,6 +31,8 @@ pub(super) struct Details {
     pub(super) model: Option<Label>,
     /// When it leaves the active window; `None` if it is registered and has no sighting.
     pub(super) expires_at: Option<Timestamp>,
+    /// Whether it has a sighting since an adaptive stage opened.
+    pub(super) is_present: bool,
 }
 
 /// The first [`ROSTER_KEYS_MAX`] candidates.

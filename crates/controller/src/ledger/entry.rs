@@ -35,6 +35,8 @@ pub(super) enum Entry {
         standing: Standing,
         site_hour: Option<(Label, u64)>,
     },
+    /// It has checked since the stage opened, but not while it had a slot.
+    MissedSlot,
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
 }
@@ -81,6 +83,7 @@ impl Entry {
             | Self::Attempt(_)
             | Self::Earlier { .. }
             | Self::Proven
+            | Self::MissedSlot
             | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }

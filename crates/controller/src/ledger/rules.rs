@@ -42,7 +42,7 @@ pub(crate) struct Rules {
     pub(crate) cohort: CohortId,
     release: ReleaseId,
     pub(super) stage: Stage,
-    /// When the stage opened, and its bake or soak. Only leases depend on this.
+    /// When the stage opened, and its bake or soak. Only leases and presence depend on this.
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
     timing: Option<Timing>,
@@ -172,7 +172,8 @@ impl Rules {
         let Known { key, record, .. } = row.known;
         let position = self.salt?.position(key.as_str());
         let rank = Rank { is_unregistered: record.is_none(), is_new: !row.is_dismissed, position, key: key.clone() };
-        Some(Candidate { rank, details: Details { expires_at: self.inactive_at(&row.known), model: self.model_of(row, labels) } })
+        let (expires_at, model) = (self.inactive_at(&row.known), self.model_of(row, labels));
+        Some(Candidate { rank, details: Details { expires_at, model, is_present: self.is_present(row) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {

@@ -60,6 +60,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             }
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
+            Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {
                 comparison.entry(group).or_default().add(was_offered, is_silent, devices);

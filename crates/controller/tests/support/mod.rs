@@ -348,6 +348,12 @@ impl Runner {
         self.health.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, self.now);
     }
 
+    /// An unchanged check of the device is logged.
+    pub fn refresh(&mut self, device: usize) {
+        let known = self.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        self.health.record_sighting(&known, self.now);
+    }
+
     /// Each device reports one event for a release.
     pub fn reported(&mut self, devices: std::ops::Range<usize>, release: &str, kind: EventKind) -> &mut Self {
         for number in devices {

@@ -28,6 +28,9 @@ impl Rules {
         }
         let timeline = timing.timeline(row.trial, self.offer(row));
         let slot = self.slot(row);
+        if slot == Some(Slot::Dismissed) && self.is_present(row) {
+            emit(Entry::MissedSlot, Period::ALWAYS);
+        }
         let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
         let scope = if !(is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning))) {
             Scope::Outside
@@ -68,6 +71,10 @@ impl Rules {
             (false, true) => Some(Slot::Dismissed),
             (false, false) => Some(Slot::Returning),
         }
+    }
+
+    pub(super) fn is_present(&self, row: &DeviceRow<'_>) -> bool {
+        self.timing.is_some() && row.known.seen.is_some_and(|seen| seen.at > self.lease_terms.0)
     }
 
     pub(super) fn model_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {

@@ -1,5 +1,7 @@
 //! The flags of `run`, and their validation. They are also the keys of a service file.
 
+use std::collections::BTreeMap;
+use std::env::consts::{ARCH, OS};
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -8,7 +10,9 @@ use std::time::Duration;
 use clap::Args;
 use tidegate_http::Url;
 use tidegate_model::Span;
+use tidegate_model::limits::ATTRIBUTES_MAX;
 use tidegate_model::pairs::{self, Pair};
+use tidegate_model::platform::{AGENT_ATTRIBUTE, Platform};
 
 use crate::error::Error;
 use crate::limits::SHARED_BYTES_MIN;
@@ -179,6 +183,14 @@ impl RunArguments {
         // A device without the service updates like one with the oldest version.
         let nothing = (self.is_run && self.from_release.is_none()).then(|| "0.0.0".to_owned());
         let version = self.from_version.clone().or(nothing);
+        let pairs = self.attributes.iter().flat_map(|pairs| &pairs.0);
+        let mut attributes: BTreeMap<_, _> = pairs.map(|pair| (pair.name.clone(), pair.value.clone())).collect();
+        // A file that is chosen by name may be for another machine, such as an attached controller.
+        if self.artifact.is_none() && attributes.len() < ATTRIBUTES_MAX {
+            attributes.entry(AGENT_ATTRIBUTE.to_owned()).or_insert_with(|| format!("{OS}-{ARCH}"));
+        }
+        let platform = Platform::of_device(|name| attributes.get(name).map(String::as_str)).to_string();
+        let rules = Rules { platform, ..rules };
         Ok(Settings {
             // Children have another working directory, and receive paths below this one.
             dir: std::path::absolute(dir)?,
@@ -186,12 +198,7 @@ impl RunArguments {
             device: self.device.clone(),
             device_token_file: self.device_token_file.clone(),
             upstreams,
-            attributes: self
-                .attributes
-                .iter()
-                .flat_map(|pairs| &pairs.0)
-                .map(|pair| (pair.name.clone(), pair.value.clone()))
-                .collect(),
+            attributes,
             tags: self.tags.clone(),
             runs: Target { release: self.from_release.clone(), bundle: None, version },
             rules,

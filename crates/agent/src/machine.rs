@@ -49,6 +49,8 @@ pub struct Rules {
     pub mode: Mode,
     /// Name of the artifact to install, if there are several.
     pub artifact: Option<String>,
+    /// The platform of the device, which otherwise selects it.
+    pub platform: String,
     /// How long a process has to become healthy after its start.
     pub health_within_ms: i64,
     /// Interval between probes of a healthy version. With 0, only new versions are probed, and only until they pass.
@@ -80,6 +82,7 @@ impl Rules {
         Self {
             mode,
             artifact: None,
+            platform: String::new(),
             health_within_ms: 30_000,
             health_every_ms: 5_000,
             alive_ms: None,

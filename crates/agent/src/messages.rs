@@ -47,6 +47,9 @@ pub struct Artifact {
     /// Download URL, possibly relative to the upstream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+    /// The platform that it is built for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub platform: Option<String>,
 }
 
 impl Artifact {

@@ -268,7 +268,8 @@ mod tests {
             bundle: None,
             version: Some(version.to_owned()),
         };
-        let artifact = Artifact { name: "app".to_owned(), size: 200, sha256: "ab".to_owned(), base_sha256: None, url: None };
+        let artifact =
+            Artifact { name: "app".to_owned(), size: 200, sha256: "ab".to_owned(), base_sha256: None, url: None, platform: None };
         let update = Update {
             target: target("os-2", "2\u{1b}[2J"),
             artifact,

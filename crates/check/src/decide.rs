@@ -3,11 +3,13 @@
 //! A process stall between these steps makes the response look older, never fresher. Beyond the staleness bound the response is
 //! `SNAPSHOT_STALE`, whatever was decided: no update is always safe, a wrong one is not.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, Entry, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
-use tidegate_model::{ReleaseId, Span, Timestamp, VersionText};
+use tidegate_eligibility::{Decision, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
+use tidegate_model::{Artifact, ReleaseId, Span, Timestamp, VersionText};
 
+use crate::files;
 use crate::limits::RETRY_SOON_MS;
 use crate::offer::Offer;
 use crate::response::CheckResponse;
@@ -51,7 +53,8 @@ pub enum NoDecision {
 /// A decision and the age of its snapshot.
 pub struct Decided<'s> {
     decision: Decision<'s>,
-    trace: Vec<Entry<'s>>,
+    artifacts: Cow<'s, [Artifact]>,
+    trace: Vec<TraceLine>,
     /// Identifies the snapshot.
     pub stamp: Stamp,
     /// The decision time.
@@ -83,7 +86,7 @@ pub fn decide<'s>(guard: &'s (impl SnapshotGuard + ?Sized), request: &Request<'_
         // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
-    conclude(guard, request.product, decision, trace.entries, now)
+    conclude(guard, request, decision, trace.lines(snapshot, request), now)
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
@@ -94,11 +97,11 @@ pub fn decide_query<'s>(
     now: Timestamp,
 ) -> Verdict<'s> {
     let decision = tidegate_eligibility::decide_query(guard.snapshot(), request, query, now);
-    let decided = conclude(guard, request.product, decision, Vec::new(), now);
+    let decided = conclude(guard, request, decision, Vec::new(), now);
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
     Verdict {
         reason: decision.reason,
-        offer: Offer::of(&decision, guard.snapshot().catalog()),
+        offer: Offer::of(&decision, decided.artifacts, guard.snapshot().catalog()),
         retry_after: decision.retry_after,
     }
 }
@@ -106,16 +109,17 @@ pub fn decide_query<'s>(
 /// Applies the stop list, and then reads the snapshot's age.
 fn conclude<'s>(
     guard: &(impl SnapshotGuard + ?Sized),
-    product: &str,
+    request: &Request<'_>,
     decision: Decision<'s>,
-    trace: Vec<Entry<'s>>,
+    trace: Vec<TraceLine>,
     now: Timestamp,
 ) -> Decided<'s> {
     let decision = apply_stops(guard, decision);
-    let max_staleness = staleness_bound(guard, product);
+    let artifacts = files::fitting(&decision, guard.snapshot(), request);
+    let max_staleness = staleness_bound(guard, request.product);
     // Must come last: the clock is read after the decision.
     let staleness = guard.staleness();
-    Decided { decision, trace, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+    Decided { decision, artifacts, trace, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
 }
 
 /// The tighter of the process's and the product's staleness bounds.
@@ -174,7 +178,7 @@ impl<'s> Decided<'s> {
             target_release: target.and_then(|target| target.release).map(ReleaseId::as_str),
             target_bundle: target.map(|target| target.bundle.id.as_str()),
             version: target.and_then(|target| target.version).map(VersionText::as_str),
-            artifacts: target.map_or(&[], |target| target.bundle.artifacts.as_slice()),
+            artifacts: target.map_or(&[], |_| &self.artifacts),
             urgency: target.map(|_| decision.urgency.as_str()),
             install_mode: target.map(|_| decision.install_mode.as_str()),
             source: decision.source.map(Source::as_str),
@@ -187,7 +191,7 @@ impl<'s> Decided<'s> {
             expires_at: decision.is_offer().then(|| self.now.plus(decision.retry_after)),
             nonce,
             hypothetical: self.max_staleness.is_none(),
-            trace: trace.iter().map(TraceLine::from).collect(),
+            trace: trace.to_vec(),
         })
     }
 }

@@ -9,6 +9,7 @@
 
 mod decide;
 mod feed;
+mod files;
 mod json_request;
 pub mod json_writer;
 pub mod limits;
@@ -26,8 +27,9 @@ mod tests;
 
 pub use decide::{Decided, NoDecision, SnapshotGuard, Stop, Verdict, ceil_ms, decide, decide_query, public_decision};
 pub use feed::{Feed, FeedEntry};
+pub use files::{absolute_urls, named_urls, path_segment};
 pub use json_request::request_from_json;
-pub use offer::{Offer, absolute_urls};
+pub use offer::Offer;
 pub use problem::{Problem, ProblemField};
 pub use query::request_from_query;
 pub use request::{BadRequest, BorrowedRequest, CheckRequest};

@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 
 use tidegate_eligibility::{Decision, InstallMode, Urgency};
-use tidegate_model::{Artifact, Catalog, PAYLOADS, ReleaseId, Timestamp, VersionText};
+use tidegate_model::{Artifact, Catalog, ReleaseId, Timestamp, VersionText};
+
+use crate::files::named_urls;
 
 /// What a device may install now.
 ///
@@ -28,14 +30,14 @@ pub struct Offer<'s> {
 
 impl<'s> Offer<'s> {
     /// The offer in a final decision. An informational release is not an offer.
-    pub(crate) fn of(decision: &Decision<'s>, catalog: &'s Catalog) -> Option<Self> {
+    pub(crate) fn of(decision: &Decision<'s>, artifacts: Cow<'s, [Artifact]>, catalog: &'s Catalog) -> Option<Self> {
         let target = decision.target.filter(|_| decision.is_offer() && decision.install_mode != InstallMode::Info)?;
         let release = target.release.and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
         Some(Self {
             release: target.release.map(ReleaseId::as_str),
             bundle: target.bundle.id.as_str(),
             version: target.version.map_or("", VersionText::as_str),
-            artifacts: Cow::Borrowed(&target.bundle.artifacts),
+            artifacts,
             notes: release.map_or("", |release| &release.notes),
             published_at: release.and_then(|release| release.published_at.or(release.rollout.activated_at)),
             is_critical: decision.urgency == Urgency::Critical,
@@ -60,7 +62,7 @@ impl<'s> Offer<'s> {
     /// The same offer with absolute URLs for hosted files.
     #[must_use]
     pub fn with_base_url(mut self, base_url: impl FnOnce() -> String) -> Self {
-        if let Cow::Owned(artifacts) = absolute_urls(&self.artifacts, base_url) {
+        if let Cow::Owned(artifacts) = named_urls(&self.artifacts, base_url) {
             self.artifacts = Cow::Owned(artifacts);
         }
         self
@@ -84,7 +86,7 @@ impl<'s> Offer<'s> {
         self.version
     }
 
-    /// The files of the bundle.
+    /// The files of the bundle that fit the device, the best first.
     #[must_use]
     pub fn artifacts(&self) -> &[Artifact] {
         &self.artifacts
@@ -107,15 +109,4 @@ impl<'s> Offer<'s> {
     pub fn is_critical(&self) -> bool {
         self.is_critical
     }
-}
-
-/// Prefixes the URLs of hosted files with the scheme and host that the device used. Allocates only if there is such a file.
-pub fn absolute_urls(artifacts: &[Artifact], base_url: impl FnOnce() -> String) -> Cow<'_, [Artifact]> {
-    if !artifacts.iter().any(|artifact| artifact.url.as_deref().is_some_and(|url| url.starts_with(PAYLOADS))) {
-        return Cow::Borrowed(artifacts);
-    }
-    let (base_url, mut artifacts) = (base_url(), artifacts.to_vec());
-    let urls = artifacts.iter_mut().filter_map(|artifact| artifact.url.as_mut());
-    urls.filter(|url| url.starts_with(PAYLOADS)).for_each(|url| url.insert_str(0, &base_url));
-    Cow::Owned(artifacts)
 }

@@ -121,6 +121,9 @@ fn artifact(out: &mut String, artifact: &Artifact) {
     if let Some(base) = &artifact.base_sha256 {
         json::text_field(out, "base_sha256", base);
     }
+    if let Some(platform) = &artifact.platform {
+        json::text_field(out, "platform", platform);
+    }
     json::field(out, "url");
     json::optional(out, artifact.url.as_deref(), json::text);
     out.push('}');

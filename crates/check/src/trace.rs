@@ -1,13 +1,27 @@
 //! A bounded, readable trace of a decision.
 
-use tidegate_eligibility::{Entry, TraceSink};
+use tidegate_eligibility::{Entry, Reason, Request, Snapshot, TraceSink};
 
+use crate::files;
 use crate::limits::TRACE_LINES_MAX;
 
 /// Keeps the first [`TRACE_LINES_MAX`] steps of a decision, and the last.
 #[derive(Default)]
 pub(crate) struct Trace<'s> {
     pub(crate) entries: Vec<Entry<'s>>,
+}
+
+impl Trace<'_> {
+    /// The lines, in which a release without a file for the device names the platforms.
+    #[inline]
+    pub(crate) fn lines(&self, snapshot: &Snapshot, request: &Request<'_>) -> Vec<TraceLine> {
+        let detailed = |line: TraceLine| {
+            let release = line.release.as_deref().filter(|_| line.code == Reason::IncompatibleHardware.as_str());
+            let mismatch = release.and_then(|release| files::mismatch(snapshot, request, release));
+            TraceLine { detail: mismatch.unwrap_or(line.detail), ..line }
+        };
+        self.entries.iter().map(TraceLine::from).map(detailed).collect()
+    }
 }
 
 impl<'s> TraceSink<'s> for Trace<'s> {

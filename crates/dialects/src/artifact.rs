@@ -1,17 +1,10 @@
-//! Selects the file of a bundle that a client downloads.
+//! The files of an offer that a protocol can describe.
 
 use tidegate_model::{Artifact, Protocol};
 
-use crate::platform;
-
-/// The first full file that has all fields that the protocol needs: one built for this system and processor, else one for all
-/// platforms. An empty `system` or `processor` matches any.
-#[must_use]
-pub fn select_artifact<'a>(artifacts: &'a [Artifact], protocol: Protocol, system: &str, processor: &str) -> Option<&'a Artifact> {
-    let is_usable = |artifact: &&Artifact| artifact.base_sha256.is_none() && protocol.missing(artifact).is_empty();
-    let fits = |artifact: &&Artifact| artifact.platform.as_deref().is_none_or(|own| platform::fits(own, system, processor));
-    let has_platform = !(system.is_empty() && processor.is_empty());
-    artifacts.iter().filter(is_usable).filter(fits).min_by_key(|artifact| has_platform && artifact.platform.is_none())
+/// The installable files that have all fields that the protocol needs. An offer lists the best first.
+pub fn usable(artifacts: &[Artifact], protocol: Protocol) -> impl Iterator<Item = &Artifact> {
+    artifacts.iter().filter(move |artifact| artifact.is_installable() && protocol.missing(artifact).is_empty())
 }
 
 /// Re-encodes hex as base64; empty for invalid hex.
@@ -43,6 +36,12 @@ pub(crate) mod testing {
             signature: Some("dW50cnVzdGVk".to_owned()),
             platform: None,
         }
+    }
+
+    /// A file of this name and platform.
+    pub(crate) fn built_for(name: &str, platform: &str) -> Artifact {
+        let (url, platform) = (Some(format!("https://dl.example/{name}")), Some(platform.to_owned()));
+        Artifact { name: name.to_owned(), url, platform, ..artifact() }
     }
 
     pub(crate) fn offer(artifacts: &[Artifact]) -> Offer<'_> {

@@ -8,7 +8,7 @@ use tidegate_model::Protocol;
 
 use crate::Offer;
 use crate::path::parameter;
-use crate::select_artifact;
+use crate::usable;
 
 const FCOS: &str = "org.fedoraproject.coreos.";
 
@@ -98,16 +98,24 @@ impl GraphRequest {
         let Some(version) = self.version.as_deref() else { return self.graph("", "") };
         let mut nodes = String::with_capacity(512);
         self.node(&mut nodes, version, &self.payload, "0", dead_end);
-        let Some(offer) = offer else { return self.graph(&nodes, "") };
-        let arch = self.attributes.iter().find(|(name, _)| name == "arch").map_or("", |(_, arch)| arch);
-        let payload = match select_artifact(offer.artifacts(), Protocol::Cincinnati, "", arch) {
-            Some(artifact) if self.is_oci || self.form == Form::OpenShift => artifact.url.as_deref().unwrap_or(&artifact.sha256),
-            Some(artifact) => &artifact.sha256,
-            None => offer.release().unwrap_or_default(),
+        let Some((offer, payload)) = offer.and_then(|offer| Some((offer, self.payload_of(offer)?))) else {
+            return self.graph(&nodes, "");
         };
         nodes.push(',');
         self.node(&mut nodes, offer.version(), payload, "1", None);
         self.graph(&nodes, "[0,1]")
+    }
+
+    /// What the client hands to its installer: an image reference or an OSTree checksum. Without one, there is no edge.
+    #[must_use]
+    pub fn payload_of<'o>(&self, offer: &'o Offer<'_>) -> Option<&'o str> {
+        let mut files = usable(offer.artifacts(), Protocol::Cincinnati);
+        if self.is_oci || self.form == Form::OpenShift {
+            return files.find_map(|file| file.url.as_deref());
+        }
+        // The digest of an image is not a checksum that rpm-ostree can deploy.
+        let is_image = |url: &str, sha256| url.split_once("@sha256:").is_some_and(|(_, digest)| digest == sha256);
+        files.find(|file| !file.url.as_deref().is_some_and(|url| is_image(url, &file.sha256))).map(|file| file.sha256.as_str())
     }
 
     fn graph(&self, nodes: &str, edges: &str) -> String {

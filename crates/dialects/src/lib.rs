@@ -15,12 +15,11 @@ pub mod fleet_lock;
 pub mod omaha;
 pub mod openfeature;
 mod path;
-mod platform;
 mod route;
 pub mod tauri;
 mod version;
 
-pub use artifact::select_artifact;
+pub use artifact::usable;
 pub use endpoint::Endpoint;
 pub use path::segments;
 pub use route::Route;

@@ -9,9 +9,10 @@ mod json;
 mod xml;
 
 use tidegate_check::{BadRequest, CheckRequest};
+use tidegate_model::platform::parameter;
 use tidegate_model::{Artifact, Protocol};
 
-use crate::{platform, select_artifact};
+use crate::usable;
 
 pub use cup::{CupKey, CupQuery};
 pub use events::{RawEvent, UpdateEvent};
@@ -155,17 +156,22 @@ impl App {
     }
 
     /// Adds an attribute unless it is empty or already set.
-    /// The file for the architecture that the app reports, if it reports one.
-    fn artifact<'a>(&self, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
-        let arch = self.attributes.iter().find(|(name, value)| name == "arch" && platform::is_processor(value));
-        select_artifact(artifacts, Protocol::Omaha, "", arch.map_or("", |(_, value)| value))
-    }
-
     fn add_attribute(&mut self, name: &str, value: &str) {
         if !value.is_empty() && self.attributes.iter().all(|(known, _)| known != name) {
             self.attributes.push((name.to_owned(), value.to_owned()));
         }
     }
+}
+
+/// The update of an offer.
+fn update_file<'a>(offer: &'a Offer<'_>) -> Option<&'a Artifact> {
+    usable(offer.artifacts(), Protocol::Omaha).next()
+}
+
+/// The files that accompany an update, such as Flatcar's OEM images. Clients fetch them from the update's directory.
+fn extra_files<'a>(offer: &'a Offer<'_>, update: &'a Artifact) -> impl Iterator<Item = &'a Artifact> {
+    let extras = offer.artifacts().iter().filter(|file| file.parameter(parameter::EXTRA).is_some() && file.url.is_some());
+    extras.filter(|file| file.target().fit(update.target()).is_some())
 }
 
 /// Splits a URL into codebase and file name. Clients join them again, with or without a slash.

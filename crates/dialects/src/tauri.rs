@@ -2,10 +2,11 @@
 
 use serde_json::json;
 use tidegate_check::{BadRequest, CheckRequest};
-use tidegate_model::Protocol;
+use tidegate_model::platform::Platform;
+use tidegate_model::{Artifact, Protocol};
 
 use crate::Offer;
-use crate::select_artifact;
+use crate::usable;
 
 /// Parses `{product}/{target}/{arch}/{current_version}`. The device key comes from an optional header.
 ///
@@ -17,20 +18,48 @@ pub fn parse_request([product, target, arch, version]: [String; 4], device: Opti
 }
 
 /// The response body; `None` means 204.
+///
+/// The request does not say how the app was installed. So if files differ in their installer, the response has the form of a static
+/// file, in which the client looks for `TARGET-ARCH-INSTALLER` and then for `TARGET-ARCH`.
 #[must_use]
 pub fn response(request: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
-    let attribute = |name: &str| request.attribute(name).unwrap_or_default();
-    let artifact = select_artifact(offer.artifacts(), Protocol::Tauri, attribute("platform"), attribute("arch"))?;
-    let response = json!({
-        "version": offer.version(),
-        "notes": offer.notes(),
-        "pub_date": offer.published_at().map(|at| at.to_string()),
-        "url": artifact.url,
-        "signature": artifact.signature,
-        // Required by cargo-packager, ignored by Tauri.
-        "format": format(artifact.url.as_deref().unwrap_or_default()),
-    });
+    let [target, arch] = ["platform", "arch"].map(|name| request.attribute(name).unwrap_or_default());
+    let device = Platform::parse(target);
+    // An app with a custom target may run on any system.
+    let is_certain = |file: &&Artifact| !device.is_custom() || file.target().is_custom() || file.target().os.is_none();
+    let files: Vec<_> = usable(offer.artifacts(), Protocol::Tauri).filter(is_certain).collect();
+    let default = if device.installer.is_some() { files.first().copied() } else { default_file(&files) };
+    // cargo-packager requires a format that it knows in every entry, but installs only the default. Tauri ignores it.
+    let format = format(default.or(files.first().copied())?.url.as_deref().unwrap_or_default());
+    let entry = |file: &Artifact| json!({"url": file.url, "signature": file.signature, "format": format});
+    let mut response = default.map_or_else(|| json!({}), entry);
+    response["version"] = offer.version().into();
+    response["notes"] = offer.notes().into();
+    response["pub_date"] = offer.published_at().map(|at| at.to_string()).into();
+    // In reverse, so that the best file of an installer wins.
+    for (installer, file) in files.iter().rev().filter_map(|file| Some((file.target().installer?, file))) {
+        response["platforms"][format!("{target}-{arch}-{installer}")] = entry(file);
+    }
+    if let Some((platforms, default)) = response.get_mut("platforms").zip(default) {
+        platforms[format!("{target}-{arch}")] = entry(default);
+        // The key of an app that sets its target itself.
+        platforms[target] = entry(default);
+    }
     Some(response.to_string())
+}
+
+/// The file for an app whose installer is unknown or has no file, of those that fit its platform. It is never a package, which an
+/// AppImage would write over itself.
+#[must_use]
+pub fn default_file<'a>(files: &[&'a Artifact]) -> Option<&'a Artifact> {
+    let rank = |file: &Artifact| match file.target().installer {
+        None if file.platform.is_none() => Some(3),
+        None => Some(0),
+        Some("appimage" | "nsis" | "app") => Some(1),
+        Some("msi") => Some(2),
+        Some(_) => None,
+    };
+    files.iter().filter_map(|file| Some((rank(file)?, *file))).min_by_key(|(rank, _)| *rank).map(|(_, file)| file)
 }
 
 /// cargo-packager's name for the file format.
@@ -39,7 +68,7 @@ fn format(url: &str) -> &'static str {
     let name = name.trim_end_matches(".tar.gz").trim_end_matches(".zip");
     match name.rsplit('.').next().unwrap_or_default() {
         "appimage" => "appimage",
-        "exe" => "nsis",
+        "exe" | "nsis" => "nsis",
         "msi" => "wix",
         "deb" => "deb",
         "dmg" => "dmg",
@@ -51,7 +80,7 @@ fn format(url: &str) -> &'static str {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::artifact::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, built_for, offer};
     use crate::segments;
 
     #[test]
@@ -74,21 +103,18 @@ mod tests {
     }
 
     #[test]
-    fn each_platform_gets_its_own_file() {
-        let file = |platform: &str| tidegate_model::Artifact {
-            platform: Some(platform.to_owned()),
-            url: Some(format!("https://dl.example/{platform}")),
-            ..artifact()
+    fn each_installer_has_its_key_and_a_package_is_never_the_default() {
+        let files = [built_for("a.deb", "linux-x64-deb"), built_for("a.AppImage", "linux-x64-appimage")];
+        let body = |target: &str, files: &[Artifact]| -> Option<serde_json::Value> {
+            let request = parse_request(segments(&format!("app/{target}/x86_64/1.0.0")).unwrap(), None).unwrap();
+            serde_json::from_str(&response(&request, &offer(files))?).ok()
         };
-        let files = [artifact(), file("linux-x86_64"), file("darwin-aarch64")];
-        let url = |path: &str, files: &[tidegate_model::Artifact]| {
-            let request = parse_request(segments(path).unwrap(), None).unwrap();
-            let response: serde_json::Value = serde_json::from_str(&response(&request, &offer(files))?).unwrap();
-            Some(response["url"].as_str().unwrap().to_owned())
-        };
-        assert_eq!(url("app/darwin/aarch64/1.0.0", &files).as_deref(), Some("https://dl.example/darwin-aarch64"));
-        assert_eq!(url("app/windows/x86_64/1.0.0", &files), artifact().url, "there is one for all");
-        assert_eq!(url("app/windows/x86_64/1.0.0", &files[1..]), None);
+        let both = body("linux", &files).unwrap();
+        assert_eq!(both["platforms"]["linux-x86_64-deb"]["url"], "https://dl.example/a.deb");
+        assert_eq!([&both["url"], &both["platforms"]["linux-x86_64"]["url"]], ["https://dl.example/a.AppImage"; 2]);
+        let package = body("linux", &files[..1]).unwrap();
+        assert!(package["url"].is_null() && package["platforms"]["linux-x86_64"].is_null(), "{package}");
+        assert_eq!(body("kiosk", &files), None);
     }
 
     #[test]

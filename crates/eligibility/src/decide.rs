@@ -21,6 +21,7 @@ mod verdict;
 
 use std::cell::OnceCell;
 
+use tidegate_model::platform::Platform;
 use tidegate_model::{Product, Timestamp};
 
 use crate::compiled::{ProductView, ReleaseView};
@@ -30,6 +31,7 @@ use crate::decide::holds::Active;
 use crate::decide::path::Path;
 use crate::decide::verdict::Failure;
 use crate::decision::{Decision, InstallMode, Source, Target, Urgency};
+use crate::facts::Facts;
 use crate::limits;
 use crate::query::Query;
 use crate::reason::Reason;
@@ -42,6 +44,13 @@ use crate::trace::{Entry, TraceSink, Tracer};
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     answer(snapshot, request, &Query::Update, now, &mut Tracer(None))
+}
+
+/// The platform that decisions assume for a device: what the request names, completed from the device's record.
+#[must_use]
+pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Platform<'a> {
+    let record = || Some(&snapshot.view(request.product)?.0.devices.get(request.device?)?.body);
+    Facts { request, device: record(), key: None, cohort: None }.platform()
 }
 
 /// As [`decide`], for any [`Query`]. For a device without a position, time and memory grow with the releases of its cohort.

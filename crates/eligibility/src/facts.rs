@@ -1,6 +1,7 @@
 //! A device's record merged with its request.
 
 use tidegate_model::device::is_authoritative;
+use tidegate_model::platform::Platform;
 use tidegate_model::{CohortId, Device, DeviceFacts, DottedVersion};
 
 use crate::request::Request;
@@ -28,6 +29,10 @@ impl<'a> Facts<'a> {
         // Scan the few attributes, because building the name would allocate.
         let recorded = || self.device?.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| version);
         DottedVersion::read(reported.or_else(recorded)?)
+    }
+
+    pub(crate) fn platform(&self) -> Platform<'a> {
+        Platform::of_device(|name| self.find(name))
     }
 
     /// The operating system's version.

@@ -40,7 +40,7 @@ mod window;
 pub use compile::compile;
 pub use copies::{copies, copies_of_paused};
 pub use decide::feed::{FeedCandidate, FeedKind, Phasing, decide_feed};
-pub use decide::{decide, decide_plain, decide_query, decide_traced};
+pub use decide::{decide, decide_plain, decide_query, decide_traced, platform_of};
 pub use decision::{Decision, InstallMode, Source, Target, Urgency};
 pub use explain::explain;
 pub use membership::Membership;

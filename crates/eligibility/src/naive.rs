@@ -186,7 +186,7 @@ impl<'c> Device<'c> {
             (None, _) => false,
         };
         let is_kept = bundle.security_epoch >= self.epoch() && (!is_lower || chosen.allow_downgrade);
-        if self.trust(bundle).is_err() || self.fits(&[&bundle.requires]).is_err() || !is_kept {
+        if self.trust(bundle).is_err() || self.fits(bundle, &[&bundle.requires]).is_err() || !is_kept {
             return Err(unavailable);
         }
         if !chosen.force {

@@ -1,8 +1,8 @@
 //! One snapshot as a protocol adapter sees it: the catalog for lookups, and decisions from `tidegate-check`.
 
-use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Verdict};
-use tidegate_eligibility::Stamp;
-use tidegate_model::{Catalog, Cohort, Timestamp};
+use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls};
+use tidegate_eligibility::{Stamp, platform_of};
+use tidegate_model::{Artifact, Catalog, Cohort, Timestamp};
 use tidegate_platform::BootTime;
 
 use crate::check_counters::Transport;
@@ -38,6 +38,23 @@ impl<'a> SnapshotView<'a> {
         let verdict = self.decide(request, query);
         self.record(request, &verdict);
         verdict
+    }
+
+    /// Like [`Self::check`], but drops an offer that the protocol cannot describe, so that no gate waits for its outcome.
+    pub(crate) fn check_if(&self, request: &CheckRequest, can_describe: impl FnOnce(&Offer<'_>) -> bool) -> Verdict<'_> {
+        let mut verdict = self.decide(request, Query::Update);
+        if verdict.offer.take_if(|offer| !can_describe(offer)).is_some() {
+            verdict.reason = Reason::NotAvailable;
+        }
+        self.record(request, &verdict);
+        verdict
+    }
+
+    /// The files that fit a device, with their URLs.
+    pub(crate) fn files_for(&self, request: &CheckRequest, files: &[Artifact]) -> Vec<Artifact> {
+        let request = BorrowedRequest::from(request);
+        let fitting = platform_of(self.guard.snapshot(), &request.as_request()).select(files).into_owned();
+        named_urls(&fitting, || self.origin.base_url()).into_owned()
     }
 
     /// Decides without side effects.

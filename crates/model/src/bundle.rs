@@ -95,7 +95,7 @@ pub struct Artifact {
     pub digests: Digests,
     /// A signature of the file, in the updater's own format.
     pub signature: Option<String>,
-    /// Target platform, such as `linux-x86_64`; absent: all.
+    /// Target [platform](crate::platform), such as `linux-x86_64`; absent: all.
     pub platform: Option<String>,
 }
 

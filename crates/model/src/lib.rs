@@ -32,6 +32,7 @@ pub mod object;
 pub mod operation;
 pub mod overrides;
 pub mod pairs;
+pub mod platform;
 pub mod policy;
 pub mod position;
 pub mod presence;

@@ -2,6 +2,8 @@
 
 use tidegate_delta::Format;
 
+use tidegate_model::platform::Platform;
+
 use super::{Machine, backoff_ms};
 use crate::limits::{CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
@@ -137,7 +139,7 @@ impl Machine {
     }
 
     fn offered(&mut self, context: &CheckContext, response: &CheckResponse, target: Target, now: i64) {
-        let artifact = match choose(&response.artifacts, self.rules.artifact.as_deref()) {
+        let artifact = match choose(&response.artifacts, self.rules.artifact.as_deref(), Platform::parse(&self.rules.platform)) {
             Ok(artifact) => artifact.clone(),
             Err((code, message)) => {
                 self.state.update = None;
@@ -268,9 +270,17 @@ pub fn is_digest(sha256: &str) -> bool {
     sha256.len() == 64 && sha256.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// The file to install: the named one, or else the only one that is not a delta.
-fn choose<'a>(artifacts: &'a [Artifact], name: Option<&str>) -> Result<&'a Artifact, (&'static str, String)> {
-    let full: Vec<&Artifact> = artifacts.iter().filter(|artifact| artifact.base_sha256.is_none()).collect();
+/// The file to install: the named one, or else the one that fits the platform best.
+fn choose<'a>(
+    artifacts: &'a [Artifact],
+    name: Option<&str>,
+    device: Platform<'_>,
+) -> Result<&'a Artifact, (&'static str, String)> {
+    let mut full: Vec<&Artifact> = artifacts.iter().filter(|artifact| artifact.base_sha256.is_none()).collect();
+    // The upstream has left out the files that do not fit, and may know more about the device.
+    let fit = |artifact: &&Artifact| Platform::parse(artifact.platform.as_deref().unwrap_or_default()).fit(device);
+    let best = full.iter().filter_map(fit).max();
+    full.retain(|artifact| name.is_some() || fit(artifact) == best);
     let names = || full.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");
     let chosen = match (name, full.as_slice()) {
         (_, []) => return Err(("NO_ARTIFACT", "the release has no file to install".to_owned())),

@@ -21,7 +21,14 @@ fn sha(release: &str) -> String {
 }
 
 fn artifact(name: &str, release: &str) -> Artifact {
-    Artifact { name: name.to_owned(), size: 7, sha256: sha(release), base_sha256: None, url: Some("/f".to_owned()) }
+    Artifact {
+        name: name.to_owned(),
+        size: 7,
+        sha256: sha(release),
+        base_sha256: None,
+        url: Some("/f".to_owned()),
+        platform: None,
+    }
 }
 
 fn offer(release: &str) -> CheckResponse {

@@ -153,7 +153,7 @@ mod tests {
             (settings.product.as_str(), settings.device.as_deref(), &settings.health),
             ("web", Some("m1"), &Health::Port(80))
         );
-        assert_eq!(format!("{:?}", settings.attributes), r#"{"env": "prod", "mf": "web*"}"#);
+        assert_eq!(["env", "mf"].map(|name| &settings.attributes[name]), ["prod", "web*"]);
         assert_eq!(settings.job, Job::Service { entry: None, arguments: vec!["-p".into(), "80".into()] });
         assert_eq!(
             (settings.dir.to_str(), settings.device_token_file.as_deref()),

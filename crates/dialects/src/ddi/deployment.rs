@@ -1,6 +1,6 @@
 //! The software of an action. A device can read it for two reasons only: it is offered now, or its installation has started.
 
-use tidegate_check::{Offer, absolute_urls};
+use tidegate_check::Offer;
 use tidegate_model::{Artifact, BundleState, Catalog, RolloutState};
 
 use super::{DdiAction, DdiDevice, action};
@@ -26,9 +26,14 @@ impl Deployment {
 
     /// An action that the device is installing or has installed, whatever has become of the release. Clients read it again after
     /// a reboot, before they report the outcome. The files of a recalled bundle or withdrawn release are not listed, so that
-    /// an interrupted client cannot install them again.
+    /// an interrupted client cannot install them again. `select` returns the device's share of the files.
     #[must_use]
-    pub fn started(device: &DdiDevice, id: u32, catalog: &Catalog, base_url: impl FnOnce() -> String) -> Option<Self> {
+    pub fn started(
+        device: &DdiDevice,
+        id: u32,
+        catalog: &Catalog,
+        select: impl FnOnce(&[Artifact]) -> Vec<Artifact>,
+    ) -> Option<Self> {
         let action = action::installing(device).into_iter().chain(&device.installed).find(|action| action.id == id)?;
         let bundle = catalog.bundles().get(action.bundle.as_str()).map(|stored| &stored.body);
         let release = catalog.releases().get(action.release.as_str());
@@ -37,7 +42,7 @@ impl Deployment {
             .filter(|bundle| bundle.state != BundleState::Recalled && !is_withdrawn)
             .map_or(&[][..], |bundle| &bundle.artifacts);
         let version = crate::version_of(catalog, &action.release, &action.bundle).unwrap_or_default().to_owned();
-        Some(Self { action: action.clone(), version, artifacts: absolute_urls(files, base_url).into_owned() })
+        Some(Self { action: action.clone(), version, artifacts: select(files) })
     }
 
     /// Whether the action waits for a user's confirmation.

@@ -4,7 +4,7 @@ use serde_json::Value;
 use tidegate_check::json_writer::text;
 
 use super::events::RawEvent;
-use super::{App, AppResponse, OmahaRequest, split};
+use super::{App, AppResponse, OmahaRequest, split, update_file};
 use crate::artifact::base64_of_hex;
 
 fn field(value: &Value, name: &str) -> String {
@@ -75,16 +75,16 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
             out.extend([",\"event\":[", &events, "]"]);
         }
         if app.has_updatecheck && !matches!(response, AppResponse::Unknown) {
-            updatecheck(&mut out, app, response);
+            updatecheck(&mut out, response);
         }
         out.push('}');
     }
     out + "]}}"
 }
 
-fn updatecheck(out: &mut String, app: &App, response: &AppResponse<'_>) {
+fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
     let offer = if let AppResponse::Update { offer, .. } = response { Some(offer) } else { None };
-    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, app.artifact(offer.artifacts())?))) else {
+    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, update_file(offer)?))) else {
         return out.push_str(",\"updatecheck\":{\"status\":\"noupdate\"}");
     };
     let (codebase, name) = split(artifact.url.as_deref().unwrap_or_default());

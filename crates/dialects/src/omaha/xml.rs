@@ -6,7 +6,7 @@ use quick_xml::escape::{escape, unescape};
 use quick_xml::events::{BytesStart, Event};
 
 use super::events::RawEvent;
-use super::{App, AppResponse, OmahaRequest, split};
+use super::{App, AppResponse, OmahaRequest, extra_files, split, update_file};
 use crate::artifact::base64_of_hex;
 
 /// The well-formed attributes of a tag.
@@ -25,6 +25,7 @@ pub(super) fn read(text: &str) -> OmahaRequest {
     reader.config_mut().check_end_names = false;
     reader.config_mut().allow_unmatched_ends = true;
     let (mut apps, mut session, mut platform) = (Vec::<App>::new(), String::new(), String::new());
+    let mut arch = String::new();
     loop {
         let tag = match reader.read_event() {
             Ok(Event::Start(tag) | Event::Empty(tag)) => tag,
@@ -35,7 +36,7 @@ pub(super) fn read(text: &str) -> OmahaRequest {
         let of = |name: &str| attributes.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value.as_str());
         match (tag.name().as_ref(), apps.last_mut()) {
             (b"request", _) => session = of("sessionid").to_owned(),
-            (b"os", _) => platform = of("platform").to_owned(),
+            (b"os", _) => (platform, arch) = (of("platform").to_owned(), of("arch").to_owned()),
             (b"app", _) => {
                 let mut app = App { appid: of("appid").to_owned(), version: of("version").to_owned(), ..App::default() };
                 let own = [of("machineid"), of("userid"), of("iid")];
@@ -44,6 +45,7 @@ pub(super) fn read(text: &str) -> OmahaRequest {
                 app.add_attribute("cohort", of("track"));
                 // Flatcar reports its architecture only in the board name: amd64-usr.
                 app.add_attribute("arch", of("board").split('-').next().unwrap_or_default());
+                app.add_attribute("arch", &arch);
                 for name in ["board", "oem", "hardware_class"] {
                     app.add_attribute(name, of(name));
                 }
@@ -76,29 +78,35 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
         }
         out.push_str(&"<event status=\"ok\"/>".repeat(app.events.len()));
         if app.has_updatecheck {
-            updatecheck(&mut out, app, response);
+            updatecheck(&mut out, response);
         }
         out.push_str("</app>");
     }
     out + "</response>\n"
 }
 
-fn updatecheck(out: &mut String, app: &App, response: &AppResponse<'_>) {
+fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
     let (offer, retry_after_s) = match response {
         AppResponse::Unknown => return out.push_str("<updatecheck status=\"error-internal\"/>"),
         AppResponse::NoUpdate { retry_after_s } => (None, retry_after_s),
         AppResponse::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
     };
-    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, app.artifact(offer.artifacts())?))) else {
+    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, update_file(offer)?))) else {
         return out.push_str(&format!("<updatecheck status=\"noupdate\" PollInterval=\"{retry_after_s}\"/>"));
     };
     let (codebase, name) = split(artifact.url.as_deref().unwrap_or_default());
     let sha1 = base64_of_hex(artifact.digests.sha1.as_deref().unwrap_or_default());
+    let extra = |file: &tidegate_model::Artifact| {
+        let (name, sha1) = (split(file.url.as_deref().unwrap_or_default()).1, file.digests.sha1.as_deref().unwrap_or_default());
+        let (name, sha1, size, sha256) = (escape(name), base64_of_hex(sha1), file.size, &file.sha256);
+        format!("<package name=\"{name}\" hash=\"{sha1}\" size=\"{size}\" required=\"false\" hash_sha256=\"{sha256}\"/>")
+    };
+    let extras: String = extra_files(offer, artifact).map(extra).collect();
     let deadline = if offer.is_critical() { " deadline=\"now\"" } else { "" };
     write!(
         out,
         "<updatecheck status=\"ok\" PollInterval=\"{retry_after_s}\"><urls><url codebase=\"{}\"/></urls><manifest version=\"{}\">\
-         <packages><package name=\"{}\" hash=\"{sha1}\" size=\"{}\" required=\"true\" hash_sha256=\"{}\"/></packages>\
+         <packages><package name=\"{}\" hash=\"{sha1}\" size=\"{}\" required=\"true\" hash_sha256=\"{}\"/>{extras}</packages>\
          <actions><action event=\"postinstall\" sha256=\"{}\" DisablePayloadBackoff=\"true\" needsadmin=\"false\"{deadline}/></actions>\
          </manifest></updatecheck>",
         escape(codebase),
@@ -157,24 +165,13 @@ mod tests {
     }
 
     #[test]
-    fn a_board_gets_only_the_image_of_its_architecture() {
-        let image = |platform: &str| tidegate_model::Artifact {
-            platform: Some(platform.to_owned()),
-            url: Some(format!("https://dl.example/{platform}/update.gz")),
-            ..artifact()
-        };
-        let images = [image("linux-x86_64"), image("linux-aarch64")];
-        for (board, images, expected) in [
-            ("amd64-usr", &images[..], "/linux-x86_64/"),
-            ("arm64-usr", &images[..], "/linux-aarch64/"),
-            ("arm64-usr", &images[..1], "noupdate"),
-            ("eve", &images[..], "/linux-x86_64/"),
-        ] {
-            let request = read(&FLATCAR.replace("amd64-usr", board));
-            let update = AppResponse::Update { offer: &offer(images), retry_after_s: 300 };
-            let response = write([(&request.apps[0], &update)].into_iter());
-            assert!(response.contains(expected), "{board}: {response}");
-        }
+    fn extra_files_follow_the_update() {
+        let built_for = crate::artifact::testing::built_for;
+        let files = [built_for("oem.gz", "linux-x64;extra"), built_for("update.gz", "linux-x64"), built_for("x", "arm64;extra")];
+        let update = AppResponse::Update { offer: &offer(&files), retry_after_s: 300 };
+        let response = write([(&read(FLATCAR).apps[0], &update)].into_iter());
+        let names: Vec<_> = response.split("<package name=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
+        assert_eq!(names, ["update.gz", "oem.gz"]);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tidegate_model::{AttestationKind, Bundle, BundleState, Product, Stored, Version};
 
+use crate::facts::Facts;
 use crate::reason::Reason;
 
 #[derive(Debug, PartialEq)]
@@ -14,6 +15,8 @@ pub(crate) struct BundleView {
     pub(crate) version: Option<Version>,
     /// The first failure of the device-independent checks 1 to 3.
     pub(crate) failure: Option<Reason>,
+    /// Whether any of its files names a platform.
+    has_platforms: bool,
 }
 
 impl BundleView {
@@ -28,7 +31,14 @@ impl BundleView {
             BundleState::Ready => None,
         };
         let read = |text: &tidegate_model::VersionText| Version::parse(product.version_scheme, text.as_str()).ok();
-        Self { stored: stored.clone(), version: bundle.version.as_ref().and_then(read), failure }
+        let has_platforms = bundle.artifacts.iter().any(|artifact| artifact.platform.is_some());
+        Self { stored: stored.clone(), version: bundle.version.as_ref().and_then(read), failure, has_platforms }
+    }
+
+    /// Whether it has a file for the device's platform.
+    #[inline]
+    pub(crate) fn suits(&self, facts: &Facts<'_>) -> bool {
+        !self.has_platforms || facts.platform().can_install(&self.bundle().artifacts)
     }
 
     pub(crate) fn bundle(&self) -> &Bundle {

@@ -67,6 +67,9 @@ pub(super) fn epoch_is_kept(context: &Context<'_, '_>, view: &ReleaseView) -> bo
 
 /// Checks 8 to 10: the requirements of the bundle and the release.
 pub(super) fn compatible(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Failure> {
+    if view.bundle.as_ref().is_some_and(|bundle| !bundle.suits(&context.facts)) {
+        return Err(Reason::IncompatibleHardware.into());
+    }
     let of_bundle = view.bundle.as_ref().map(|bundle| &bundle.bundle().requires);
     let requirements = [of_bundle, Some(&view.release().requirement).filter(|_| view.has_requirement)];
     incompatibility(&requirements, &context.facts).map_or(Ok(()), |reason| Err(reason.into()))

@@ -104,5 +104,6 @@ fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleVie
     let is_downgrade = bundle.security_epoch < context.epoch || (is_lower && !may_lower);
     let distrust = view.failure;
     let downgrade = is_downgrade.then_some(Reason::DowngradeBlocked);
-    distrust.or(downgrade).or_else(|| incompatibility(&[Some(&bundle.requires)], &context.facts))
+    let no_file = (!view.suits(&context.facts)).then_some(Reason::IncompatibleHardware);
+    distrust.or(downgrade).or(no_file).or_else(|| incompatibility(&[Some(&bundle.requires)], &context.facts))
 }

@@ -22,7 +22,7 @@ impl Device<'_> {
             return Err(Reason::DowngradeBlocked.into());
         }
         // 8 to 10
-        self.fits(&[&bundle.requires, &release.requirement])?;
+        self.fits(bundle, &[&bundle.requires, &release.requirement])?;
         // 11
         if let (Some(text), Some(version)) = (&release.version_requirement, self.reported_version()) {
             let requirement = VersionRequirement::parse(self.product.version_scheme, text);
@@ -54,7 +54,7 @@ impl Device<'_> {
         if bundle.security_epoch < self.epoch() {
             return Err(Reason::DowngradeBlocked.into());
         }
-        self.fits(&[&bundle.requires, &candidate.body.requirement])?;
+        self.fits(bundle, &[&bundle.requires, &candidate.body.requirement])?;
         self.not_held_by_limited(&candidate.body).map(|_| ())
     }
 

@@ -177,7 +177,7 @@ impl<'c> Device<'c> {
     }
 
     /// Checks 8 to 10.
-    pub(crate) fn fits(&self, requirements: &[&Requirement]) -> Result<(), Denial> {
+    pub(crate) fn fits(&self, bundle: &tidegate_model::Bundle, requirements: &[&Requirement]) -> Result<(), Denial> {
         let hardware = |r: &Requirement| {
             r.attributes.iter().all(|(name, values)| self.attribute(name).is_some_and(|value| values.contains(value)))
         };
@@ -189,7 +189,8 @@ impl<'c> Device<'c> {
         let frameworks = |r: &Requirement| {
             r.frameworks.iter().all(|f| number(&format!("framework.{}", f.name)).is_some_and(|has| f.min <= has))
         };
-        if !requirements.iter().all(|r| hardware(r)) {
+        let platform = tidegate_model::platform::Platform::of_device(|name| self.attribute(name));
+        if !requirements.iter().all(|r| hardware(r)) || !platform.can_install(&bundle.artifacts) {
             return Err(Reason::IncompatibleHardware.into());
         }
         if !requirements.iter().all(|r| os(r)) {

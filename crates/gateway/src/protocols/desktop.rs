@@ -2,7 +2,8 @@
 
 use http::StatusCode;
 use tidegate_check::{Query, RequiredReleases};
-use tidegate_dialects::{electron, segments, tauri};
+use tidegate_dialects::{electron, segments, tauri, usable};
+use tidegate_model::platform::Platform;
 use tidegate_model::{Bundle, CohortId, Protocol};
 
 use super::{ProtocolHandler, ProtocolRequest};
@@ -16,7 +17,8 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
     let request = tauri::parse_request(parts, header(http.headers, DEVICE_ID))?;
     let update = handler.with_snapshot(http, |view| {
         handler.product(view.catalog(), &request.product, Protocol::Tauri)?;
-        Some(view.check(&request, Query::Update).offer.and_then(|offer| tauri::response(&request, &offer)))
+        let verdict = view.check_if(&request, |offer| usable(offer.artifacts(), Protocol::Tauri).next().is_some());
+        Some(verdict.offer.and_then(|offer| tauri::response(&request, &offer)))
     });
     Ok(match update.await?.ok_or(Refusal::UnknownProduct)? {
         Some(update) => respond(StatusCode::OK, JSON, update),
@@ -26,20 +28,18 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
 
 pub(super) async fn electron(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let device = header(http.headers, "x-user-staging-id").or_else(|| header(http.headers, DEVICE_ID));
-    let request = segments::<3>(http.parameters)
-        .and_then(|parts| electron::parse_request(parts, device, header(http.headers, "x-app-version")));
+    let request = segments::<3>(http.parameters).and_then(|parts| {
+        electron::parse_request(parts, device, header(http.headers, "x-app-version"), header(http.headers, "x-app-arch"))
+    });
     let request = request.ok_or(Refusal::NotFound)??;
     let file = handler.with_snapshot(http, |view| {
         let product = handler.product(view.catalog(), &request.product, Protocol::Electron)?;
         // A mistyped cohort in the URL must not fall back to the default cohort.
         view.catalog().cohorts().get(&(product.id.clone(), CohortId::new(request.attribute("cohort")?).ok()?))?;
-        let can_install = &|bundle: &Bundle| electron::artifact(&request, &bundle.artifacts).is_some();
-        let verdict = view.decide(&request, Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install });
-        // An app without a version never shows that it has updated: a gate would wait for it forever.
-        if request.version.is_some() {
-            view.record(&request, &verdict);
-        }
-        Some(electron::response(&request, verdict.offer.as_ref()))
+        let platform = Platform::of_device(|name| request.attribute(name));
+        let can_install = &|bundle: &Bundle| !electron::listed(&platform.select(&bundle.artifacts)).is_empty();
+        let verdict = view.check(&request, Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install });
+        Some(electron::response(verdict.offer.as_ref()))
     });
     Ok(tagged(http.headers, "text/yaml; charset=utf-8", file.await?.ok_or(Refusal::NotFound)?))
 }

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 use http::header::ACCEPT;
-use tidegate_check::Query;
 use tidegate_dialects::cincinnati::{self, Form};
 use tidegate_eligibility::Reason;
 use tidegate_model::{Catalog, CohortId, Product, Protocol};
@@ -27,7 +26,8 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let graph = handler
         .with_snapshot(http, |view| {
             let product = product(handler, view.catalog(), &request.cohort)?;
-            let decided = view.check(&request.to_check(product.id.as_str()).ok()?, Query::Update);
+            let decided =
+                view.check_if(&request.to_check(product.id.as_str()).ok()?, |offer| request.payload_of(offer).is_some());
             let dead_end = (decided.reason == Reason::DeadEnd).then(|| decided.reason.meaning());
             Some(request.response(decided.offer.as_ref(), dead_end))
         })

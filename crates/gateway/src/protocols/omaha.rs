@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use http::header::ETAG;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use http_body_util::BodyExt as _;
-use tidegate_check::{Query, Verdict};
+use tidegate_check::{Offer, Query, Verdict};
 use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
-use tidegate_dialects::version_of;
+use tidegate_dialects::{usable, version_of};
 use tidegate_model::{Catalog, Product, Protocol};
 use tidegate_proto::device::v1::InstallEvent;
 
@@ -116,7 +116,8 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
 /// `None` for an unknown app or an invalid request.
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
-    Some(if app.wants_update() { view.check(&check, Query::Update) } else { view.decide(&check, Query::Update) })
+    let has_file = |offer: &Offer<'_>| usable(offer.artifacts(), Protocol::Omaha).next().is_some();
+    Some(if app.wants_update() { view.check_if(&check, has_file) } else { view.decide(&check, Query::Update) })
 }
 
 /// Converts an app's events. They concern the offered release, or the running one after the update.

@@ -6,7 +6,7 @@ mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_check::{Feed, FeedEntry, absolute_urls};
+use tidegate_check::{Feed, FeedEntry, named_urls};
 use tidegate_eligibility::{Reason, Snapshot, Stamp};
 use tidegate_model::{
     Artifact, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText,
@@ -97,7 +97,7 @@ fn item<'s>(
     // A delta from an unknown file is dropped: clients fall back to the full file.
     let base = |delta: &'s Artifact| Some((delta.name.as_str(), *versions.get(delta.base_sha256.as_deref()?)?));
     let bases = bundle.artifacts.iter().filter_map(base).collect();
-    let artifacts = absolute_urls(&bundle.artifacts, || base_url.to_owned());
+    let artifacts = named_urls(&bundle.artifacts, || base_url.to_owned());
     Ok(Item { version, channel, release, bundle, artifacts, phasing, bases })
 }
 

@@ -4,7 +4,7 @@
 use tidegate_check::{CheckRequest, Mode, Query, RequiredReleases, Verdict};
 use tidegate_dialects::ddi::action::{self, CurrentOffer};
 use tidegate_dialects::ddi::{self, DdiDevice, Deployment, Fact};
-use tidegate_dialects::select_artifact;
+use tidegate_dialects::usable;
 use tidegate_eligibility::Reason;
 use tidegate_model::{Artifact, Bundle, BundleId, Protocol};
 
@@ -80,20 +80,20 @@ impl Device<'_, '_> {
         trigger: Trigger,
     ) -> Result<Reconciled, Refusal> {
         let catalog = view.catalog();
+        let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
+        let runs = || state.running_release(&self.product, &self.key);
+        let request = ddi::check_request(catalog, product, self.key.as_str(), before.installed.as_ref(), attributes, runs)?;
         let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false, needs_attributes: false };
         if let Trigger::Start(id) = trigger {
             action::restart(&mut after.device, id);
         }
         if let Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) = trigger {
-            after.deployment = Deployment::started(&after.device, id, catalog, || self.http.origin(self.handler).base_url());
+            after.deployment = Deployment::started(&after.device, id, catalog, |files| view.files_for(&request, files));
             if after.deployment.is_some() || action::open(before).is_none_or(|action| action.id != id) {
                 return Ok(after);
             }
         }
 
-        let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
-        let runs = || state.running_release(&self.product, &self.key);
-        let request = ddi::check_request(catalog, product, self.key.as_str(), before.installed.as_ref(), attributes, runs)?;
         let query = Query::UpdateFromAnyVersion {
             required: RequiredReleases::Install,
             can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
@@ -142,5 +142,5 @@ impl Device<'_, '_> {
 }
 
 fn is_installable(artifacts: &[Artifact]) -> bool {
-    select_artifact(artifacts, Protocol::Ddi, "", "").is_some()
+    usable(artifacts, Protocol::Ddi).next().is_some()
 }

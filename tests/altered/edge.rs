@@ -29,6 +29,7 @@ fn defaults() -> Config {
         is_insecure: false,
         serves_all_protocols: false,
         cup_keys: None,
+        public_url: None,
         payload_bytes: 1 << 30,
         max_staleness: Duration::from_secs(5),
         probe_interval: Duration::from_millis(200),

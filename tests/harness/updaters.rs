@@ -194,6 +194,10 @@ impl Http<'_> {
 
     async fn send(&mut self, method: Method, path: &str, body: String) -> Result<Value> {
         let response = self.connection.send(method, path, &self.headers, body, self.timeout).await?;
+        // DDI clients just poll again.
+        if response.status == 429 && path.split('/').nth(2) == Some("controller") && path.matches('/').count() == 4 {
+            return Ok(Value::Null);
+        }
         ensure!(response.status.is_success(), "{path}: {} {}", response.status, response.body);
         Ok(response.body)
     }

@@ -5,6 +5,7 @@
 
 pub mod action;
 mod deployment;
+pub mod fallback;
 mod feedback;
 mod request;
 mod write;
@@ -18,6 +19,9 @@ pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, read_json};
 pub use self::request::{check_request, may_have_stale_attributes};
 pub use self::write::{Links, action_body, artifacts, auto_confirm, cancel, error, poll};
 use crate::endpoint::Endpoint;
+
+/// Hosted files for old Zephyr clients, which accept only links below the tenant `DEFAULT`.
+pub const ZEPHYR_DOWNLOAD: Endpoint = Endpoint::new("GET, HEAD", "/DEFAULT/controller/v1/-/payloads/{sha256}");
 
 /// A DDI resource. Numbers are action ids.
 #[derive(Clone, Debug, PartialEq, Eq)]

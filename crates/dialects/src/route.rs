@@ -60,8 +60,8 @@ impl Route {
             Self::Openfeature => {
                 const {
                     &[
-                        Endpoint::new("POST", "/ofrep/v1/evaluate/flags"),
-                        Endpoint::new("POST", "/ofrep/v1/evaluate/flags/{release}"),
+                        Endpoint::new("POST, OPTIONS", "/ofrep/v1/evaluate/flags"),
+                        Endpoint::new("POST, OPTIONS", "/ofrep/v1/evaluate/flags/{release}"),
                     ]
                 }
             }

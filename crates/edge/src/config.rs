@@ -50,6 +50,8 @@ pub struct Config {
     pub is_insecure: bool,
     /// Whether products that list no protocols serve all of them.
     pub serves_all_protocols: bool,
+    /// The base URL of links for devices.
+    pub public_url: Option<tidegate_gateway::PublicUrl>,
     /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
     /// Size of the LRU cache for hosted files.
@@ -145,6 +147,7 @@ mod tests {
             is_insecure: false,
             serves_all_protocols: false,
             cup_keys: None,
+            public_url: None,
             payload_bytes: 1 << 30,
             max_staleness: Duration::from_secs(5),
             probe_interval: Duration::from_millis(200),

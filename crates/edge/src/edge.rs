@@ -107,6 +107,7 @@ impl Edge {
         register_certificates(&mut registry, &self.networks);
         let bounds = GatewayOptions {
             serves_all_protocols: shared.config.serves_all_protocols,
+            public_url: shared.config.public_url.clone(),
             has_tls: shared.config.tls_device.is_some(),
             ..GatewayOptions::default()
         };

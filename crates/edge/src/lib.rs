@@ -32,3 +32,4 @@ pub use config::{Config, Problem, TlsFiles};
 pub use copy::{CopyError, DiskCopy};
 pub use edge::Edge;
 pub use failure::StartFailure;
+pub use tidegate_gateway::PublicUrl;

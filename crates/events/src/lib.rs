@@ -58,6 +58,7 @@ mod state;
 mod stored_rows;
 #[cfg(test)]
 mod tests;
+mod unnamed;
 mod usage;
 
 pub use erasures::Erasures;

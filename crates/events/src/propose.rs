@@ -20,6 +20,7 @@ use crate::events::Events;
 use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, INFERRED_PER_ENTRY_MAX, SUCCESS_INFERENCE_DELAY};
 use crate::news::{News, NewsFilter};
 use crate::shedding::{ShedCounter, SightingBudget, is_far_over_quota};
+use crate::unnamed::UnnamedReleases;
 
 pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
@@ -44,6 +45,7 @@ struct Draft<'a> {
     catalog: &'a Catalog,
     health: &'a Health,
     news: NewsFilter<'a>,
+    unnamed: UnnamedReleases,
     attributions: Vec<Attribution>,
     bytes: usize,
     waiters: Waiters<RpcRejection>,
@@ -61,6 +63,7 @@ impl<'a> Draft<'a> {
             catalog,
             health,
             news,
+            unnamed: UnnamedReleases::default(),
             attributions: Vec::new(),
             bytes: 0,
             waiters: Waiters::new(),
@@ -77,8 +80,14 @@ impl<'a> Draft<'a> {
     ) {
         self.waiters.push(&evidence, reply);
         self.bytes += evidence.encoded_len();
-        for event in evidence.events {
-            let about = read_event(event.clone(), self.at).ok();
+        for mut event in evidence.events {
+            let mut about = read_event(event.clone(), self.at).ok();
+            if let Some(read) = &mut about
+                && let Some(release) = self.unnamed.resolve(self.catalog, self.health, read)
+            {
+                (event.release, event.bundle) = (Some(release.to_string()), None);
+                read.release = Some(release);
+            }
             let about = about.and_then(|event| self.health.attribute(self.catalog, &event, self.at));
             let about = about.map_or(0, |about| self.intern(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });

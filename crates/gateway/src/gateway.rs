@@ -34,13 +34,14 @@ use crate::metrics::Metrics;
 use crate::overview::OverviewCache;
 use crate::problem::{HttpResult, Refusal};
 use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest};
-use crate::request_origin::RequestOrigin;
+use crate::public_url::PublicUrl;
+use crate::request_origin::{FORWARDED_PREFIX, Listener, RequestOrigin};
 use crate::routes::{self, Page, Target, require_method};
 use crate::source::SnapshotSource;
 use crate::{check_batch, exposition, install_events, limits, pages, response};
 
 /// Gateway settings; see [`limits`] for what happens at each limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GatewayOptions {
     /// Concurrent waiting checks.
     pub checks_in_flight_max: usize,
@@ -50,6 +51,8 @@ pub struct GatewayOptions {
     pub serves_all_protocols: bool,
     /// Whether devices reach it by `https`.
     pub has_tls: bool,
+    /// The base of all links, instead of what requests say.
+    pub public_url: Option<PublicUrl>,
 }
 
 impl Default for GatewayOptions {
@@ -59,6 +62,7 @@ impl Default for GatewayOptions {
             connections_max: limits::CONNECTIONS_MAX,
             serves_all_protocols: false,
             has_tls: false,
+            public_url: None,
         }
     }
 }
@@ -98,6 +102,7 @@ pub struct Gateway {
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
     options: GatewayOptions,
+    listener: Listener,
     in_flight: AtomicUsize,
     /// Limits warnings about TLS handshakes on a plaintext listener.
     tls_warnings: RateLimit,
@@ -124,11 +129,12 @@ impl Gateway {
     ) -> Self {
         let check_service = Arc::new(CheckService::new(Box::new(source), platform, metrics));
         let event_service = Arc::new(EventService::new(Arc::clone(&check_service)));
+        let listener = Listener { has_tls: options.has_tls, public_url: options.public_url.clone() };
         let api = Arc::new(DeviceApi {
             check_service: Arc::clone(&check_service),
             event_service: Arc::clone(&event_service),
             clock: Arc::clone(&platform.clock),
-            has_tls: options.has_tls,
+            listener: listener.clone(),
         });
         let grpc = |bytes_max| DeviceServiceServer::from_arc(Arc::clone(&api)).max_decoding_message_size(bytes_max);
         let (grpc, grpc_events) = (grpc(limits::BODY_BYTES_MAX), grpc(limits::EVENTS_BODY_BYTES_MAX));
@@ -145,6 +151,7 @@ impl Gateway {
             registry,
             clock: Arc::clone(&platform.clock),
             options,
+            listener,
             in_flight: AtomicUsize::new(0),
             tls_warnings: RateLimit::new(WARNING_INTERVAL),
         }
@@ -166,7 +173,8 @@ impl Gateway {
     /// A gateway for device requests that edges relay.
     #[must_use]
     pub fn for_relays(&self) -> Self {
-        self.with_scope(Scope::Devices)
+        // Links must lead back to the edge.
+        Self { listener: Listener { public_url: None, ..self.listener }, ..self.with_scope(Scope::Devices) }
     }
 
     /// Handles a request that an edge relayed. Only stateful routes are served.
@@ -174,6 +182,9 @@ impl Gateway {
         let mut request = Request::builder().method(relayed.method.as_str()).uri(&relayed.path);
         for (name, value) in &relayed.headers {
             request = request.header(name, value);
+        }
+        if !relayed.headers.contains_key(FORWARDED_PREFIX) {
+            request = request.header(crate::protocols::OLD_EDGE, "true");
         }
         let response = match request.body(Full::new(relayed.body)) {
             Ok(request) if Route::of(request.uri().path()).is_some_and(|(route, ..)| route.is_stateful()) => {
@@ -203,7 +214,8 @@ impl Gateway {
             cup_keys: Arc::clone(&self.cup_keys),
             registry: Arc::clone(&self.registry),
             clock: Arc::clone(&self.clock),
-            options: GatewayOptions { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.options },
+            options: GatewayOptions { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.options.clone() },
+            listener: self.listener.clone(),
             in_flight: AtomicUsize::new(0),
             tls_warnings: RateLimit::new(WARNING_INTERVAL),
         }
@@ -239,6 +251,9 @@ impl Gateway {
     }
 
     async fn dispatch<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
+        if let Some(uri) = self.listener.public_url.as_ref().and_then(|url| url.strip_prefix(request.uri())) {
+            *request.uri_mut() = uri;
+        }
         let resolved = routes::resolve(request.uri().path()).filter(|(target, ..)| self.scope.includes(*target));
         let (target, endpoint, parameters) = resolved.ok_or(Refusal::NotFound)?;
         // Protocol handlers check the method themselves, because some must sign their errors.
@@ -275,14 +290,10 @@ impl Gateway {
                 let coding = Coding::of(request.headers())?;
                 let max = limits::BODY_BYTES_MAX;
                 let body = http_check::read_body(request.body_mut(), max).await?;
-                http_check::post(
-                    &self.check_service,
-                    &coding.decoded(body, max)?,
-                    RequestOrigin::of(request, self.options.has_tls),
-                )?
+                http_check::post(&self.check_service, &coding.decoded(body, max)?, RequestOrigin::of(request, &self.listener))?
             }
             Method::GET | Method::HEAD => {
-                let origin = RequestOrigin::of(request, self.options.has_tls);
+                let origin = RequestOrigin::of(request, &self.listener);
                 http_check::get(&self.check_service, request.uri().query().unwrap_or_default(), origin)?
             }
             _ => return Err(Refusal::MethodNotAllowed { allow: routes::CHECK.allow }),
@@ -293,7 +304,7 @@ impl Gateway {
     async fn check_batch<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
         let (coding, max) = (Coding::of(request.headers())?, limits::BATCH_BODY_BYTES_MAX);
         let body = coding.decoded(http_check::read_body(request.body_mut(), max).await?, max)?;
-        let origin = RequestOrigin::of(request, self.options.has_tls);
+        let origin = RequestOrigin::of(request, &self.listener);
         check_batch::post(&self.check_service, &body, origin, self.clock.boot()).await
     }
 
@@ -315,7 +326,7 @@ impl Gateway {
             appcasts: &self.appcasts,
             cup: &self.cup_keys,
             serves_all_protocols: self.options.serves_all_protocols,
-            has_tls: self.options.has_tls,
+            listener: &self.listener,
         };
         let http = ProtocolRequest {
             route,

@@ -14,7 +14,7 @@ use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::event_service::EventService;
 use crate::problem::Refusal;
-use crate::request_origin::RequestOrigin;
+use crate::request_origin::{Listener, RequestOrigin};
 use crate::source::IngestCounts;
 
 /// The device API as gRPC.
@@ -22,8 +22,7 @@ pub(crate) struct DeviceApi {
     pub(crate) check_service: Arc<CheckService>,
     pub(crate) event_service: Arc<EventService>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// Whether devices reach this process by `https`.
-    pub(crate) has_tls: bool,
+    pub(crate) listener: Listener,
 }
 
 #[tonic::async_trait]
@@ -33,7 +32,7 @@ impl DeviceService for DeviceApi {
         let (metadata, extensions, request) = request.into_parts();
         let headers = metadata.into_headers();
         let authority = extensions.get::<Authority>().map(Authority::as_str);
-        let origin = RequestOrigin { has_tls: self.has_tls, authority, headers: &headers, omaha_query: "" };
+        let origin = RequestOrigin { listener: &self.listener, authority, headers: &headers, omaha_query: "" };
         let encode = |check: &CheckResponse<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.into()));
         let decided = match CheckRequest::try_from(request) {
             Ok(request) => self.check_service.check(request, origin.device_token(), encode).await,

@@ -112,3 +112,9 @@ pub const PEER_TTL: Duration = Duration::from_secs(3_600);
 pub const DEVICE_TOKEN_BYTES_MAX: usize = 2048;
 /// Added to the `Retry-After` of events that a quota refuses. It is short, because released agents also delay a failure report by it.
 pub const QUOTA_RETRY_AFTER_S: u64 = 15;
+
+/// Ranges of one download request; with more, the entire file is sent.
+pub const RANGES_MAX: usize = 1_000;
+
+/// Flags of one OpenFeature bulk response; more are refused with 400.
+pub const FLAGS_MAX: usize = 10_000;

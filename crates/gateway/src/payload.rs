@@ -9,6 +9,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::connection_tracker::{DownloadGuard, RequestGuard};
 use crate::limits::DOWNLOAD_READ_BYTES;
+use crate::ranges::Segment;
 
 /// The file storage is temporarily unavailable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,19 +30,26 @@ pub trait Payload: Send + Sync + 'static {
 
 type Reading = BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>>;
 
-/// A download of a byte range.
+/// A download of byte ranges.
 pub struct Download {
     payload: Arc<dyn Payload>,
+    /// What is left of the current segment.
+    head: Bytes,
     next: u64,
     end: u64,
+    later: std::vec::IntoIter<Segment>,
+    remaining: u64,
     reading: Option<Reading>,
     sending: Option<DownloadGuard>,
     _permit: OwnedSemaphorePermit,
 }
 
 impl Download {
-    pub(crate) fn new(payload: Arc<dyn Payload>, next: u64, end: u64, permit: OwnedSemaphorePermit) -> Self {
-        Self { payload, next, end, reading: None, sending: None, _permit: permit }
+    pub(crate) fn new(payload: Arc<dyn Payload>, segments: Vec<Segment>, permit: OwnedSemaphorePermit) -> Self {
+        let remaining = segments.iter().map(|(head, range)| head.len() as u64 + range.end - range.start).sum();
+        let mut later = segments.into_iter();
+        let (head, range) = later.next().unwrap_or_default();
+        Self { payload, head, next: range.start, end: range.end, later, remaining, reading: None, sending: None, _permit: permit }
     }
 
     /// Reads the first bytes before the response head is sent, so that a failure gets an error status. `None` if they are lost.
@@ -52,7 +60,7 @@ impl Download {
     }
 
     fn read_bytes_max(&self) -> usize {
-        usize::try_from(self.remaining()).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES)
+        usize::try_from(self.end - self.next).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES)
     }
 
     pub(crate) fn track_download(&mut self, guard: RequestGuard) {
@@ -60,14 +68,23 @@ impl Download {
     }
 
     pub(crate) fn remaining(&self) -> u64 {
-        self.end - self.next
+        self.remaining
     }
 
     /// The next chunk; `None` at the end.
     pub(crate) fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, tonic::Status>>> {
-        if self.next >= self.end {
+        if self.remaining == 0 {
             self.sending = None;
             return Poll::Ready(None);
+        }
+        if self.next == self.end
+            && let Some((head, range)) = self.later.next()
+        {
+            (self.head, self.next, self.end) = (head, range.start, range.end);
+        }
+        if !self.head.is_empty() {
+            self.remaining -= self.head.len() as u64;
+            return Poll::Ready(Some(Ok(std::mem::take(&mut self.head))));
         }
         let bytes_max = self.read_bytes_max();
         let (payload, next) = (&self.payload, self.next);
@@ -81,13 +98,14 @@ impl Download {
         Poll::Ready(Some(match read {
             Ok(bytes) => {
                 self.next += bytes.len() as u64;
+                self.remaining -= bytes.len() as u64;
                 self.sending.iter().for_each(DownloadGuard::record_progress);
                 Ok(bytes)
             }
             Err(error) => {
                 // The client sees a truncated response and resumes at any node.
                 tracing::warn!(%error, "download aborted");
-                self.end = self.next;
+                self.remaining = 0;
                 Err(tonic::Status::unavailable(error.to_string()))
             }
         }))

@@ -20,11 +20,12 @@ use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::event_service::EventService;
 use crate::problem::{HttpResult, Refusal};
-use crate::request_origin::RequestOrigin;
+use crate::request_origin::{Listener, RequestOrigin};
 use crate::routes::require_method;
 use crate::snapshot_view::SnapshotView;
 
-pub use self::omaha::CupKeys;
+pub use self::omaha::{CupKeys, UNNAMED_RELEASE};
+pub(crate) use self::relay::OLD_EDGE;
 pub(crate) use self::sparkle::AppcastCache;
 
 /// A request in one of the protocols.
@@ -50,15 +51,14 @@ pub(crate) struct ProtocolHandler<'g> {
     pub(crate) cup: &'g CupKeys,
     /// Products that list no protocols serve all of them.
     pub(crate) serves_all_protocols: bool,
-    /// Whether devices reach this process by `https`.
-    pub(crate) has_tls: bool,
+    pub(crate) listener: &'g Listener,
 }
 
 impl ProtocolRequest<'_> {
-    fn origin(&self, handler: &ProtocolHandler<'_>) -> RequestOrigin<'_> {
+    fn origin<'a>(&'a self, handler: &ProtocolHandler<'a>) -> RequestOrigin<'a> {
         let is_omaha = matches!(self.route, Route::OmahaXml | Route::OmahaJson);
         let omaha_query = if is_omaha { self.query } else { "" };
-        RequestOrigin { has_tls: handler.has_tls, authority: self.authority, headers: self.headers, omaha_query }
+        RequestOrigin { listener: handler.listener, authority: self.authority, headers: self.headers, omaha_query }
     }
 }
 
@@ -68,9 +68,8 @@ impl ProtocolHandler<'_> {
         if http.route.is_stateful()
             && let Some(response) = relay::relayed(self, http).await
         {
-            return Ok(response.unwrap_or_else(|()| {
-                if http.route == Route::Ddi { ddi::unavailable(self, http) } else { fleet_lock::unavailable() }
-            }));
+            return Ok(response
+                .unwrap_or_else(|()| if http.route == Route::Ddi { ddi::BUSY.to_http() } else { fleet_lock::unavailable() }));
         }
         match http.route {
             Route::OmahaXml => omaha::handle(self, Form::Xml, http).await,
@@ -78,7 +77,7 @@ impl ProtocolHandler<'_> {
             Route::Cincinnati => graph::handle(self, http).await,
             Route::RebootLock | Route::RebootUnlock => fleet_lock::handle(self, http).await,
             Route::Ddi => ddi::handle(self, http).await,
-            Route::Openfeature => flags::handle(self, http).await,
+            Route::Openfeature => flags::handle(self, http).await.map(flags::with_cors),
             Route::Tauri => desktop::tauri(self, http).await,
             Route::Electron => desktop::electron(self, http).await,
             Route::Sparkle => sparkle::handle(self, http).await,
@@ -96,7 +95,11 @@ impl ProtocolHandler<'_> {
 
     /// The error response.
     pub(crate) async fn refuse(&self, http: &ProtocolRequest<'_>, refusal: &Refusal) -> Response<Body> {
-        if http.route == Route::OmahaJson { omaha::error_response(self, http, refusal).await } else { refusal.to_http() }
+        match http.route {
+            Route::OmahaJson => omaha::error_response(self, http, refusal).await,
+            Route::Openfeature => flags::with_cors(refusal.to_http()),
+            _ => refusal.to_http(), // The other clients read only the status.
+        }
     }
 
     fn serves(&self, product: &Product, protocol: Protocol) -> bool {

@@ -1,19 +1,29 @@
-//! The scheme and host under which a device reaches this process, for absolute URLs.
+//! The base URL under which a device reaches this process, for absolute URLs.
 
 use std::borrow::Cow;
 
-use http::header::HOST;
 use http::uri::Authority;
 use http::{HeaderMap, Request};
 use tidegate_check::{CheckResponse, absolute_urls};
 
 use crate::admission::DeviceToken;
+use crate::public_url::PublicUrl;
+use crate::response::header;
+
+/// The path that a proxy has removed from the request.
+pub(crate) const FORWARDED_PREFIX: &str = "x-forwarded-prefix";
+
+/// How devices reach this process, as far as it is configured.
+#[derive(Clone, Debug)]
+pub(crate) struct Listener {
+    pub(crate) has_tls: bool,
+    pub(crate) public_url: Option<PublicUrl>,
+}
 
 /// The parts of a request that determine its base URL and device token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestOrigin<'r> {
-    /// Whether devices reach this process by `https`.
-    pub(crate) has_tls: bool,
+    pub(crate) listener: &'r Listener,
     /// The HTTP/2 `:authority`.
     pub(crate) authority: Option<&'r str>,
     pub(crate) headers: &'r HeaderMap,
@@ -22,8 +32,13 @@ pub(crate) struct RequestOrigin<'r> {
 }
 
 impl<'r> RequestOrigin<'r> {
-    pub(crate) fn of<B>(request: &'r Request<B>, has_tls: bool) -> Self {
-        Self { has_tls, authority: request.uri().authority().map(Authority::as_str), headers: request.headers(), omaha_query: "" }
+    pub(crate) fn of<B>(request: &'r Request<B>, listener: &'r Listener) -> Self {
+        Self {
+            listener,
+            authority: request.uri().authority().map(Authority::as_str),
+            headers: request.headers(),
+            omaha_query: "",
+        }
     }
 
     /// The device token that the request carries.
@@ -34,13 +49,23 @@ impl<'r> RequestOrigin<'r> {
         }
     }
 
-    /// Scheme and host as the device sees them. Honors `X-Forwarded-Proto`.
+    /// Scheme, host and path prefix as the device sees them: the public URL, or else what the request and its proxies say.
     pub(crate) fn base_url(&self) -> String {
-        let text = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
-        let own = if self.has_tls { "https" } else { "http" };
-        let forwarded = text("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
-        let host = self.authority.or_else(|| text(HOST.as_str())).filter(|host| !host.is_empty()).unwrap_or("localhost");
-        [forwarded.unwrap_or(own), "://", host].concat()
+        if let Some(url) = &self.listener.public_url {
+            return url.as_str().to_owned();
+        }
+        // Each proxy of a chain appends its value.
+        let first = |name: &str| Some(header(self.headers, name)?.split(',').next()?.trim());
+        let own = if self.listener.has_tls { "https" } else { "http" };
+        let scheme = first("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https")).unwrap_or(own);
+        let forwarded = first("x-forwarded-host").filter(|host| !host.contains('@') && host.parse::<Authority>().is_ok());
+        let direct = self.authority.or_else(|| header(self.headers, "host"));
+        // Proxies often leave the port out of the forwarded host.
+        let forwarded =
+            forwarded.filter(|host| direct.and_then(|direct| direct.rsplit_once(':')).is_none_or(|(name, _)| name != *host));
+        let is_path = |path: &&str| path.starts_with('/') && !path.contains(['?', '#', ' ', '"', '<', '>', '\\']);
+        let prefix = first(FORWARDED_PREFIX).filter(is_path).unwrap_or_default().trim_end_matches('/');
+        [scheme, "://", forwarded.or(direct).unwrap_or("localhost"), prefix].concat()
     }
 
     /// Encodes a response in which the URLs of hosted files are absolute.

@@ -3,7 +3,7 @@
 //! Every HTTP request is dispatched through it, and a test compares [`endpoints`] with the OpenAPI document.
 
 use http::Method;
-use tidegate_dialects::{Endpoint, Route};
+use tidegate_dialects::{Endpoint, Route, ddi};
 
 use crate::problem::Refusal;
 
@@ -39,6 +39,8 @@ const NATIVE: &[(Endpoint, Target)] = &[
     (Endpoint::new("POST", "/v1/events"), Target::Events),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}"), Target::Download),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/pieces"), Target::Download),
+    (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/{name}"), Target::Download),
+    (ddi::ZEPHYR_DOWNLOAD, Target::Download),
     (Endpoint::new("GET, HEAD", "/livez"), Target::Page(Page::Live)),
     (Endpoint::new("GET, HEAD", "/readyz"), Target::Page(Page::Ready)),
     (Endpoint::new("GET, HEAD", "/v1/snapshot"), Target::Page(Page::Snapshot)),

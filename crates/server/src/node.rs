@@ -119,6 +119,7 @@ impl Node {
             checks_in_flight_max,
             connections_max,
             serves_all_protocols: config.all_protocols,
+            public_url: config.public_url.clone(),
             has_tls: config.tls.device.is_some(),
         };
         let source = self.services.source();

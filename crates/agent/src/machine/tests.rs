@@ -171,6 +171,16 @@ impl Device {
 }
 
 #[test]
+fn the_file_for_the_platform_is_chosen() {
+    let mut device = Device::new(SERVICE);
+    device.machine.rules.platform = "linux-aarch64".to_owned();
+    let built = |name: &str| Artifact { platform: Some(name.to_owned()), ..artifact(name, "r1") };
+    let mut response = offer("r1");
+    response.artifacts.extend([built("linux-amd64"), built("linux-arm64")]);
+    assert_eq!(device.receives(&response).machine.state.update.as_ref().unwrap().artifact.name, "linux-arm64");
+}
+
+#[test]
 fn an_offer_is_rechecked_before_installation() {
     let mut device = Device::new(SERVICE);
     device.receives(&offer("r1")).fetches();

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, ReleaseId, Span, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 
 use super::trial::Trial;
 use super::{Attribution, Health};
@@ -47,6 +47,18 @@ impl Health {
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
         let message = format!("it reported success, and then checked in with {runs}");
         Some(check.event(&release, Some(&trial), ("fell-back", EventKind::RolledBackLocally), message))
+    }
+
+    /// The release that a device is installing: of its open attempts and its last offer, the one on which it reported last.
+    #[must_use]
+    pub fn current_attempt(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
+        let seen = self.device(product, device)?;
+        let reported_at = |release: &ReleaseId| self.trial(release, device)?.reported_at;
+        let installed_at = seen.runs.as_ref().and_then(reported_at);
+        let open =
+            seen.open_attempts.iter().map(|attempt| &attempt.release).filter(|release| reported_at(release) >= installed_at);
+        let offered = seen.offered.iter().filter(|offered| Some(*offered) != seen.runs.as_ref());
+        open.chain(offered).max_by_key(|release| reported_at(release)).cloned()
     }
 
     /// A release that the device has installed successfully, and that is newer than what it runs according to the check.

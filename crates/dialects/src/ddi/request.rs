@@ -1,15 +1,20 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
 use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
-use tidegate_model::{Catalog, Product, ReleaseId};
+use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId};
 
+use super::fallback::attribute;
 use super::{DdiAction, Fact};
 use crate::version_of;
 
 /// Whether a device may get no update only because its stored attributes are out of date, and would stay excluded if nobody
 /// requested them again. Reasons that end by themselves, such as a pause or a stage, do not count.
 #[must_use]
-pub fn may_have_stale_attributes(product: &Product, reason: Reason) -> bool {
+pub fn may_have_stale_attributes(product: &Product, reason: Reason, attributes: &[Fact], has_installed: bool) -> bool {
+    // It may have been reflashed, and need a release again that it has had.
+    if attribute(attributes, "version").is_some() && (has_installed || reason == Reason::UpToDate) {
+        return true;
+    }
     match reason {
         Reason::HoldQuarantine
         | Reason::HoldRepair
@@ -46,7 +51,13 @@ pub fn check_request(
         Some(installed) => (installed.release.as_str(), installed.bundle.as_str()),
         None => (last_seen.as_ref().map_or("", ReleaseId::as_str), ""),
     };
-    let reported = attributes.iter().find(|fact| fact.name == "version").map(|fact| fact.value.as_str());
+    // What another server had installed, according to an import.
+    let record =
+        || catalog.devices().get(&(product.id.clone(), DeviceKey::new(key).ok()?))?.body.attributes.get("installed_version");
+    let reported = match (attribute(attributes, "version"), installed.is_none().then(record).flatten()) {
+        (Some(own), Some(imported)) if is_newer(product.version_scheme, own, imported) => Some(own),
+        (own, imported) => imported.or(own),
+    };
     // Many devices report a constant from their configuration file, so a lower version means nothing. A higher one means that
     // the device was updated in another way.
     let versions = reported.zip(version_of(catalog, release, bundle));

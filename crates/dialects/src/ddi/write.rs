@@ -2,16 +2,15 @@
 
 use std::fmt::Write as _;
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
-use tidegate_check::json_writer;
-use tidegate_model::{Artifact, Protocol};
+use tidegate_check::{json_writer, path_segment};
+use tidegate_model::platform::parameter;
+use tidegate_model::{Artifact, PAYLOADS, Protocol};
 
 use super::action::open;
-use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment};
+use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment, ZEPHYR_DOWNLOAD};
+use crate::usable;
 
-/// Characters to escape in a path segment.
-const NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 /// Range of the poll interval, in seconds.
 const SLEEP_S: std::ops::RangeInclusive<u64> = 30..=86_399;
 /// Enough for a poll with one link.
@@ -22,9 +21,34 @@ const POLL_BYTES: usize = 256;
 pub struct Links<'a> {
     /// Scheme, host and the device's own path.
     pub base: &'a str,
+    /// Whether that host serves files only at `/v1/payloads/SHA256`.
+    pub is_old_edge: bool,
 }
 
 impl Links<'_> {
+    /// The URL of a file.
+    #[must_use]
+    pub fn download(self, file: &Artifact) -> String {
+        let unnamed = self.host_of(file).filter(|_| self.is_old_edge).map(|host| format!("{host}{PAYLOADS}{}", file.sha256));
+        unnamed.or_else(|| file.url.clone()).unwrap_or_default()
+    }
+
+    /// The link for clients without TLS, and for Zephyr. That reads no other link, keeps only its path in a short buffer, and follows
+    /// no redirect.
+    fn download_http(self, file: &Artifact) -> Option<String> {
+        let starts_with = |text: &str, start: &str| text.get(..start.len()).is_some_and(|own| own.eq_ignore_ascii_case(start));
+        let Some(host) = self.host_of(file) else { return file.url.clone().filter(|url| starts_with(url, "http://")) };
+        let is_default = !self.is_old_edge && starts_with(&self.base[host.len()..], "/default/");
+        let path = if is_default { ZEPHYR_DOWNLOAD.path.trim_end_matches("{sha256}") } else { PAYLOADS };
+        Some(format!("{host}{path}{}", file.sha256))
+    }
+
+    /// The base URL of a file that this server hosts.
+    fn host_of(self, file: &Artifact) -> Option<&str> {
+        let (host, _) = file.url.as_deref()?.split_once(&format!("{PAYLOADS}{}", file.sha256))?;
+        self.base.starts_with(host).then_some(host)
+    }
+
     fn to(self, rest: &str) -> Value {
         json!({"href": format!("{}/{rest}", self.base)})
     }
@@ -72,7 +96,7 @@ pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
     if !device.has_told {
         link("configData", "");
     }
-    if let Some(installed) = &device.installed {
+    if let Some(installed) = device.installed.as_ref().filter(|action| !action.bundle.is_empty()) {
         link("installedBase", &format!("/{}", installed.id));
     }
     body.push_str(if has_links { "}}" } else { "}" });
@@ -83,10 +107,7 @@ pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
 #[must_use]
 pub fn action_body(deployment: &Deployment, links: Links<'_>, messages: usize) -> String {
     let action = &deployment.action;
-    let name = if action.release.is_empty() { &action.bundle } else { &action.release };
-    // Zephyr's client accepts no other part.
-    let chunk = json!({"part": "bApp", "version": deployment.version, "name": name, "artifacts": artifacts(deployment, links)});
-    let deployment = json!({"download": "forced", "update": "forced", "chunks": [chunk]});
+    let deployment = json!({"download": "forced", "update": "forced", "chunks": chunks(deployment, links)});
     let kind = if action.state() == State::Unconfirmed { "confirmation" } else { "deployment" };
     let mut body = json!({"id": action.id.to_string(), kind: deployment});
     if messages > 0 {
@@ -111,30 +132,45 @@ fn status(action: &DdiAction) -> &'static str {
     }
 }
 
+/// One chunk per imported software module; otherwise one for all files.
+fn chunks(deployment: &Deployment, links: Links<'_>) -> Value {
+    let action = &deployment.action;
+    let name = if action.release.is_empty() { &action.bundle } else { &action.release };
+    // Zephyr's client accepts no other part.
+    let default = ["bApp", name, &deployment.version];
+    let mut modules: Vec<([&str; 3], Vec<Value>)> = Vec::new();
+    for file in usable(deployment.artifacts(), Protocol::Ddi) {
+        let own = [parameter::PART, parameter::MODULE, parameter::MODULE_VERSION].map(|name| file.parameter(name));
+        let (module, file) = (std::array::from_fn(|at| own[at].unwrap_or(default[at])), artifact_json(file, links, action.id));
+        match modules.iter_mut().find(|(other, _)| *other == module) {
+            Some((_, files)) => files.push(file),
+            None => modules.push((module, vec![file])),
+        }
+    }
+    if modules.is_empty() {
+        modules.push((default, Vec::new()));
+    }
+    modules
+        .iter()
+        .map(|([part, name, version], files)| json!({"part": part, "version": version, "name": name, "artifacts": files}))
+        .collect()
+}
+
 /// The files that DDI clients can install, which excludes deltas.
 #[must_use]
 pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
-    let installable = deployment
-        .artifacts()
-        .iter()
-        .filter(|artifact| artifact.base_sha256.is_none() && Protocol::Ddi.missing(artifact).is_empty());
-    installable.map(|artifact| artifact_json(artifact, links, deployment.action.id)).collect()
+    usable(deployment.artifacts(), Protocol::Ddi).map(|artifact| artifact_json(artifact, links, deployment.action.id)).collect()
 }
 
 fn artifact_json(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
-    let url = artifact.url.as_deref().unwrap_or_default();
-    // Clients without TLS use `download-http`, all others `download`.
-    let is_plain = url.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("http://"));
-    let mut hrefs = json!({"download": {"href": url}});
-    if is_plain {
+    let mut hrefs = json!({"download": {"href": links.download(artifact)}});
+    if let Some(url) = links.download_http(artifact) {
         hrefs["download-http"] = json!({"href": url});
     }
-    let mut sum = format!("softwaremodules/{action}/artifacts/");
-    write!(sum, "{}.MD5SUM", utf8_percent_encode(&artifact.name, NAME)).expect("writing to a string cannot fail");
-    hrefs["md5sum"] = links.to(&sum);
+    hrefs["md5sum"] = links.to(&format!("softwaremodules/{action}/artifacts/{}.MD5SUM", path_segment(&artifact.name)));
     let digests = &artifact.digests;
     json!({
-        "filename": artifact.name,
+        "filename": artifact.file_name(),
         "size": artifact.size,
         "hashes": {"sha1": digests.sha1, "md5": digests.md5, "sha256": artifact.sha256},
         "_links": hrefs,
@@ -180,7 +216,7 @@ mod tests {
     use super::*;
     use crate::artifact::testing::{artifact, offer};
 
-    const LINKS: Links<'_> = Links { base: "http://h/p/controller/v1/d" };
+    const LINKS: Links<'_> = Links { base: "http://h/p/controller/v1/d", is_old_edge: false };
 
     fn offered() -> DdiDevice {
         let wanted = CurrentOffer { offer: &offer(&[]), needs_consent: false, has_failed: false, is_retried: false };

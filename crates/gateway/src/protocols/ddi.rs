@@ -1,5 +1,6 @@
 //! Handlers of the hawkBit DDI resources. Each device's state is in a replicated register.
 
+mod config_data;
 mod reconcile;
 
 use http::header::{ACCEPT, CONTENT_TYPE};
@@ -7,15 +8,14 @@ use http::{Method, Response, StatusCode};
 use prost::Message as _;
 use tidegate_dialects::ddi::action::{self, FeedbackResult};
 use tidegate_dialects::ddi::{
-    self, Address, ConfigData, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
+    self, Address, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
 };
-use tidegate_dialects::{CheckRequest, version_of};
-use tidegate_model::limits::ATTRIBUTE_BYTES_MAX;
+use tidegate_dialects::version_of;
 use tidegate_model::{DeviceKey, ProductId, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use self::reconcile::Trigger;
-use super::{ProtocolHandler, ProtocolRequest, event_id};
+use super::{OLD_EDGE, ProtocolHandler, ProtocolRequest, event_id};
 use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
 use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
@@ -31,7 +31,7 @@ const DEFERRED_SLEEP_S: u64 = 30;
 /// Compare-and-set attempts per request; then 429.
 const ATTEMPTS_MAX: usize = 8;
 /// DDI clients retry after a 429.
-const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
+pub(super) const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
 
 pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let Some(address) = ddi::address(http.path) else { return Ok(not_found("no such resource")) };
@@ -49,7 +49,9 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         let admission = admission::admit(view.catalog(), product.id.as_str(), key.as_str(), Sender::Device(&token));
         Some((product.id.clone(), product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000), admission))
     });
-    let Some((product, sleep_s, admission)) = found.await? else { return Ok(not_found("no such product")) };
+    let Some((product, sleep_s, admission)) = found.await.map_err(|_| BUSY)? else {
+        return Ok(not_found("no such product, or its `protocols` lack ddi"));
+    };
     if admission == Err(Discard::Unauthenticated) {
         // DDI clients expect an empty 401 body.
         return Ok(respond(StatusCode::UNAUTHORIZED, JSON, ""));
@@ -86,7 +88,7 @@ struct Device<'r, 's> {
 impl Device<'_, '_> {
     async fn handle(&self, resource: Resource) -> HttpResult {
         match resource {
-            Resource::Root => Ok(self.poll().await),
+            Resource::Root => self.poll().await,
             Resource::Deployment(id) => {
                 let deployment = self.reconcile(Trigger::Retrieve(id)).await?.deployment;
                 Ok(self.describe(deployment.filter(|deployment| !deployment.needs_confirmation())))
@@ -143,7 +145,7 @@ impl Device<'_, '_> {
     }
 
     fn links(&self) -> Links<'_> {
-        Links { base: &self.base }
+        Links { base: &self.base, is_old_edge: self.http.headers.contains_key(OLD_EDGE) }
     }
 
     /// A response with an ETag, in the media type that the client accepts.
@@ -152,18 +154,20 @@ impl Device<'_, '_> {
         tagged(self.http.headers, if wants_hal { "application/hal+json" } else { JSON }, body)
     }
 
-    /// A node that cannot decide responds with no link, and the device polls again.
-    async fn poll(&self) -> Response<Body> {
+    /// A node that cannot decide responds with 429. After a poll without a link, SWUpdate would discard an outcome that it has yet to report.
+    async fn poll(&self) -> HttpResult {
         let (device, sleep_s) = match self.reconcile(Trigger::Poll).await {
             Ok(found) if found.is_deferred => (found.device, DEFERRED_SLEEP_S),
             Ok(found) if found.needs_attributes => (DdiDevice { has_told: false, ..found.device }, self.sleep_s),
             Ok(found) => (found.device, self.sleep_s),
+            // Only a new action or device needs room, so no outcome is pending.
+            Err(Refusal::QuotaFull { .. }) => (DdiDevice { has_told: true, ..DdiDevice::default() }, self.sleep_s),
             Err(refusal) => {
                 tracing::debug!(%refusal, "cannot decide a DDI poll");
-                (DdiDevice { has_told: true, ..DdiDevice::default() }, self.sleep_s)
+                return Err(BUSY);
             }
         };
-        self.tagged(ddi::poll(&device, self.links(), sleep_s))
+        Ok(self.tagged(ddi::poll(&device, self.links(), sleep_s)))
     }
 
     fn describe(&self, deployment: Option<Deployment>) -> Response<Body> {
@@ -241,24 +245,6 @@ impl Device<'_, '_> {
         }
     }
 
-    async fn set_attributes(&self) -> HttpResult {
-        let reported = match ConfigData::read(self.http.body) {
-            Ok(reported) => reported,
-            Err(rule) => return Ok(malformed(&rule)),
-        };
-        if let Some((name, _)) = reported.data.iter().find(|(name, value)| name.len().max(value.len()) > ATTRIBUTE_BYTES_MAX) {
-            let name: String = name.chars().take(32).collect();
-            return Ok(malformed(&format!("data.{name}: name and value must be at most {ATTRIBUTE_BYTES_MAX} bytes each")));
-        }
-        let attributes = reported.data.clone();
-        let request = CheckRequest { product: self.product.to_string(), attributes, ..CheckRequest::default() };
-        if let Err(bad) = request.finish() {
-            return Ok(malformed(&format!("data: {bad}")));
-        }
-        self.change(|device| reported.clone().apply(device)).await?;
-        Ok(respond(StatusCode::OK, JSON, String::new()))
-    }
-
     /// Records a version that was installed outside an action.
     async fn set_installed(&self) -> HttpResult {
         let body = match ddi::read_json(self.http.body) {
@@ -315,13 +301,15 @@ impl Device<'_, '_> {
         };
         let sum = name.strip_suffix(".MD5SUM");
         let wanted = sum.unwrap_or(name);
-        let Some(artifact) = deployment.artifacts().iter().find(|artifact| artifact.name == wanted) else {
+        let Some(artifact) =
+            deployment.artifacts().iter().find(|artifact| artifact.name == wanted || artifact.file_name() == wanted)
+        else {
             return Ok(not_found("no such file"));
         };
         if let (Some(_), Some(md5)) = (sum, &artifact.digests.md5) {
             return Ok(respond(StatusCode::OK, "text/plain; charset=utf-8", format!("{md5}  {wanted}")));
         }
-        let location = artifact.url.as_deref().and_then(|url| http::HeaderValue::from_str(url).ok());
+        let location = artifact.url.as_ref().and_then(|_| http::HeaderValue::try_from(self.links().download(artifact)).ok());
         let Some(location) = location.filter(|_| sum.is_none()) else { return Ok(not_found("no such file")) };
         let mut response = respond(StatusCode::TEMPORARY_REDIRECT, JSON, String::new());
         response.headers_mut().insert(http::header::LOCATION, location);
@@ -366,13 +354,4 @@ impl Device<'_, '_> {
 
 fn malformed(rule: &str) -> Response<Body> {
     respond(StatusCode::BAD_REQUEST, JSON, ddi::error("rest.body.notReadable", rule))
-}
-
-/// The response of an edge that reaches no node: an empty poll, or 429 so that the client retries.
-pub(super) fn unavailable(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Response<Body> {
-    let root = ddi::address(http.path).filter(|address| address.resource == Resource::Root);
-    let Some(address) = root else { return BUSY.to_http() };
-    let base = base(handler, http, &address);
-    let quiet = DdiDevice { has_told: true, ..DdiDevice::default() };
-    respond(StatusCode::OK, JSON, ddi::poll(&quiet, Links { base: &base }, SLEEP_S))
 }

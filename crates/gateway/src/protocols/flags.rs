@@ -1,20 +1,37 @@
 //! OpenFeature flags: whether a device is eligible for a release.
 
-use http::StatusCode;
+use std::collections::BTreeMap;
+
+use http::{HeaderValue, Method, Response, StatusCode, header};
 use tidegate_check::Query;
 use tidegate_dialects::openfeature::{self, EvaluationContext, OfrepError};
-use tidegate_model::{Protocol, Release, RolloutState};
+use tidegate_model::{Protocol, Release, ReleaseId};
 
 use super::{ProtocolHandler, ProtocolRequest};
-use crate::problem::HttpResult;
+use crate::body::Body;
+use crate::limits::FLAGS_MAX;
+use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, respond, tagged};
 use crate::snapshot_view::SnapshotView;
 
-/// Flags per bulk response; more are omitted.
-const FLAGS_MAX: usize = 500;
+/// Lets pages of any origin read a response. Evaluation needs no credentials and changes nothing.
+pub(super) fn with_cors(mut response: Response<Body>) -> Response<Body> {
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+        (header::ACCESS_CONTROL_ALLOW_METHODS, "POST"),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, if-none-match, *"),
+        (header::ACCESS_CONTROL_EXPOSE_HEADERS, "etag, retry-after"),
+        (header::ACCESS_CONTROL_MAX_AGE, "7200"),
+    ];
+    response.headers_mut().extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
+    response
+}
 
 /// Evaluates the flag in the path, or all flags.
 pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
+    if http.method == Method::OPTIONS {
+        return Ok(respond(StatusCode::NO_CONTENT, JSON, ""));
+    }
     let one = Some(http.parameters.trim_matches('/')).filter(|flag| !flag.is_empty());
     let refused = |error: OfrepError| {
         let (status, body) = error.response(one);
@@ -32,7 +49,8 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         let value = handler
             .with_snapshot(http, |view| {
                 let release = &view.catalog().releases().get(flag)?.body;
-                of_product(view, release).then(|| evaluate(view, &subject, release))
+                let before = links(view).find(|(next, _)| **next == release.id).map(|(_, before)| before);
+                of_product(view, release).then(|| evaluate(view, &subject, release, before))
             })
             .await?;
         return Ok(
@@ -40,22 +58,26 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         );
     }
     let flags = handler.with_snapshot(http, |view| {
-        let out = |release: &&Release| matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed);
-        let releases = view.catalog().releases().values().map(|release| &release.body).filter(out);
-        releases
-            .filter(|release| of_product(view, release))
-            .take(FLAGS_MAX)
-            .map(|release| evaluate(view, &subject, release))
-            .collect()
+        // A flag that is left out is an error to the provider, and the app would use its own default instead of "off".
+        let releases = view.catalog().releases().values().map(|release| &release.body);
+        let releases: Vec<_> = releases.filter(|release| release.linked && of_product(view, release)).collect();
+        if releases.len() > FLAGS_MAX {
+            let rule = format!("there are more than {FLAGS_MAX} flags: delete old releases, or evaluate flags one by one");
+            return Err(Refusal::InvalidRequest { field: None, rule });
+        }
+        let before: BTreeMap<_, _> = links(view).rev().collect();
+        Ok(releases.into_iter().map(|release| evaluate(view, &subject, release, before.get(&release.id).copied())).collect())
     });
-    Ok(tagged(http.headers, JSON, openfeature::bulk(flags.await?)))
+    Ok(tagged(http.headers, JSON, openfeature::bulk(flags.await??)))
 }
 
-/// A flag is on if the subject, coming from the preceding release, may have this one.
-fn evaluate(view: &SnapshotView<'_>, subject: &EvaluationContext, release: &Release) -> serde_json::Value {
-    let catalog = view.catalog();
-    let before = catalog.releases().values().find(|other| other.body.next.as_ref() == Some(&release.id));
-    let before = before.map(|other| other.body.id.as_str());
+/// Pairs of a release and one that precedes it.
+fn links<'v>(view: &'v SnapshotView<'_>) -> impl DoubleEndedIterator<Item = (&'v ReleaseId, &'v str)> {
+    view.catalog().releases().values().filter_map(|release| Some((release.body.next.as_ref()?, release.body.id.as_str())))
+}
+
+/// A flag is on if the subject, coming from the release `before`, may have this one.
+fn evaluate(view: &SnapshotView<'_>, subject: &EvaluationContext, release: &Release, before: Option<&str>) -> serde_json::Value {
     let Ok(check) = subject.to_check(release.product.as_str(), before) else {
         return openfeature::flag(release.id.as_str(), None, "INVALID_REQUEST");
     };

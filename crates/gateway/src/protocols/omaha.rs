@@ -20,6 +20,12 @@ use crate::snapshot_view::SnapshotView;
 /// Apps per request; more are reported as unknown.
 const APPS_MAX: usize = 64;
 
+/// Begins the id of an event whose client named no release. Its release is a guess, which the leader corrects from the device's attempts.
+pub const UNNAMED_RELEASE: &str = "omaha-unnamed";
+
+/// Stands for the bundle of an event if there is nothing to guess from.
+const UNKNOWN_BUNDLE: &str = "unknown";
+
 /// CUP signing keys, by id.
 #[derive(Default)]
 pub struct CupKeys(pub BTreeMap<u64, Box<dyn CupKey + Send + Sync>>);
@@ -120,7 +126,7 @@ fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &A
     Some(if app.wants_update() { view.check_if(&check, has_file) } else { view.decide(&check, Query::Update) })
 }
 
-/// Converts an app's events. They concern the offered release, or the running one after the update.
+/// Converts an app's events. They probably concern the offered release, or the running one after the update.
 fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> Vec<InstallEvent> {
     let updates = app.update_events();
     let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device().is_empty());
@@ -129,9 +135,10 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
     let offered = view.decide(&check, Query::Update).offer.and_then(|offer| offer.release());
     let runs = running(view.catalog(), product, app.version());
     let event = |update: tidegate_dialects::omaha::UpdateEvent| {
-        let release = if update.is_after_update { runs.clone() } else { offered.map(str::to_owned) };
+        let release = if update.is_after_update { Some(runs.clone()?) } else { offered.map(str::to_owned) };
         Some(InstallEvent {
-            event_id: event_id("omaha", &[app.device(), &update.id, release.as_deref()?]),
+            event_id: event_id(UNNAMED_RELEASE, &[app.device(), &update.id, release.as_deref().unwrap_or_default()]),
+            bundle: release.is_none().then(|| UNKNOWN_BUNDLE.to_owned()),
             product: product.id.to_string(),
             device: app.device().to_owned(),
             release,

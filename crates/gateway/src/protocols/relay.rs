@@ -8,11 +8,14 @@ use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::body::Body;
+use crate::request_origin::FORWARDED_PREFIX;
 use crate::response::header;
 
 /// Forwarded request headers.
-const HEADERS: [&str; 6] =
-    ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match", "x-forwarded-proto"];
+const HEADERS: [&str; 5] = ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match"];
+
+/// Marks a request from an edge that serves files only at `/v1/payloads/SHA256`. Newer edges always send their path prefix.
+pub(crate) const OLD_EDGE: &str = "x-tidegate-old-edge";
 
 /// The node's response; `Err` if none is reachable, and `None` if this process is a node.
 pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Option<Result<Response<Body>, ()>> {
@@ -23,9 +26,11 @@ pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolReques
 fn to_relay_request(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> RelayRequest {
     let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(http.headers, name)?.to_owned())));
     let mut headers: BTreeMap<String, String> = given.collect();
-    let host = http.authority.or_else(|| header(http.headers, "host")).unwrap_or("localhost");
-    headers.insert("host".to_owned(), host.to_owned());
-    headers.entry("x-forwarded-proto".to_owned()).or_insert_with(|| if handler.has_tls { "https" } else { "http" }.to_owned());
+    let base_url = http.origin(handler).base_url();
+    let (scheme, rest) = base_url.split_once("://").expect("a base URL has a scheme");
+    let (host, prefix) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let origin = [("x-forwarded-proto", scheme), ("host", host), (FORWARDED_PREFIX, prefix)];
+    headers.extend(origin.map(|(name, value)| (name.to_owned(), value.to_owned())));
     let query = if http.query.is_empty() { String::new() } else { format!("?{}", http.query) };
     RelayRequest {
         method: http.method.to_string(),

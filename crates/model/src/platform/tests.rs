@@ -1,3 +1,5 @@
+//! Names of platforms, and the selection of files.
+
 use super::*;
 use crate::Digests;
 

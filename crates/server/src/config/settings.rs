@@ -137,6 +137,12 @@ pub const SETTINGS: &[Setting] = &[
     ),
     setting("payloads.cache_bytes", Kind::Number, Some("10737418240"), "size of the local LRU cache of payloads.bucket"),
     setting("payloads.gc_grace", Kind::Duration, Some("24h"), "how long a file must have been unused before it is deleted"),
+    setting(
+        "protocols.public_url",
+        Kind::Text,
+        None,
+        "base URL of links for devices, e.g. https://updates.example/ota; default: from the Host and X-Forwarded-* headers",
+    ),
     setting("protocols.all", Kind::Switch, Some("false"), "enable all updater protocols for products without `protocols`"),
     setting(
         "protocols.cup_keys",

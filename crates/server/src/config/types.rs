@@ -53,6 +53,8 @@ pub struct Config {
     pub webhooks_file: Option<PathBuf>,
     /// Whether products without `protocols` are served over all updater protocols.
     pub all_protocols: bool,
+    /// The base URL of links for devices.
+    pub public_url: Option<tidegate_gateway::PublicUrl>,
     /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
     /// Concurrency limits and timeouts.

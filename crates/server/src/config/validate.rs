@@ -85,6 +85,7 @@ impl Validator<'_> {
         let cluster_name = self.require("cluster.name", value::text);
         let epoch = self.require("cluster.epoch", |raw| value::number(raw, 1, u64::from(u32::MAX)));
         let insecure = self.require("insecure", value::switch);
+        let public_url = self.get("protocols.public_url", |raw| value::text(raw)?.parse());
         let all_protocols = self.require("protocols.all", value::switch);
         let tls = self.tls();
         let listen = self.listen(node);
@@ -124,6 +125,7 @@ impl Validator<'_> {
             payload_gc_grace: payload_gc_grace?,
             webhooks_file: self.path("webhooks.file"),
             all_protocols: all_protocols?,
+            public_url,
             cup_keys: self.path("protocols.cup_keys"),
             limits: limits?,
             log_level: log_level?,

@@ -70,6 +70,9 @@ pub struct Edge {
     /// Enable all updater protocols for products that do not set `protocols`
     #[arg(long, env = "TIDEGATE_EDGE_PROTOCOLS_ALL")]
     pub protocols_all: bool,
+    /// Base URL of links for devices, e.g. `https://updates.example/ota`; by default from the Host and X-Forwarded-* headers
+    #[arg(long, env = "TIDEGATE_EDGE_PROTOCOLS_PUBLIC_URL", value_name = "URL")]
+    pub protocols_public_url: Option<tidegate_edge::PublicUrl>,
     /// Directory of CUP keys (NUMBER.pem) for signing Omaha responses
     #[arg(long, env = "TIDEGATE_EDGE_PROTOCOLS_CUP_KEYS", value_name = "DIR", value_parser = path)]
     pub protocols_cup_keys: Option<PathBuf>,

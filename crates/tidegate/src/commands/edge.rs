@@ -65,6 +65,7 @@ fn config(global: &Global, arguments: &cli::edge::Edge, upstreams: &Options) -> 
         tls_status: files(&arguments.tls_status_cert, &arguments.tls_status_key, &None),
         is_insecure: arguments.insecure,
         serves_all_protocols: arguments.protocols_all,
+        public_url: arguments.protocols_public_url.clone(),
         cup_keys: arguments.protocols_cup_keys.clone(),
         payload_bytes: arguments.payload_bytes,
         max_staleness: arguments.max_staleness,

@@ -43,7 +43,7 @@ impl Device<'_, '_> {
         let mut consistency = if trigger == Trigger::Poll { ReadConsistency::Recent } else { ReadConsistency::Linearizable };
         for _ in 0..ATTEMPTS_MAX {
             let (revision, mut before, state) = match self.load(consistency).await {
-                // The quick read times out on a node that is merely busy, and SWUpdate drops its outcome after a poll with no link.
+                // The quick read times out on a node that is merely busy.
                 Err(_)
                     if consistency == ReadConsistency::Recent
                         && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) =>
@@ -129,7 +129,8 @@ impl Device<'_, '_> {
         });
         action::decide(&mut after.device, wanted.as_ref());
         after.is_deferred = before.has_told && !after.device.has_told;
-        after.needs_attributes = action::open(&after.device).is_none() && ddi::may_have_stale_attributes(product, verdict.reason);
+        after.needs_attributes = action::open(&after.device).is_none()
+            && ddi::may_have_stale_attributes(product, verdict.reason, attributes, before.installed.is_some());
         if let Trigger::Retrieve(id) = trigger {
             action::retrieve(&mut after.device, id);
         }

@@ -1,0 +1,68 @@
+//! An index of the files that devices may download.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use tidegate_model::platform::parameter;
+use tidegate_model::{Artifact, Bundle, BundleState, Catalog, ProductId, Stored, missing_files};
+
+/// The hosted files of all bundles that are not recalled.
+#[derive(Default)]
+pub(crate) struct HostedFiles {
+    by_digest: HashMap<String, Vec<HostedFile>>,
+    block_maps: HashMap<(ProductId, String), HostedFile>,
+}
+
+/// A file of one bundle.
+#[derive(Clone)]
+pub(crate) struct HostedFile {
+    bundle: Arc<Stored<Bundle>>,
+    index: usize,
+    /// The bundle is held because of missing files.
+    pub(crate) is_held: bool,
+}
+
+impl HostedFile {
+    pub(crate) fn artifact(&self) -> &Artifact {
+        &self.bundle.body.artifacts[self.index]
+    }
+
+    /// The block map or extra file of this name, in the same bundle and for the same platform.
+    fn companion(&self, name: &str) -> Option<Self> {
+        let index = self.bundle.body.artifacts.iter().position(|other| {
+            let is_companion = other.is_block_map() || other.parameter(parameter::EXTRA).is_some();
+            is_companion
+                && other.is_hosted()
+                && other.file_name() == name
+                && other.target().fit(self.artifact().target()).is_some()
+        })?;
+        Some(Self { index, ..self.clone() })
+    }
+}
+
+impl HostedFiles {
+    pub(crate) fn of(catalog: &Catalog) -> Self {
+        let mut files = Self::default();
+        for bundle in catalog.bundles().values().filter(|bundle| bundle.body.state != BundleState::Recalled) {
+            for (index, artifact) in bundle.body.artifacts.iter().enumerate().filter(|(_, artifact)| artifact.is_hosted()) {
+                let file =
+                    HostedFile { bundle: Arc::clone(bundle), index, is_held: missing_files::is_held(catalog, &bundle.body.id) };
+                if artifact.is_block_map() {
+                    files.block_maps.insert((bundle.body.product.clone(), artifact.file_name().to_owned()), file.clone());
+                }
+                files.by_digest.entry(artifact.sha256.clone()).or_default().push(file);
+            }
+        }
+        files
+    }
+
+    /// The file with this digest. Clients derive other URLs by replacing its `name`, as if it were in a directory: Omaha those of
+    /// extra files, and Electron those of the block maps of this version and of the installed one.
+    pub(crate) fn find(&self, sha256: &str, name: Option<&str>) -> Option<HostedFile> {
+        let files = self.by_digest.get(sha256)?;
+        let named = files.iter().rev().filter(|file| name.is_none_or(|name| file.artifact().file_name() == name));
+        let block_map = |file: &HostedFile| self.block_maps.get(&(file.bundle.body.product.clone(), name?.to_owned())).cloned();
+        let own = named.min_by_key(|file| file.is_held).cloned();
+        own.or_else(|| files.iter().find_map(|file| file.companion(name?))).or_else(|| files.iter().find_map(block_map))
+    }
+}

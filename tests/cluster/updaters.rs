@@ -1,6 +1,8 @@
 //! Stateful updater protocols: any node can continue a device's session from another node.
 
 mod conformance;
+mod outcomes;
+mod platforms;
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
@@ -38,17 +40,23 @@ artifacts:
 
 /// Polls as the device and returns the path of the link `name`.
 async fn link(device: &mut Device, name: &str) -> Option<String> {
-    let poll = device.get(DEVICE, TIMEOUT).await.ok()?;
+    let poll = device.get(DEVICE, TIMEOUT).await.ok().filter(|poll| poll.status != 429)?;
     assert_eq!(poll.status, 200, "{}", poll.body);
     let href = poll.body["_links"][name]["href"].as_str()?;
     let path = href.split_once(DEVICE).expect("a link lies below the device").1;
     Some(format!("{DEVICE}{}", path.split('?').next().unwrap_or_default()))
 }
 
-/// Polls until the link appears. A node that cannot yet determine the device's state returns no link.
+/// Polls until the link appears. A node that cannot yet determine the device's state responds with 429.
 async fn wait_for_link(device: &Mutex<Device>, name: &str) -> String {
     let again = || async { link(&mut *device.lock().await, name).await };
     wait::until(&format!("{name} is in the answer"), TIMEOUT, again).await
+}
+
+/// Waits for the event log to have a leader.
+async fn post_until_accepted(cluster: &Cluster, path: &str, body: &serde_json::Value) {
+    let post = || async { cluster.device(0).post(path, &[], body, TIMEOUT).await.ok().filter(|response| response.status == 200) };
+    wait::until(&format!("{path} is accepted"), TIMEOUT, post).await;
 }
 
 async fn send_feedback(device: &mut Device, path: &str, execution: &str, finished: &str) -> u16 {

@@ -3,6 +3,7 @@
 //! The crate is pure and knows no client or flags. Callers fetch the inputs, pass the time, and present the results, so every front
 //! end applies the same rules. Start with [`release::plan`].
 
+pub mod build_output;
 pub mod comparison;
 pub mod diagnosis;
 #[cfg(test)]

@@ -81,7 +81,7 @@ impl Plan {
     /// The command that applies the plan. It fails if the release exists, instead of changing it.
     pub fn create_command(&self) -> Command {
         let guarded = self.documents.iter().map(|document| {
-            let expected_version = matches!(document.spec, Spec::Release(_)).then_some(0);
+            let expected_version = matches!(document.spec, Spec::Release(_)).then_some(0).or(document.expected_version);
             Document { expected_version, ..document.clone() }
         });
         Command::Apply(guarded.collect())
@@ -143,7 +143,8 @@ pub(crate) fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, ver
     }
 }
 
-fn new_product(target: &Target) -> Product {
+/// The product that is created for a first release.
+pub fn new_product(target: &Target) -> Product {
     Product {
         version_scheme: target.scheme,
         allow_unregistered: true,

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DefaultPolicy, Exposure, Gate, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage};
+use tidegate_model::{
+    DefaultPolicy, Exposure, Gate, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage, Timestamp,
+};
 
 use crate::RolloutView;
 use crate::staging::template;
@@ -55,6 +57,26 @@ pub fn evidence_gaps(protocols: &BTreeSet<Protocol>, stages: &[Stage]) -> Vec<&'
     if stages.iter().any(needs_evidence) { protocols.iter().copied().filter_map(gap).collect() } else { Vec::new() }
 }
 
+/// What clients without a device key get while `stages` admit only some devices, for each of these protocols that has such clients.
+pub fn keyless_effects(protocols: &BTreeSet<Protocol>, stages: &[Stage]) -> Vec<(Protocol, String)> {
+    let is_open = |stage: &Stage| stage.selector.is_everybody() && stage.domains.is_none();
+    let is_phased =
+        |stage: &Stage| is_open(stage) && matches!(stage.exposure, Exposure::Ramp(Ramp::Groups { groups: GROUPS, .. }));
+    let is_for_all = |stage: &Stage| is_open(stage) && stage.exposure.is_everybody(None, Timestamp::default());
+    let until = |index: Option<usize>| match index {
+        Some(0) => None,
+        Some(index) => Some(format!("until stage {} opens", stages[index].name)),
+        None => Some("until it admits all devices".to_owned()),
+    };
+    let feed = until(stages.iter().position(|stage| is_for_all(stage) || is_phased(stage)));
+    let effects = [
+        (Protocol::Sparkle, "Sparkle clients get nothing: their feed cannot express a percentage, and omits the release", feed),
+        (Protocol::Tauri, "Tauri apps without the header x-device-id get nothing", until(stages.iter().position(is_for_all))),
+    ];
+    let own = effects.into_iter().filter(|(protocol, ..)| protocols.contains(protocol));
+    own.filter_map(|(protocol, effect, until)| Some((protocol, format!("{effect} {}", until?)))).collect()
+}
+
 /// Evidence is an install event, or a recorded check with a device key and the installed version.
 fn gap(protocol: Protocol) -> Option<&'static str> {
     match protocol {
@@ -79,6 +101,14 @@ mod tests {
     use super::*;
     use crate::fixtures::{self, release, view};
     use crate::staging::{DEFAULT_BAKE, built_in};
+
+    #[test]
+    fn a_feed_omits_a_release_until_its_stage_is_for_all_or_phased() {
+        let effects = |policy: DefaultPolicy| keyless_effects(&[Protocol::Sparkle, Protocol::Ddi].into(), &policy.stages);
+        let staged = effects(crate::fixtures::staging(Some("canary=10,broad=100")).adaptive(0));
+        assert!(matches!(&staged[..], [(_, line)] if line.ends_with("omits the release until stage broad opens")), "{staged:?}");
+        assert_eq!(super::policy(Span::from_days(1), Selector::default()).map(effects), Ok(Vec::new()));
+    }
 
     #[test]
     fn only_stages_that_count_devices_need_evidence() {

@@ -50,6 +50,7 @@ async fn every_protocol_obeys_every_rule() {
         suite.commands().await;
         suite.holds().await;
         suite.hardware().await;
+        suite.platform().await;
         suite.no_downgrade().await;
         offered.push(suite.offered("stale").await);
     }
@@ -139,6 +140,23 @@ impl Suite {
         self.expect(&case, &Updater::all(), "unregistered", OLD, None).await;
     }
 
+    /// Clients that name no platform get it from their records. Sparkle chooses among the items itself.
+    async fn platform(&mut self) {
+        for (platform, expected) in [("linux-amd64", Some(NEW)), ("linux-arm64", None), ("windows-x64", None)] {
+            let for_platform = |manifest: String| manifest.replace("size: 3,", &format!("size: 3, platform: {platform},"));
+            let case = self.create_with(&format!("file-for-{platform}"), "", for_platform).await;
+            let record = |(place, updater)| {
+                let (key, product) = (key("pc", place, updater), &case.product);
+                format!("{{kind: device, id: {key}, product: {product}, attributes: {{platform: linux, arch: x86_64}}}}\n---\n")
+            };
+            self.cluster.apply(&clients(&Updater::all()).map(record).collect::<String>()).await;
+            self.publish(&case).await;
+            self.expect(&case, &all_but(|updater| updater == Updater::Sparkle), "pc", OLD, expected).await;
+            self.expect(&case, &[Updater::Native, Updater::Grpc, Updater::Ddi, Updater::OmahaXml], "unnamed", OLD, Some(NEW))
+                .await;
+        }
+    }
+
     /// A device that is ahead of the catalog is protected only if its version is known. A flag installs nothing.
     async fn no_downgrade(&mut self) {
         let case = self.offered("no-downgrade").await;
@@ -167,13 +185,17 @@ impl Suite {
 /// Setup and assertions.
 impl Suite {
     async fn create(&self, rule: &str, fields: &str) -> Case {
+        self.create_with(rule, fields, |manifest| manifest).await
+    }
+
+    async fn create_with(&self, rule: &str, fields: &str, edit: impl Fn(String) -> String) -> Case {
         let product = format!("{rule}-{}", if self.has_predecessor { "later" } else { "first" });
         let release = format!("{product}-2");
         let mut manifest = updaters::product(&product);
         if self.has_predecessor {
             manifest += &updaters::release(&product, &format!("{product}-1"), OLD, "adopt: completed");
         }
-        self.cluster.apply(&(manifest + &updaters::release(&product, &release, NEW, fields))).await;
+        self.cluster.apply(&(manifest + &edit(updaters::release(&product, &release, NEW, fields)))).await;
         self.synchronize().await;
         Case { rule: rule.to_owned(), product, release }
     }

@@ -97,8 +97,11 @@ pub struct Push {
 
 #[derive(Debug, Args)]
 pub struct Deploy {
-    /// File that devices install
-    pub file: PathBuf,
+    /// Files that devices install, each `PATH[,platform=OS-ARCH][,signature=PATH]`, or the output directory of electron-builder or Tauri
+    #[arg(required = true)]
+    pub file: Vec<PathBuf>,
+    #[command(flatten)]
+    pub protocols: super::release::Protocols,
     /// Product ID; created if it does not exist
     #[arg(long, value_name = "PRODUCT", add = complete::products())]
     pub product: String,

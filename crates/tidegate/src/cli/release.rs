@@ -2,7 +2,9 @@
 
 use std::path::PathBuf;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
+use tidegate_model::Protocol;
 
 use super::{RequestId, Yes};
 use crate::complete;
@@ -19,6 +21,19 @@ pub struct Deltas {
     /// Generate deltas from the N most common installed versions
     #[arg(long = "deltas", value_name = "N", default_value_t = 2)]
     pub count: usize,
+}
+
+/// The updaters that a release is for.
+#[derive(Clone, Debug, Args)]
+pub struct Protocols {
+    /// Also enable the protocol of another updater on the product (repeatable); ddi is that of hawkBit
+    #[arg(long = "protocol", value_name = "NAME", value_delimiter = ',', value_parser = protocol())]
+    pub enable: Vec<Protocol>,
+}
+
+fn protocol() -> impl clap::builder::TypedValueParser<Value = Protocol> {
+    let names = PossibleValuesParser::new(Protocol::ALL.map(Protocol::as_str));
+    names.map(|name| Protocol::ALL.into_iter().find(|protocol| protocol.as_str() == name).expect("clap has checked the name"))
 }
 
 /// The devices that a release is for.
@@ -55,10 +70,13 @@ pub struct ReleaseCreate {
     /// Target cohort; defaults to the product's default cohort
     #[arg(long, value_name = "COHORT", add = complete::cohorts())]
     pub cohort: Option<String>,
-    /// File that devices install; uploaded to the cluster unless --url is set
+    /// File that devices install, as `PATH[,platform=OS-ARCH][,signature=PATH]`, or the output directory of electron-builder or Tauri
+    /// (repeatable); uploaded to the cluster unless --url is set
     #[arg(long, value_name = "PATH", required_unless_present = "sha256", conflicts_with_all = ["sha256", "size"])]
-    pub file: Option<PathBuf>,
-    /// External download URL; --file then only supplies the size and digests
+    pub file: Vec<PathBuf>,
+    #[command(flatten)]
+    pub protocols: Protocols,
+    /// External download URL, or that of the directory of several files; --file then only supplies the size and digests
     #[arg(long, value_name = "URL", required_unless_present = "file")]
     pub url: Option<String>,
     /// SHA-256 of the file at --url, instead of --file

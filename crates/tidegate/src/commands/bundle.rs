@@ -66,7 +66,7 @@ async fn push(client: &Client, output: Output, arguments: &Push) -> Outcome {
     let mut bundle = tidegate_planning::release::bundle(&target, &arguments.number, vec![file.artifact(None)], id)?;
     ensure_same_content(client, &bundle).await?;
     upload::upload(client, &file).await?;
-    deltas::add(client, &mut bundle, &file, arguments.deltas.count).await?;
+    deltas::add(client, &mut bundle, std::slice::from_ref(&file), arguments.deltas.count).await?;
     write(client, output, bundle, &arguments.request).await
 }
 

@@ -107,8 +107,13 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     if known.runs.is_empty() && known.attributes.is_empty() {
         return;
     }
-    let runs =
-        if known.runs.is_empty() { "unknown release (set the installed version with --version)" } else { known.runs.as_str() };
+    // hawkBit devices report their version as an attribute.
+    request.version = known.attributes.get("version").filter(|_| known.runs.is_empty()).cloned();
+    let runs = match (known.runs.as_str(), &request.version) {
+        ("", None) => "unknown release (set the installed version with --version)",
+        ("", Some(version)) => version,
+        (release, _) => release,
+    };
     let attributes: Vec<String> = known.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
     note(format!("last report of {key}: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
     request.release = Some(known.runs).filter(|runs| !runs.is_empty());

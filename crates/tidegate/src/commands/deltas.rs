@@ -8,6 +8,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use tidegate_client::Client;
 use tidegate_delta::Format;
+use tidegate_model::limits::ARTIFACTS_MAX;
+use tidegate_model::platform::Platform;
+use tidegate_model::platform::parameter::BLOCK_MAP_SIZE;
 use tidegate_model::{Artifact, Bundle, BundleState, ObjectRef, PAYLOADS, ProductId, Release, ReleaseId};
 
 use super::hosted::{Check, fetch, full_files, nodes};
@@ -24,36 +27,56 @@ const PERCENT_MAX: u64 = 70;
 /// A delta of format 2 is dropped if it is larger than this percentage of the one of format 1, which every agent reads.
 const SECOND_FORMAT_PERCENT_MAX: u64 = 90;
 
-/// Adds deltas to a bundle whose file is uploaded. If the bundle exists with the same file, it keeps its artifacts. A delta is
+/// Adds deltas to a bundle whose files are uploaded. If the bundle exists with the same files, it keeps its artifacts. A delta is
 /// never a reason to fail: without it, devices download the full file.
-pub async fn add(client: &Client, bundle: &mut Bundle, file: &LocalFile, count: usize) -> Outcome {
-    if let Some(existing) = lookup::find(client, &ObjectRef::Bundle(bundle.id.clone())).await?
-        && full_files(&existing.body).eq(full_files(bundle))
-    {
+pub async fn add(client: &Client, bundle: &mut Bundle, files: &[LocalFile], count: usize) -> Outcome {
+    let existing = lookup::find(client, &ObjectRef::Bundle(bundle.id.clone())).await?;
+    let existing = existing.filter(|existing| full_files(&existing.body).eq(full_files(bundle)));
+    if let Some(existing) = &existing {
         *bundle = Bundle { state: bundle.state, ..existing.body.clone() };
-        if let Err(failure) = regenerate_lost(client, bundle, file).await {
-            note(format!("warning: cannot check the deltas: {failure}"));
-        }
-        return Ok(());
     }
-    if count == 0 || !BYTES.contains(&file.size) {
-        return Ok(());
-    }
-    let own = hex::encode(file.sha256);
-    let installed =
-        installed(client, &bundle.product).await.map_err(|failure| note(format!("warning: skipped the deltas: {failure}")));
-    for old in installed.unwrap_or_default().iter().filter(|old| old.sha256 != own && BYTES.contains(&old.size)).take(count) {
-        match generate(client, old, file).await {
-            Ok(deltas) => bundle.artifacts.extend(deltas),
-            Err(failure) => note(format!("warning: skipped the delta from {}: {failure}", old.name)),
+    for file in files.iter().filter(|file| BYTES.contains(&file.size)) {
+        let Some(own) = full_files(bundle).find(|own| own.sha256 == hex::encode(file.sha256)).cloned() else { continue };
+        // Only the agent reads deltas, and the updaters of desktop apps run where it does not.
+        let is_for_agent = own.signature.is_none()
+            && !matches!(own.target().os, Some("macos" | "windows"))
+            && own.parameter(BLOCK_MAP_SIZE).is_none();
+        if existing.is_some() {
+            if let Err(failure) = regenerate_lost(client, bundle, file, own.target()).await {
+                note(format!("warning: cannot check the deltas: {failure}"));
+            }
+        } else if count > 0 && (files.len() == 1 || is_for_agent) && only_file(bundle, own.target()).is_some() {
+            add_for(client, bundle, (file, &own), count).await;
         }
     }
     Ok(())
 }
 
+async fn add_for(client: &Client, bundle: &mut Bundle, (file, own): (&LocalFile, &Artifact), count: usize) {
+    let installed = installed(client, &bundle.product, own.target()).await;
+    let installed = installed.map_err(|failure| note(format!("warning: skipped the deltas: {failure}"))).unwrap_or_default();
+    for old in installed.iter().filter(|old| old.sha256 != own.sha256 && BYTES.contains(&old.size)).take(count) {
+        let is_new = |delta: &Artifact| bundle.artifacts.iter().all(|other| other.name != delta.name);
+        match generate(client, old, file).await {
+            Ok(deltas) if bundle.artifacts.len() + deltas.len() <= ARTIFACTS_MAX && deltas.iter().all(is_new) => {
+                bundle.artifacts.extend(deltas.into_iter().map(|delta| Artifact { platform: own.platform.clone(), ..delta }));
+            }
+            Ok(_) => note(format!("warning: skipped the delta from {}: the bundle is full, or has a file of its name", old.name)),
+            Err(failure) => note(format!("warning: skipped the delta from {}: {failure}", old.name)),
+        }
+    }
+}
+
+/// The hosted file of a platform, if there is just one.
+fn only_file<'b>(bundle: &'b Bundle, platform: Platform<'_>) -> Option<&'b Artifact> {
+    let mut files =
+        bundle.artifacts.iter().filter(|file| file.is_installable() && file.is_hosted() && file.target().fit(platform).is_some());
+    files.next().filter(|_| files.next().is_none())
+}
+
 /// Generates the lost deltas of an existing bundle again.
-async fn regenerate_lost(client: &Client, bundle: &Bundle, file: &LocalFile) -> Outcome {
-    for delta in &bundle.artifacts {
+async fn regenerate_lost(client: &Client, bundle: &Bundle, file: &LocalFile, platform: Platform<'_>) -> Outcome {
+    for delta in bundle.artifacts.iter().filter(|delta| delta.target() == platform) {
         let Some(sha256) = delta.base_sha256.clone() else { continue };
         if is_missing(client, delta).await? {
             let (name, url) = (sha256[..12].to_owned(), Some(format!("{PAYLOADS}{sha256}")));
@@ -71,7 +94,7 @@ async fn is_missing(client: &Client, artifact: &Artifact) -> Outcome<bool> {
 }
 
 /// The hosted files that devices run, most common first.
-async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact>> {
+async fn installed(client: &Client, product: &ProductId, platform: Platform<'_>) -> Outcome<Vec<Artifact>> {
     let mut counts = lookup::installed_versions(client, product).await?;
     counts.sort_by_key(|count| std::cmp::Reverse(count.devices));
     let mut files: Vec<Artifact> = Vec::new();
@@ -85,8 +108,7 @@ async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact
         if bundle.body.state == BundleState::Recalled {
             continue;
         }
-        let hosted: Vec<&Artifact> = full_files(&bundle.body).filter(|artifact| artifact.is_hosted()).collect();
-        if let [only] = hosted[..]
+        if let Some(only) = only_file(&bundle.body, platform)
             && files.iter().all(|file| file.sha256 != only.sha256)
         {
             files.push(only.clone());

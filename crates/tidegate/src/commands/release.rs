@@ -1,17 +1,18 @@
 //! `release create`: plans, uploads and creates a release.
 
+mod artifacts;
 mod existing;
+mod inputs;
 pub mod order;
 mod policy;
+mod protocols;
 pub mod targets;
-
-use std::collections::BTreeSet;
 
 use tidegate_client::{Client, Error, Run};
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Artifact, Bundle, BundleState, Catalog, CohortId, Command, DefaultPolicy, Digests, Document, ObjectKind, ObjectRef, Product,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Command, DefaultPolicy, Document, ObjectKind, ObjectRef, Product,
     ProductId, Protocol, ReleaseId, Selector, Spec, Transition, Verb, VersionText,
 };
 use tidegate_planning::release::{Plan, Target, plan, version};
@@ -19,6 +20,7 @@ use tidegate_planning::targeting::{self, Environment};
 use tidegate_planning::wait::Until;
 use tidegate_planning::{graph, reach};
 
+use self::artifacts::Contents;
 use self::policy::Choice;
 use super::hosted::full_files;
 use super::{apply, deltas, rollout, upload};
@@ -26,7 +28,6 @@ use crate::cli::Output;
 use crate::cli::release::{Release, ReleaseCreate};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::local_file::LocalFile;
 use crate::output::{note, print_text};
 use crate::{confirm, flags, lookup, names, time};
 
@@ -67,8 +68,9 @@ struct Request<'a> {
     /// The cohort that the targets are in now, and their selector there. They differ if that of the release is new.
     source: (CohortId, Selector),
     version: VersionText,
-    artifact: &'a Artifact,
-    file: Option<&'a LocalFile>,
+    contents: &'a Contents,
+    /// The product, if it gains protocols.
+    product: Option<Document>,
 }
 
 /// Creates the release, unless it exists with the same file. A failure changes no object, but an uploaded file is retained for a day.
@@ -76,7 +78,9 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     let new_product = if caller == Caller::Deploy || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
     let find_target = || target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product);
     let mut target = find_target().await?;
-    let (artifact, file) = artifact(arguments, &target.protocols)?;
+    let inputs = inputs::find(&arguments.file, &arguments.number)?;
+    target.protocols.extend(&arguments.protocols.enable);
+    let contents = artifacts::read(arguments, &inputs, &target.protocols)?;
     let selector = targets::selector(&arguments.targets, &target.product)?;
     let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;
     let mut may_retry = true;
@@ -101,8 +105,8 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
             environment,
             source,
             version,
-            artifact: &artifact,
-            file: file.as_ref(),
+            contents: &contents,
+            product: protocols::enable(client, &target, &arguments.protocols.enable, &inputs).await?,
         };
         let result = match request.catalog.releases().get(&release) {
             Some(stored) => existing::resume(client, output, &request, &stored.body).await,
@@ -146,7 +150,7 @@ async fn create_new(client: &Client, output: Output, request: &Request<'_>, rele
             plan.documents.push(Document { spec: Spec::Policy(policy.of(release)), expected_version: None });
         }
         print_manifests(&plan.documents);
-        note(match request.file {
+        note(match request.contents.uploads.first() {
             Some(_) => {
                 "nothing was changed or uploaded; run this command without --dry-run to upload the file and create the release"
             }
@@ -171,7 +175,7 @@ async fn create_new(client: &Client, output: Output, request: &Request<'_>, rele
 
 fn plan_documents(request: &Request<'_>, release: ReleaseId, choice: &Choice, next: Option<&ReleaseId>) -> Outcome<Plan> {
     let Environment { target, new_objects, .. } = &request.environment;
-    let mut plan = plan(target, &request.arguments.number, vec![request.artifact.clone()], choice.own(), Some(release))?;
+    let mut plan = plan(target, &request.arguments.number, request.contents.artifacts.clone(), choice.own(), Some(release))?;
     for document in &mut plan.documents {
         match (&mut document.spec, next) {
             // Cohorts share a bundle, whatever the file is called this time.
@@ -186,19 +190,33 @@ fn plan_documents(request: &Request<'_>, release: ReleaseId, choice: &Choice, ne
         }
     }
     plan.documents.splice(0..0, new_objects.iter().map(|spec| Document { spec: spec.clone(), expected_version: None }));
+    if let Some(product) = &request.product {
+        plan.documents.retain(|document| !matches!(document.spec, Spec::Product(_)));
+        plan.documents.insert(0, product.clone());
+    }
     Ok(plan)
 }
 
 impl Request<'_> {
     /// Fails unless an existing bundle has the requested file and can still be offered.
     fn require_same_file(&self, bundle: &Bundle) -> Outcome {
-        let Artifact { sha256, size, url, .. } = self.artifact;
-        let problem = match full_files(bundle).find(|own| own.sha256 == *sha256 && own.size == *size) {
+        let difference = |file: &Artifact| {
+            let same = || full_files(bundle).filter(|own| own.sha256 == file.sha256 && own.size == file.size);
+            let is_described = |own: &Artifact| {
+                (file.platform.is_none() || own.target() == file.target())
+                    && (file.signature.is_none() || own.signature.is_some())
+            };
+            match same().next() {
+                None => Some("has other content".to_owned()),
+                Some(_) if same().all(|own| own.url != file.url) => Some("has another URL".to_owned()),
+                Some(_) => (!same().any(is_described)).then(|| format!("has another platform or no signature for {}", file.name)),
+            }
+        };
+        let problem = match self.contents.artifacts.iter().find_map(difference) {
             _ if bundle.product != self.environment.target.product => format!("belongs to product {}", bundle.product),
-            None => "has other content".to_owned(),
-            Some(own) if own.url != *url => "has another URL".to_owned(),
-            Some(_) if bundle.state == BundleState::Recalled => "was recalled".to_owned(),
-            Some(_) => return Ok(()),
+            Some(problem) => problem,
+            None if bundle.state == BundleState::Recalled => "was recalled".to_owned(),
+            None => return Ok(()),
         };
         Err(Failure::Refused(format!(
             "ALREADY_EXISTS: bundle {} already exists and {problem}; nothing was changed. Use a new version",
@@ -206,11 +224,12 @@ impl Request<'_> {
         )))
     }
 
-    /// Uploads the file, or repairs it, and adds its deltas to a new bundle.
+    /// Uploads the files, or repairs them, and adds their deltas to a new bundle.
     async fn upload(&self, client: &Client, bundle: &mut Bundle) -> Outcome {
-        let Some(file) = self.file else { return Ok(()) };
-        upload::upload(client, file).await?;
-        deltas::add(client, bundle, file, self.arguments.deltas.count).await
+        for file in &self.contents.uploads {
+            upload::upload(client, file).await?;
+        }
+        deltas::add(client, bundle, &self.contents.uploads, self.arguments.deltas.count).await
     }
 
     /// Prompts if these stages admit all devices at once.
@@ -296,54 +315,4 @@ async fn no_product(client: &Client, id: &ProductId) -> Failure {
     let ids: Vec<&str> = products.iter().map(|product| product.id.as_str()).collect();
     let nearest = suggestion(id.as_str(), &ids).map(|near| format!("did you mean {near}? ")).unwrap_or_default();
     Failure::Refused(format!("NOT_FOUND: --product: product {id} does not exist; {nearest}--new-product creates it"))
-}
-
-/// The artifact that the flags describe, and the file to upload if the cluster will host it.
-fn artifact(arguments: &ReleaseCreate, protocols: &BTreeSet<Protocol>) -> Outcome<(Artifact, Option<LocalFile>)> {
-    let is_web = |url: &str| {
-        let schemes = ["http://", "https://"];
-        schemes.iter().any(|scheme| url.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)))
-    };
-    if let Some(url) = arguments.url.as_ref().filter(|url| !is_web(url)) {
-        return Err(Failure::usage(format!("--url: {url:?} must begin with http:// or https://")));
-    }
-    match (&arguments.file, &arguments.sha256, arguments.size, &arguments.url) {
-        (Some(path), _, _, url) => {
-            let file = LocalFile::read(path, protocols).map_err(|error| Failure::usage(format!("--file: {error:#}")))?;
-            Ok((file.artifact(url.clone()), Some(file).filter(|_| url.is_none())))
-        }
-        (None, Some(sha256), Some(size), Some(url)) => {
-            let sha256 = sha256.trim().to_ascii_lowercase();
-            let sha256 = sha256.strip_prefix("sha256:").unwrap_or(&sha256).to_owned();
-            let (digests, url) = (Digests::default(), Some(url.clone()));
-            let name = name_of(url.as_deref().unwrap_or_default());
-            Ok((Artifact { name, size, sha256, base_sha256: None, url, digests, signature: None, platform: None }, None))
-        }
-        _ => Err(Failure::usage("specify --file, or --url with --sha256 and --size")),
-    }
-}
-
-/// The last path segment of a URL.
-fn name_of(url: &str) -> String {
-    let path = url.split(['?', '#']).next().unwrap_or_default();
-    let (_, path) = path.split_once("://").unwrap_or(("", path));
-    let name = path.split_once('/').map_or("", |(_, path)| path).rsplit('/').find(|part| !part.is_empty());
-    name.unwrap_or("artifact").to_owned()
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_artifact_is_named_after_its_url() {
-        for (url, name) in [
-            ("https://dl.example/thermo/1.3.0/thermo.bin?x=1#y", "thermo.bin"),
-            ("https://dl.example/thermo/", "thermo"),
-            ("https://dl.example", "artifact"),
-        ] {
-            assert_eq!(name_of(url), name, "{url}");
-        }
-    }
 }

@@ -33,7 +33,7 @@ pub(super) async fn resume(client: &Client, output: Output, request: &Request<'_
         return Ok(Attempt::Done(created));
     }
     request.upload(client, &mut bundle.body.clone()).await?;
-    let mut commands = Vec::new();
+    let mut commands = Vec::from_iter(request.product.clone().map(|product| Command::Apply(vec![product])));
     if !documents.is_empty() {
         commands.push(Command::Apply(documents));
         commands.extend(skip_empty_stages(client, request, release).await?);

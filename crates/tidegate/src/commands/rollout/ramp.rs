@@ -1,9 +1,10 @@
 //! `rollout ramp`, and the warning that suggests it.
 
 use tidegate_client::{Client, Consistency, Run};
+use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Command, Document, ObjectRef, Policy, Product, ReleaseId, RolloutState, Selector, Span, Spec, StoredBody as _, Transition,
-    Verb,
+    Artifact, Bundle, Command, Document, ObjectRef, Policy, Product, Protocol, ReleaseId, RolloutState, Selector, Span, Spec,
+    StoredBody as _, Transition, Verb,
 };
 use tidegate_planning::time_based;
 
@@ -39,7 +40,7 @@ pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &s
     Ok(())
 }
 
-/// Warns if a published release has gates for which the protocols of its product may supply no evidence.
+/// Warns if a published release has stages or gates that the protocols of its product cannot follow.
 pub async fn warn_without_evidence(client: &Client, release: &ReleaseId) {
     // The release is published, so a failed read must not fail the command.
     if let Ok(Ok(lines)) = tokio::time::timeout(REACH_TIMEOUT, warning(client, release)).await {
@@ -52,20 +53,33 @@ async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {
     let view = view(&status)?;
     let product: Product = lookup::get(client, &ObjectRef::Product(view.release.product.clone())).await?;
     let gaps = time_based::evidence_gaps(&product.protocols, &view.policy().stages);
-    if gaps.is_empty() || !status.is_latest {
+    let mut protocols = product.protocols;
+    if protocols.is_empty() {
+        // With `protocols.all`, only the files tell who the clients are.
+        let bundle: Bundle = lookup::get(client, &ObjectRef::Bundle(view.release.bundle.clone())).await?;
+        let is_app = |file: &Artifact| {
+            file.name.ends_with(".zip") || file.target().or(Platform::of_file_name(&file.name)).os == Some("macos")
+        };
+        protocols.extend(bundle.artifacts.iter().any(is_app).then_some(Protocol::Sparkle));
+    }
+    let effects = time_based::keyless_effects(&protocols, &view.policy().stages);
+    let mut lines: Vec<_> = effects.iter().map(|(_, effect)| format!("warning: {effect}")).collect();
+    if !status.is_latest {
         return Ok(Vec::new());
     }
-    let ramp = time_based::policy(SUGGESTED_INTERVAL, Selector::default()).map_err(Failure::usage)?;
-    let next = match time_based::convert(&view, &ramp) {
-        Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {SUGGESTED_INTERVAL}"),
-        Err(_) => format!("to pass a stage without evidence: tidegate rollout advance {release}"),
-    };
-    Ok(vec![
-        format!(
+    if !gaps.is_empty() {
+        lines.push(format!(
             "warning: the gates of {release} need evidence from devices, and hold the rollout without it: {}",
             gaps.join("; ")
-        ),
-        next,
-        format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy` or `release create`"),
-    ])
+        ));
+    } else if !effects.iter().any(|(protocol, _)| *protocol == Protocol::Sparkle) {
+        return Ok(lines);
+    }
+    let ramp = time_based::policy(SUGGESTED_INTERVAL, Selector::default()).map_err(Failure::usage)?;
+    lines.push(match time_based::convert(&view, &ramp) {
+        Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {SUGGESTED_INTERVAL}"),
+        Err(_) => format!("to pass a stage without evidence: tidegate rollout advance {release}"),
+    });
+    lines.push(format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy` or `release create`"));
+    Ok(lines)
 }

@@ -1,0 +1,124 @@
+//! Turns the file flags into the artifacts of a bundle.
+
+use std::collections::BTreeSet;
+
+use tidegate_check::path_segment;
+use tidegate_model::limits::ARTIFACTS_MAX;
+use tidegate_model::{Artifact, Digests, Protocol};
+
+use super::inputs::{Input, invalid};
+use crate::cli::release::ReleaseCreate;
+use crate::exit::{Failure, Outcome};
+use crate::local_file::LocalFile;
+use crate::output::note;
+
+/// The artifacts of a release, and the files to upload if the cluster will host them.
+pub struct Contents {
+    pub artifacts: Vec<Artifact>,
+    pub uploads: Vec<LocalFile>,
+}
+
+/// Hashes the files, with the digests that `protocols` need.
+pub fn read(arguments: &ReleaseCreate, inputs: &[Input], protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
+    let is_web = |url: &str| {
+        let schemes = ["http://", "https://"];
+        schemes.iter().any(|scheme| url.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme)))
+    };
+    if let Some(url) = arguments.url.as_ref().filter(|url| !is_web(url)) {
+        return Err(Failure::usage(format!("--url: {url:?} must begin with http:// or https://")));
+    }
+    let Some((sha256, size)) = arguments.sha256.as_ref().zip(arguments.size) else {
+        return of_files(inputs, arguments.url.as_deref(), protocols);
+    };
+    let sha256 = sha256.trim().to_ascii_lowercase();
+    let sha256 = sha256.strip_prefix("sha256:").unwrap_or(&sha256).to_owned();
+    let (digests, url) = (Digests::default(), arguments.url.clone());
+    let name = name_of(url.as_deref().unwrap_or_default());
+    let artifact = Artifact { name, size, sha256, base_sha256: None, url, digests, signature: None, platform: None };
+    Ok(Contents { artifacts: vec![artifact], uploads: Vec::new() })
+}
+
+fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
+    let (mut artifacts, mut uploads) = (Vec::<Artifact>::new(), Vec::<LocalFile>::new());
+    for input in inputs {
+        let protocols = protocols.iter().copied().chain(input.protocol.filter(|_| input.is_found)).collect();
+        let file = LocalFile::read(&input.path, &protocols).map_err(|error| Failure::usage(format!("--file: {error:#}")))?;
+        let is_one = inputs.len() == 1 && !input.is_found;
+        let own_url =
+            url.map(
+                |url| {
+                    if is_one { url.to_owned() } else { format!("{}/{}", url.trim_end_matches('/'), path_segment(&input.name)) }
+                },
+            );
+        let (name, platform, signature) = (input.name.clone(), input.platform.clone(), input.signature.clone());
+        let mut artifact = Artifact { name, platform, signature, ..file.artifact(own_url) };
+        if !input.sha512.is_empty() && artifact.digests.sha512.as_ref() != Some(&input.sha512) {
+            return Err(invalid(
+                &input.path,
+                "differs from the sha512 in its channel file; it was changed or cut after the build",
+            ));
+        }
+        let namesakes = || artifacts.iter().filter(|other| other.file_name() == artifact.name);
+        // Several channel files may list it.
+        if namesakes().any(|other| other.sha256 == artifact.sha256 && other.target() == artifact.target()) {
+            continue;
+        }
+        if namesakes().any(|other| other.target() == artifact.target() || (url.is_some() && other.sha256 != artifact.sha256)) {
+            return Err(invalid(
+                &input.path,
+                "another file has the same name; rename it, or host both and set PATH,platform=OS-ARCH",
+            ));
+        }
+        if namesakes().next().is_some() {
+            artifact.name = format!("{}/{}", artifact.target(), artifact.name);
+        }
+        if artifacts.len() == ARTIFACTS_MAX {
+            return Err(invalid(&input.path, format!("a release has at most {ARTIFACTS_MAX} files")));
+        }
+        artifacts.push(artifact);
+        if url.is_none() && uploads.iter().all(|other| other.sha256 != file.sha256) {
+            uploads.push(file);
+        }
+    }
+    describe(&artifacts);
+    Ok(Contents { artifacts, uploads })
+}
+
+/// Shows which devices will get which file.
+fn describe(artifacts: &[Artifact]) {
+    let is_notable = |file: &&Artifact| artifacts.len() > 1 || file.platform.is_some() || file.signature.is_some();
+    for file in artifacts.iter().filter(|file| !file.is_block_map()).filter(is_notable) {
+        let (target, signed) = (file.target(), if file.signature.is_some() { " (signed)" } else { "" });
+        note(format!("{:<24} {}{signed}", target.to_string(), file.name));
+        if let Some(os) = target.os.filter(|_| target.is_custom()) {
+            note(format!(
+                "warning: {os} is not a known operating system; it fits devices that report platform={os}, or no platform"
+            ));
+        }
+    }
+}
+
+/// The last path segment of a URL.
+fn name_of(url: &str) -> String {
+    let path = url.split(['?', '#']).next().unwrap_or_default();
+    let (_, path) = path.split_once("://").unwrap_or(("", path));
+    let name = path.split_once('/').map_or("", |(_, path)| path).rsplit('/').find(|part| !part.is_empty());
+    name.unwrap_or("artifact").to_owned()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_artifact_is_named_after_its_url() {
+        for (url, name) in [
+            ("https://dl.example/thermo/1.3.0/thermo.bin?x=1#y", "thermo.bin"),
+            ("https://dl.example/thermo/", "thermo"),
+            ("https://dl.example", "artifact"),
+        ] {
+            assert_eq!(name_of(url), name, "{url}");
+        }
+    }
+}

@@ -1,49 +1,56 @@
-# The crates hawkbit, omaha_client and cargo-packager-updater, and Zincati's graph client: an update, and then a pause.
-. "$(dirname "$0")/../lib.sh"
+# The crates hawkbit, omaha_client and cargo-packager-updater, and Zincati's graph client.
+. "$(dirname "$0")/../updaters.sh"
 mkdir keys
 quietly openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out keys/7.pem
 openssl pkey -in keys/7.pem -pubout -out public.pem
 start_cluster "protocols.cup_keys = \"$work/keys\""
+start_proxy
 client() { SSL_CERT_FILE=$work/ca.pem TMPDIR=$work "$INTEROP_CACHE/debug/clients" "$@"; }
-release() { # PRODUCT PROTOCOL FILE
-  create_product "$1" "$2"
-  echo "the content of $3" > "$3"
-  change release create 2.0.0 --product "$1" --file "$3" --publish --yes
+# The files of both architectures have the same name.
+build() {
+  mkdir -p "$1/$2"
+  echo "$2 $1" > "$1/$2/update.gz"
+  echo "$1/$2/update.gz,platform=linux-$2"
 }
 
-release pump ddi pump.swu
-hawkbit() { client hawkbit "$(device_url "$1")" pump "$2" "$3"; }
-for device in good slow bad; do expect "hawkbit: the first poll of $device asks for attributes" '^sent configData' hawkbit 1 $device success; done
-expect "hawkbit: installs" '^reported success' hawkbit 2 good success
-expect "hawkbit: installs only once" '^no update' hawkbit 3 good success
-expect "hawkbit: fetches an action" '^update pump-2.0.0' hawkbit 1 slow begin
-change rollout pause pump-2.0.0
-expect "hawkbit: a pause cancels it" '^canceled action' hawkbit 2 slow success
-expect "hawkbit: and nothing follows" '^no update' hawkbit 3 slow success
-change rollout resume pump-2.0.0
-expect "hawkbit: reports a failure" '^reported failure' hawkbit 3 bad failure
-expect "hawkbit: does not retry" '^no update' hawkbit 1 bad success
+hawkbit() { client hawkbit "$public_url/" pump "$@"; }
+install_update() { hawkbit "$@" install; }
+restart() { hawkbit "$1" "$2" "$3" "$5"; }
+scenario pump ddi
+publish 5.0.0 --supersede
+expect "pump: fetches an action" '^update pump-5.0.0' hawkbit 0a01 x86_64 3.0.0 fetch
+change rollout pause pump-5.0.0
+expect "pump: a pause cancels it" '^canceled action' hawkbit 0a01 x86_64 3.0.0 install
+change rollout resume pump-5.0.0
+for number in $(seq 150); do
+  for _ in 1 2; do quietly hawkbit "d$number" x86_64 3.0.0 fetch; done
+done
+[ "$(grep -c ' 200 .*/d[0-9]*/deploymentBase/1$' access.log)" = 150 ] || fail "not every device fetched its action"
+pass "pump: 150 of 150 actions are found on the next node"
 
-release lamp omaha update.gz
-omaha() { client omaha "$(device_url "$1")/service/update2/json" lamp 1.0.0 7:public.pem; }
-expect "omaha_client: a signed update" '^valid signature; Ok 2.0.0' omaha 1
-change rollout pause lamp-2.0.0
-expect "omaha_client: none after a pause" '^valid signature; NoUpdate' omaha 2
+omaha() { client omaha "$public_url/service/update2/json" lamp "$@"; }
+install_update() { omaha "$@" install; }
+restart() { if [ "$5" = failed ]; then omaha "$1" "$2" "$3" failed; else omaha "$1" "$2" "$4" install; fi; }
+scenario lamp omaha
 
-release coreos cincinnati app.AppImage
-expect "zincati: an edge to the release" '^update 2.0.0' client zincati "$(device_url 1)" stable 1.0.0 c0ffee
-change rollout pause coreos-2.0.0
-expect "zincati: none after a pause" '^no update' client zincati "$(device_url 3)" stable 1.0.0 c0ffee
+restart() { reboot_by_checks "$@"; }
+# The checksum of a commit stands for its content.
+install_update() {
+  local target=$(client zincati "$public_url/" stable "$@")
+  if [ "$target" = "no update" ]; then echo "$target"; else curl -sf --cacert ca.pem "$public_url/v1/payloads/${target##* }"; fi
+}
+scenario coreos cincinnati
 
-# The same hosted file, with a signature.
-create_product app tauri
-signature=$(client sign app.AppImage key.pub)
-url=$(device_url 1)/v1/payloads/$(sha256sum < app.AppImage | cut -d' ' -f1)
-tidegate release create 2.0.0 --product app --file app.AppImage --url "$url" --dry-run 2> /dev/null |
-  sed "s|^\( *\)url: .*|&\n\1signature: $signature|" > app.yaml
-change apply -f app.yaml
-change rollout publish app-2.0.0 --yes
-packager() { client packager "$(device_url "$1")/v1/tauri/app/{{target}}/{{arch}}/{{current_version}}" 1.0.0 key.pub; }
-expect "cargo-packager-updater: downloads and verifies" '^update 2.0.0.*valid signature' packager 1
-change rollout pause app-2.0.0
-expect "cargo-packager-updater: none after a pause" '^no update' packager 2
+# A bundle directory as Tauri writes it, with a package beside the AppImage.
+build() {
+  local file
+  for file in "appimage/app_$1_$2.AppImage" "deb/app_$1_$2.deb"; do
+    file=bundle-$1-$2/$file
+    mkdir -p "${file%/*}"
+    if [ "${file##*.}" = deb ]; then echo package; else echo "$2 $1"; fi > "$file"
+    client sign "$file" > "$file.sig"
+  done
+  echo "bundle-$1-$2"
+}
+install_update() { client packager "$public_url/v1/tauri/app" "$@"; }
+scenario app tauri

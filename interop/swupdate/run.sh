@@ -1,6 +1,7 @@
 # SWUpdate's hawkBit client installs signed images into files. A restart with --confirm stands for the reboot.
-. "$(dirname "$0")/../lib.sh"
+. "$(dirname "$0")/../updaters.sh"
 start_cluster
+start_proxy
 create_product thermo ddi
 # SWUpdate spends its first cycle after every start on configData.
 sed -i 's/protocols:/poll_interval: 30s, &/' product.yaml
@@ -10,8 +11,8 @@ mount -t tmpfs tmpfs /run
 quietly openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=firmware -keyout signer.key -out signer.pem \
   -addext keyUsage=digitalSignature -addext extendedKeyUsage=emailProtection
 
-release() {
-  echo "firmware $1" > firmware
+build() {
+  echo "$2 $1" > firmware
   cat > sw-description << END
 software = {
   version = "$1";
@@ -20,21 +21,20 @@ software = {
 };
 END
   openssl cms -sign -in sw-description -out sw-description.sig -signer signer.pem -inkey signer.key -outform DER -nosmimecap -binary
-  printf '%s\n' sw-description sw-description.sig firmware | cpio --quiet -o -H crc > "thermo-$1.swu"
-  change release create "$1" --product thermo --file "thermo-$1.swu" --publish --yes
+  printf '%s\n' sw-description sw-description.sig firmware | cpio --quiet -o -H crc > "$2-$1.swu"
+  echo "$2-$1.swu,platform=$2"
 }
+release() { change release create "$1" --product thermo --file "$(build "$1" any)" --publish --yes; }
 
-# boot DEVICE "NAME=VALUE ..." [SURICATTA OPTIONS]: restarts SWUpdate, each time against another node.
-boots=0
+# boot DEVICE "NAME=VALUE ..." [SURICATTA OPTIONS]: restarts SWUpdate.
 boot() {
   [ -z "${pids[swupdate]:-}" ] || stop swupdate
   rm -f installed swupdate.log
   local attribute identify=
   for attribute in $2; do identify+="${identify:+,}{name = \"${attribute%=*}\"; value = \"${attribute#*=}\";}"; done
-  boots=$((boots + 1))
   cat > swupdate.cfg << END
 globals: {};
-suricatta: {url = "$(device_url $((boots % 3 + 1)))"; tenant = "thermo"; id = "$1"; cafile = "$work/ca.pem";};
+suricatta: {url = "$public_url"; tenant = "$product"; id = "$1"; cafile = "$work/ca.pem";};
 identify: ($identify);
 END
   spawn swupdate env TMPDIR="$work" swupdate -l 5 -f swupdate.cfg -k signer.pem -H board:1 -u "${3:-}"
@@ -43,7 +43,7 @@ finishes() { wait_for "SWUpdate is idle" grep -q 'Sleeping for' swupdate.log; }
 installs() {
   # A new device needs three polls, 30 s apart: two for configData, and one for the action.
   TIMEOUT=120 wait_for "SWUpdate has installed" grep -q 'Update successful' swupdate.log
-  expect "$1" "^firmware $2$" cat installed
+  expect "$1" "^any $2$" cat installed
 }
 # The second boot makes sure that a poll after the first contact was decided.
 gets_nothing() {
@@ -54,15 +54,20 @@ gets_nothing() {
   done
   expect "$1" 'No pending action on server' cat swupdate.log
 }
-has_event() {
-  curl -sf --cacert ca.pem -H "authorization: Bearer $(cat ops.token)" "https://127.0.0.1:7500/v1/events?device=$1" |
-    jq -e --arg release "$2" --arg kind "$3" 'any(.events[]; .release == $release and .kind == $kind)'
-}
-reports() {
-  wait_for "$1" has_event "${@:2}"
-  pass "$1"
-}
 
+install_update() {
+  boot "$1" "arch=$2 version=$3"
+  TIMEOUT=120 wait_for "SWUpdate has decided" grep -Eq 'Update successful|No pending action' swupdate.log
+  finishes
+  cat installed 2> /dev/null || echo no update
+}
+restart() {
+  if [ "$5" = failed ]; then boot "$1" "arch=$2 version=$3" "-c 3"; else boot "$1" "arch=$2 version=$4" "-c 2"; fi
+  finishes
+}
+BAKE=45s scenario boiler ddi
+
+product=thermo
 release 2.0.0
 echo '{kind: hold, id: t1, product: thermo, scope: {selector: {attributes: {model: [T1]}}}, hold: repair}' > hold.yaml
 change apply -f hold.yaml
@@ -99,6 +104,10 @@ gets_nothing "the failed image is not installed again" silent ""
 boot plain "model=T2 version=2.0.0"
 installs "a resumed release is installed" 2.1.0
 change bundle recall thermo-2.1.0
+stop node-2 KILL
+stop node-3 KILL
 boot plain "model=T2 version=2.0.0" "-c 3"
-reports "a failure counts after a recall" plain thermo-2.1.0 failed
+wait_for "a poll is refused" grep -q ' 429 .*/plain$' access.log
+start_node 2
+TIMEOUT=120 reports "a failure counts after a recall, and after a reboot without a majority" plain thermo-2.1.0 failed
 gets_nothing "a recalled release is not installed" late "model=T2 version=2.0.0"

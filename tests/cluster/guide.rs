@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use tidegate_harness::cluster::Cluster;
 use tidegate_harness::{permit, ports};
 
 use crate::console::{self, Step};
@@ -36,15 +37,10 @@ fn is_read_only(command: &str) -> bool {
 }
 
 async fn follow(name: &str) {
-    follow_all(&[name]).await;
+    follow_with_flags(&[name], &[]).await;
 }
 
-/// Runs several guides in sequence against one cluster.
-async fn follow_all(names: &[&str]) {
-    follow_with_flags(names, &[]).await;
-}
-
-/// Like [`follow_all`], with extra flags for `tidegate dev`.
+/// Runs guides in sequence, with extra flags for `tidegate dev`.
 async fn follow_with_flags(names: &[&str], more: &[&str]) {
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let dev = Dev::start(folder.path(), more).await;
@@ -75,12 +71,20 @@ async fn configuration_in_git() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn updaters_that_devices_have() {
-    let folder = std::fs::read_dir(Path::new(GUIDES).join("updaters")).expect("the guides are part of the repository");
-    let names = folder.map(|entry| format!("updaters/{}", entry.expect("it can be read").file_name().to_string_lossy()));
-    let mut names: Vec<String> = names.collect();
-    names.sort();
-    follow_all(&names.iter().map(String::as_str).collect::<Vec<_>>()).await;
+async fn updaters_with_default_settings() {
+    let cluster = Cluster::start(1).await;
+    let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("SERVER", format!("http://{}", cluster.device(0).address()))];
+    for entry in std::fs::read_dir(Path::new(GUIDES).join("updaters")).expect("the guides are part of the repository") {
+        let path = entry.expect("it can be read").path();
+        let steps = console::steps(&std::fs::read_to_string(&path).expect("it can be read"));
+        assert!(steps.len() > 4, "{} has commands", path.display());
+        for step in &steps {
+            let may_repeat = |command: &str| {
+                is_read_only(command) || ["curl -s ", "sh machine "].iter().any(|start| command.starts_with(start))
+            };
+            console::run(&path.to_string_lossy(), step, cluster.folder.path(), &variables, may_repeat).await;
+        }
+    }
 }
 
 /// Kills, on drop, the nodes that a guide started.

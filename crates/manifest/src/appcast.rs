@@ -14,7 +14,8 @@
 //! | `sparkle:minimumSystemVersion`, `sparkle:maximumSystemVersion`, `sparkle:hardwareRequirements` | `requires` |
 //! | `sparkle:minimumUpdateVersion` | `version_requirement` |
 //! | `enclosure`, `sparkle:deltas` | artifacts; deltas name what they are against |
-//! | `sparkle:edSignature` | signatures of the bundle, one for each file |
+//! | `sparkle:os` | platform of the artifact; the items of one version are one release |
+//! | `sparkle:edSignature`, `sparkle:dsaSignature` | signatures of the bundle, one for each file |
 //! | title, short version, links, description, each in all languages, `sparkle:installationType` | `notes` |
 //!
 //! As in Sparkle, interactive checks bypass the ramp. An invalid item is skipped with a warning; a parse error never widens a
@@ -24,11 +25,14 @@
 
 pub(crate) mod address;
 pub(crate) mod cohorts;
+mod combined;
 mod date;
 mod export;
 mod feed;
 mod interval;
 mod notes;
+mod order;
+mod platform;
 mod target;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]

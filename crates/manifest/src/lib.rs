@@ -11,12 +11,14 @@ pub mod compare;
 mod decode;
 mod error;
 pub mod fcos;
+mod input;
 mod kinds;
 pub mod limits;
 pub mod print;
 pub mod read;
 pub mod reconcile;
 mod scalar;
+mod served;
 pub mod stream;
 pub mod text;
 pub mod tree;
@@ -26,6 +28,7 @@ pub use decode::fields::suggestion;
 pub use decode::{decode, parse, parse_desired};
 pub use error::ManifestError;
 pub use scalar::{instant, percent, span};
+pub use served::Served;
 
 /// An input text, with its name for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]

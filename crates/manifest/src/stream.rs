@@ -38,4 +38,6 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// True if the document has no items for the cohort. Applying the plan then disables every release, so it needs confirmation.
     pub has_no_items: bool,
+    /// The newest files of the document for each cohort and platform.
+    pub served: Vec<crate::Served>,
 }

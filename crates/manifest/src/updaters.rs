@@ -4,6 +4,7 @@
 
 mod digest;
 mod electron;
+mod files;
 mod found;
 mod hawkbit;
 mod nebraska;
@@ -14,11 +15,12 @@ mod tests;
 
 use tidegate_model::Protocol;
 
-pub use self::found::{Found, FoundDevice, FoundVersion};
+pub use self::files::merge;
+pub use self::found::{Found, FoundDevice, FoundVersion, INSTALLED_VERSION};
 use self::reader::Reader;
 use crate::Source;
 use crate::error::ManifestError;
-use crate::tree::{self, Node};
+use crate::input;
 
 /// The source format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,10 +29,10 @@ pub enum Updater {
     Electron,
     /// The JSON file of Tauri and cargo-packager.
     Tauri,
-    /// One channel of a Nebraska application.
+    /// Channels of a Nebraska application.
     Nebraska {
-        /// The name.
-        channel: String,
+        /// Their names.
+        channels: Vec<String>,
     },
     /// Targets, distribution sets and artifacts of hawkBit.
     Hawkbit,
@@ -52,42 +54,42 @@ impl Updater {
 /// Parses the files of one updater. Relative URLs are resolved against `base_url`.
 ///
 /// # Errors
-/// A file is malformed or has another format.
+/// Every file is malformed or has another format.
 pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Result<Found, Vec<ManifestError>> {
+    let (mut pages, mut errors) = (Vec::new(), Vec::new());
+    for (parsed, failures) in sources.iter().map(input::pages) {
+        pages.extend(parsed);
+        errors.extend(failures);
+    }
     let base_url = base_url.map(folder_url);
-    let mut hawkbit = hawkbit::Parts::default();
-    let mut reader = Reader { name: "", base_url: base_url.as_deref(), found: Found::default() };
-    for source in sources {
-        let node = document(source)?;
-        reader.name = &source.name;
+    let mut reader =
+        Reader { protocol: updater.protocol(), base_url: base_url.as_deref(), found: Found::default(), unhashed: Vec::new() };
+    let (mut hawkbit, mut is_any_read) = (hawkbit::Parts::default(), false);
+    for root in pages.iter().map(input::Page::root) {
         let read = match updater {
-            Updater::Electron => electron::read(&mut reader, &node),
-            Updater::Tauri => tauri::read(&mut reader, &node),
-            Updater::Nebraska { channel } => nebraska::read(&mut reader, &node, channel),
-            Updater::Hawkbit => hawkbit::read(&mut reader, &node, &mut hawkbit),
+            Updater::Electron => electron::read(&mut reader, root),
+            Updater::Tauri => tauri::read(&mut reader, root),
+            Updater::Nebraska { channels } => nebraska::read(&mut reader, root, channels),
+            Updater::Hawkbit => hawkbit.read(&mut reader, root),
         };
-        read.map_err(|invalid| vec![ManifestError::at(&source.name, node.mark, invalid)])?;
+        is_any_read |= read.is_ok();
+        errors.extend(read.err());
+    }
+    if !is_any_read {
+        return Err(errors);
     }
     hawkbit.join(&mut reader);
-    Ok(reader.found)
+    let Reader { mut found, unhashed, .. } = reader;
+    found.warnings.extend(errors.iter().map(|error| format!("{error}: the document is left out")));
+    found.warnings.extend(unhashed.first().map(|first| {
+        format!("files without a SHA-256: {} (first: {first}); they get a placeholder, so the agent refuses them", unhashed.len())
+    }));
+    found.warnings.extend(input::unread(&pages));
+    Ok(found)
 }
 
 /// A base URL names a folder, with or without a final slash, unless it is the URL of the update file.
 fn folder_url(url: &str) -> String {
     let url = url.trim().split(['?', '#']).next().unwrap_or_default();
     if ["/", ".yml", ".yaml", ".json"].iter().any(|end| url.ends_with(end)) { url.to_owned() } else { format!("{url}/") }
-}
-
-fn document(source: &Source) -> Result<Node, Vec<ManifestError>> {
-    let refuse = |rule: &str| vec![ManifestError::of_source(&source.name, rule)];
-    ManifestError::check_size(&source.name, &source.text)?;
-    let (mut nodes, errors) = tree::read(&source.name, &source.text, &mut tree::Budget::default());
-    if !errors.is_empty() {
-        return Err(errors);
-    }
-    match (nodes.pop(), nodes.is_empty()) {
-        (Some(node), true) => Ok(node),
-        (None, _) => Err(refuse("is empty")),
-        (Some(_), false) => Err(refuse("must be one document")),
-    }
 }

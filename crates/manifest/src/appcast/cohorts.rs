@@ -3,23 +3,27 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, Bundle, BundleId, CohortId, Command, Digest, DottedVersion, Invalid, Object, Ppm, Ramp, RampStep, Release,
-    ReleaseId, ReleaseSpec, RolloutState, Signature, Span, Spec, Timestamp, Urgency, Version, VersionScheme, VersionText,
+    Artifact, Bundle, BundleId, CohortId, Digest, DottedVersion, Invalid, Object, Ppm, Ramp, RampStep, Release, RolloutState,
+    Signature, Span, Timestamp, Urgency, Version, VersionText,
 };
 
 use super::address;
+use super::combined::CombinedPlan;
 use super::feed::{self, Feed, File, Item};
 use super::target::Target;
 use super::xml::Report;
-use crate::Source;
 use crate::error::ManifestError;
 use crate::limits;
 use crate::stream::{self, Defaults, Details, Entry, Known, Order, Plan, Rollout, Stream};
 use crate::tree::Mark;
+use crate::{Served, Source};
 
 /// Key prefix of a feed's signatures in a bundle; the file name follows.
 pub const SIGNATURE_KEY: &str = "sparkle-ed25519:";
+/// Likewise for DSA signatures.
+pub const DSA_SIGNATURE_KEY: &str = "sparkle-dsa:";
 
 /// Sparkle's groups.
 const GROUPS: u32 = 7;
@@ -44,9 +48,7 @@ pub fn plan(source: &Source, target: &Target, objects: &[Object], now: Timestamp
     let mut builder = StreamBuilder::new(&feed, ranks, &std::mem::take(&mut known.bundles), now);
     let details: Vec<Details> = feed.items.iter().map(|item| builder.details(item)).collect();
 
-    let releases = all_known.iter().flat_map(|known| &known.releases);
-    let disabled = releases.map(|release| (release.id.clone(), release.disabled)).collect();
-    let mut combined = CombinedPlan { followed: Some(target.cohort.clone()), disabled, ..CombinedPlan::default() };
+    let mut combined = CombinedPlan::new(target.cohort.clone(), &all_known);
     for ((cohort, channel), mut known) in cohorts.iter().zip(all_known) {
         combined.update_known(&mut known);
         let stream = builder.stream(&details, channel.as_deref(), &known, target);
@@ -55,7 +57,22 @@ pub fn plan(source: &Source, target: &Target, objects: &[Object], now: Timestamp
     }
     report.warnings.extend(builder.warnings);
     report.warnings.extend(unnamed_followers(objects, target, &cohorts));
-    Ok(Plan { has_no_items, ..combined.into_plan(report.warnings) })
+    Ok(Plan { has_no_items, served: served(&feed, &cohorts), ..combined.into_plan(report.warnings) })
+}
+
+fn served(feed: &Feed, cohorts: &[(CohortId, Option<String>)]) -> Vec<Served> {
+    let mut served = Vec::new();
+    for ((channel, platform), (version, file)) in &feed.newest {
+        for (cohort, _) in cohorts.iter().filter(|(_, own)| own == channel) {
+            served.push(Served {
+                cohort: cohort.clone(),
+                platform: platform.clone(),
+                version: version.to_string(),
+                file: file.clone(),
+            });
+        }
+    }
+    served
 }
 
 /// Maps channels to cohorts. Skips items whose channel is not a valid, unused cohort id.
@@ -180,15 +197,17 @@ impl<'f> StreamBuilder<'f> {
                 url: Some(file.url.clone()),
                 digests: Default::default(),
                 signature: None,
-                platform: None,
+                platform: Platform::parse(&file.platform).with_parameters(&file.parameters),
             });
         }
         if item.files.iter().any(|file| file.sha256.is_none()) {
             self.warn_of_placeholder(&item.version);
         }
         let is_kept = |file: &&File| artifacts.iter().any(|artifact| artifact.name == file.name);
-        let signatures = item.files.iter().filter(is_kept).filter_map(|file| {
-            Some(Signature { key: format!("{SIGNATURE_KEY}{}", file.name), signature: Some(file.signature.clone()?) })
+        let signatures = item.files.iter().filter(is_kept).flat_map(|file| {
+            [(SIGNATURE_KEY, &file.signature), (DSA_SIGNATURE_KEY, &file.dsa_signature)].into_iter().filter_map(
+                |(prefix, text)| Some(Signature { key: format!("{prefix}{}", file.name), signature: Some(text.clone()?) }),
+            )
         });
         let own = item.version.as_str();
         Details {
@@ -251,6 +270,7 @@ impl<'f> StreamBuilder<'f> {
             written_at: Some(self.now),
             entries: entries.into_values().collect(),
             warnings: Vec::new(),
+            payloads: BTreeMap::new(),
             order: Order::Ranked(self.ranks.clone()),
             has_barriers: false,
             defaults: Defaults {
@@ -293,84 +313,4 @@ pub fn placeholder_sha256(url: &str, length: u64, signature: Option<&str>) -> St
         None => format!("{length}\n\n{url}"),
     };
     Digest::of("appcast enclosure", metadata.as_bytes()).to_string()
-}
-
-/// The merged plans of all cohorts.
-#[derive(Default)]
-struct CombinedPlan {
-    /// The default channel's cohort, which the other cohorts follow.
-    followed: Option<CohortId>,
-    /// The `disabled` flags before the import.
-    disabled: BTreeMap<ReleaseId, bool>,
-    completions: Vec<Command>,
-    documents: Vec<tidegate_model::Document>,
-    publications: Vec<Command>,
-    plan: Plan,
-}
-
-impl CombinedPlan {
-    /// Disabling or enabling a release also affects its copies in following cohorts. `indices` points into `known.releases`.
-    fn propagate_disabled(&self, release: &ReleaseSpec, known: &mut Known, indices: &BTreeMap<ReleaseId, usize>) {
-        let is_change = |to: &bool| self.disabled.get(&release.id).is_some_and(|from| from != to);
-        let Some(disabled) = release.disabled.filter(is_change) else { return };
-        if self.followed.as_ref() != Some(&release.cohort) {
-            return;
-        }
-        let copies = known.releases.first().map(|other| format!("{}@{}", release.id, other.cohort));
-        let copy = copies.and_then(|id| ReleaseId::new(&id).ok()).and_then(|id| indices.get(&id));
-        if let Some(copy) = copy.map(|index| &mut known.releases[*index]).filter(|copy| copy.bundle == release.bundle) {
-            copy.disabled = disabled;
-        }
-    }
-
-    /// Adds the changes planned for earlier cohorts to `known`.
-    fn update_known(&self, known: &mut Known) {
-        let indices = known.releases.iter().enumerate().map(|(index, release)| (release.id.clone(), index)).collect();
-        for document in &self.documents {
-            match &document.spec {
-                Spec::Product(product) => known.product = Some(product.version_scheme),
-                Spec::Bundle(bundle) => {
-                    known.bundles.insert(bundle.id.clone(), bundle.clone());
-                }
-                Spec::Release(release) => {
-                    known.foreign_releases.insert(release.id.clone());
-                    self.propagate_disabled(release, known, &indices);
-                }
-                _ => {} // No other imported object can conflict with another cohort's plan.
-            }
-        }
-    }
-
-    fn add(&mut self, plan: Plan, cohort: Option<&CohortId>) {
-        let mut is_applied = false;
-        for command in plan.commands {
-            match command {
-                Command::Apply(documents) => {
-                    self.documents.extend(documents);
-                    is_applied = true;
-                }
-                other if is_applied => self.publications.push(other),
-                other => self.completions.push(other),
-            }
-        }
-        let named = |line: String| cohort.map_or_else(|| line.clone(), |cohort| format!("{cohort}: {line}"));
-        self.plan.summary.extend(plan.summary.into_iter().map(named));
-        self.plan.warnings.extend(plan.warnings.into_iter().map(named));
-    }
-
-    fn into_plan(self, mut warnings: Vec<String>) -> Plan {
-        let mut commands = self.completions;
-        if !self.documents.is_empty() {
-            commands.push(Command::Apply(self.documents));
-        }
-        commands.extend(self.publications);
-        warnings.extend(self.plan.warnings);
-        Plan { commands, summary: self.plan.summary, warnings, ..Plan::default() }
-    }
-}
-
-/// Orders by version precedence, falling back to string order.
-pub fn compare_versions(scheme: VersionScheme, a: &VersionText, b: &VersionText) -> Ordering {
-    let read = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
-    read(a).zip(read(b)).and_then(|(a, b)| a.precedence(&b)).unwrap_or_else(|| a.cmp(b))
 }

@@ -2,6 +2,7 @@
 //! so an appcast never offers more than the decision does.
 
 mod expressible;
+mod files;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +14,7 @@ use tidegate_model::{
 };
 
 use self::write::Item;
-use super::cohorts::compare_versions;
+use super::order::compare_versions;
 
 /// An appcast.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +96,7 @@ fn item<'s>(
     let version = release.version.as_ref().or(bundle.version.as_ref()).ok_or("it has no version")?;
     expressible::check(release, bundle, version)?;
     // A delta from an unknown file is dropped: clients fall back to the full file.
-    let base = |delta: &'s Artifact| Some((delta.name.as_str(), *versions.get(delta.base_sha256.as_deref()?)?));
+    let base = |delta: &'s Artifact| Some((delta.name.as_str(), *versions.get(files::sparkle_delta_base(delta)?)?));
     let bases = bundle.artifacts.iter().filter_map(base).collect();
     let artifacts = named_urls(&bundle.artifacts, || base_url.to_owned());
     Ok(Item { version, channel, release, bundle, artifacts, phasing, bases })

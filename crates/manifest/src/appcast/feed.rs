@@ -2,7 +2,9 @@
 
 mod files;
 mod item;
+mod platforms;
 mod reader;
+mod survey;
 mod texts;
 mod types;
 
@@ -14,7 +16,7 @@ use self::reader::Reader;
 pub use self::types::{Feed, File, Item};
 use super::xml::{self, Report};
 use crate::error::ManifestError;
-use crate::limits;
+use crate::{input, limits};
 
 /// Parses the feed hosted at `url`. Without a `scheme`, uses the one that parses most items, preferring dotted versions.
 ///
@@ -56,7 +58,11 @@ pub fn read(
     if items.is_empty() && !report.skipped.is_empty() {
         return Err(std::mem::take(&mut report.skipped));
     }
-    Ok(Feed { scheme, items })
+    let items = platforms::join(report, items);
+    let mut unread = BTreeSet::new();
+    survey::collect_unread(channel, &mut unread);
+    report.warnings.extend(input::not_imported(unread));
+    Ok(Feed { scheme, items, newest: survey::newest(channel, scheme) })
 }
 
 impl Item {

@@ -4,4 +4,5 @@ mod cluster;
 mod golden;
 mod laws;
 mod plans;
+mod platforms;
 mod refusals;

@@ -13,7 +13,7 @@ pub const SPARKLE: &str = "http://www.andymatuschak.org/xml-namespaces/sparkle";
 pub const TIDEGATE: &str = "urn:tidegate:appcast";
 
 /// Namespace of `xml:lang`.
-const XML: &str = "http://www.w3.org/XML/1998/namespace";
+pub const XML: &str = "http://www.w3.org/XML/1998/namespace";
 
 /// Errors and warnings of one feed, each with its line.
 pub struct Report<'a> {

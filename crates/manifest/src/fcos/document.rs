@@ -131,7 +131,15 @@ impl Reader<'_> {
             interactive_bypasses_phase: false,
         };
         let entries = entries.into_values().collect();
-        Some(Stream { written_at, entries, warnings: Vec::new(), order: Order::Dotted, has_barriers: true, defaults })
+        Some(Stream {
+            written_at,
+            entries,
+            payloads: BTreeMap::new(),
+            warnings: Vec::new(),
+            order: Order::Dotted,
+            has_barriers: true,
+            defaults,
+        })
     }
 
     fn entry(&mut self, node: &Node, path: &str) -> Option<Entry> {

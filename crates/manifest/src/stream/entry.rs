@@ -13,6 +13,8 @@ pub struct Stream {
     pub written_at: Option<Timestamp>,
     /// All entries.
     pub entries: Vec<Entry>,
+    /// The files of versions whose entries have no details.
+    pub payloads: BTreeMap<VersionText, Vec<Artifact>>,
     /// What was ignored or rounded.
     pub warnings: Vec<String>,
     /// How versions are ordered.

@@ -285,7 +285,10 @@ impl<'a> Planner<'a> {
         }
         if bundle.artifacts != details.artifacts {
             let id = &bundle.id;
-            self.plan.warnings.push(format!("{}: bundle {id} is immutable and keeps the files it was imported with", release.id));
+            let advice = "to release other files, give them a new version and import again";
+            self.plan
+                .warnings
+                .push(format!("{}: bundle {id} is immutable and keeps the files it was imported with; {advice}", release.id));
         } else if bundle.signatures != details.signatures {
             self.plan.summary.push(format!("bundle {}: signatures", bundle.id));
             self.objects.bundles.push(Spec::Bundle(Bundle { signatures: details.signatures, ..bundle.clone() }));

@@ -4,130 +4,177 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
-use tidegate_model::{Artifact, DeviceKey, Digests, Invalid};
+use tidegate_check::path_segment;
+use tidegate_model::platform::parameter;
+use tidegate_model::{DeviceKey, Digests, VersionText};
 
 use super::digest;
 use super::found::FoundDevice;
-use super::reader::{File, Reader, list, missing_field, text};
-use crate::tree::{Data, Node};
+use super::reader::{File, Reader, VersionIndex};
+use crate::error::ManifestError;
+use crate::input::{Input, byte_count};
 
 /// Data collected across pages.
 #[derive(Default)]
-pub(super) struct Parts {
-    /// Distribution sets, each with the name of its input file.
-    sets: Vec<(String, Node)>,
+pub(super) struct Parts<'p> {
+    sets: Vec<Input<'p>>,
     /// For targets and for sets: the largest `total` of a page, and the IDs that were read.
-    totals: BTreeMap<&'static str, (usize, BTreeSet<String>)>,
-    /// Artifacts by the number of their module.
-    artifacts: BTreeMap<String, Vec<Node>>,
+    totals: BTreeMap<&'static str, (u64, BTreeSet<&'p str>)>,
+    /// Artifacts by the ID of their module.
+    artifacts: BTreeMap<&'p str, Vec<Input<'p>>>,
+    /// The SHA-1 of the first file of each name. Another file of that name needs a URL of its own.
+    hashes: BTreeMap<&'p str, Option<String>>,
 }
 
-pub(super) fn read(reader: &mut Reader<'_>, node: &Node, parts: &mut Parts) -> Result<(), Invalid> {
-    let items = match &node.data {
-        Data::List(items) => items.as_slice(),
-        _ if node.get("content").is_some() => list(node, "content"),
-        _ => std::slice::from_ref(node),
-    };
-    let total = text(node, "total").and_then(|total| total.parse().ok()).unwrap_or_default();
-    for item in items {
-        if let Some(id) = text(item, "controllerId") {
-            parts.count("targets", total, id);
+impl<'p> Parts<'p> {
+    pub(super) fn read(&mut self, reader: &mut Reader<'_>, root: Input<'p>) -> Result<(), ManifestError> {
+        let (mut count, mut unknown) = (0, Vec::new());
+        for page in root.items() {
+            let total = page.parsed("total", byte_count).unwrap_or_default();
+            // The `size` of a page only counts its content.
+            let content = page.get("content").inspect(|_| page.get("size").into_iter().for_each(Input::consume));
+            for item in content.unwrap_or(page).items() {
+                count += 1;
+                unknown.extend(self.item(reader, item, total).err());
+            }
+        }
+        if count > 0 && unknown.len() == count {
+            return Err(unknown.swap_remove(0));
+        }
+        reader.found.warnings.extend(unknown.iter().map(|error| format!("{error}: the item is left out")));
+        Ok(())
+    }
+
+    fn item(&mut self, reader: &mut Reader<'_>, item: Input<'p>, total: u64) -> Result<(), ManifestError> {
+        let links = item.get("_links").inspect(|links| links.consume());
+        if let Some(id) = item.text("controllerId") {
+            self.count("targets", total, id);
             device(reader, item, id);
         } else if item.get("modules").is_some() {
-            parts.count("distribution sets", total, text(item, "id").unwrap_or_default());
-            parts.sets.push((reader.name.to_owned(), item.clone()));
-        } else if text(item, "providedFilename").is_some() {
-            let own = item.get("_links").and_then(|links| links.get("self")).and_then(|own| text(own, "href"));
-            let module = own.and_then(|href| href.split("/softwaremodules/").nth(1)?.split('/').next());
-            parts.artifacts.entry(module.unwrap_or_default().to_owned()).or_default().push(item.clone());
+            match item.text("id").map(|id| self.count("distribution sets", total, id)) {
+                Some(false) => item.consume(),
+                Some(true) | None => self.sets.push(item),
+            }
+        } else if item.text("providedFilename").is_some() {
+            let module =
+                links.and_then(|links| links.get("self")?.text("href")?.split("/softwaremodules/").nth(1)?.split('/').next());
+            self.artifacts.entry(module.unwrap_or("(no _links.self)")).or_default().push(item);
         } else {
-            return Err(missing_field("controllerId", "a hawkBit target, distribution set or artifact"));
+            return Err(item.missing("controllerId", "a hawkBit target, distribution set or artifact"));
         }
+        Ok(())
     }
-    Ok(())
-}
 
-fn device(reader: &mut Reader<'_>, item: &Node, id: &str) {
-    let key = match DeviceKey::new(id) {
-        Ok(key) => key,
-        Err(invalid) => return reader.warn(item, format_args!("{}: the target is left out", invalid.at("controllerId"))),
-    };
-    let hash = |token: &str| hex::encode(Sha256::digest(token));
-    reader.found.devices.push(FoundDevice { key, token_sha256: text(item, "securityToken").map(hash) });
-}
-
-impl Parts {
-    fn count(&mut self, kind: &'static str, total: usize, id: &str) {
+    /// Returns whether the ID is new; pages may overlap.
+    fn count(&mut self, kind: &'static str, total: u64, id: &'p str) -> bool {
         let (largest, ids) = self.totals.entry(kind).or_default();
         *largest = total.max(*largest);
-        ids.insert(id.to_owned());
+        ids.insert(id)
     }
 
     /// Joins distribution sets with their artifacts, and warns about missing pages.
-    pub(super) fn join<'a>(&'a self, reader: &mut Reader<'a>) {
-        for (kind, (total, ids)) in self.totals.iter().filter(|(_, (total, ids))| ids.len() < *total) {
+    pub(super) fn join(mut self, reader: &mut Reader<'_>) {
+        for (kind, (total, ids)) in self.totals.iter().filter(|(_, (total, ids))| (ids.len() as u64) < *total) {
             let advice = "import the other pages too (?limit=500&offset=N)";
             reader.found.warnings.push(format!("the input has {} of hawkBit's {total} {kind}: {advice}", ids.len()));
         }
-        let mut hashes = BTreeMap::new();
-        for (source, set) in &self.sets {
-            reader.name = source;
-            let version = text(set, "version").unwrap_or_default();
-            if let Some(problem) = self.problem(reader, set) {
-                let name = text(set, "name").unwrap_or_default();
-                reader.warn(set, format_args!("distribution set {name} {version} is left out: {problem}"));
-                continue;
-            }
-            let mut artifacts = Vec::new();
-            for module in modules(set) {
-                for file in &self.artifacts[module] {
-                    artifact(reader, module, file, &mut hashes, &mut artifacts);
+        let mut used = BTreeSet::new();
+        for set in std::mem::take(&mut self.sets) {
+            match self.set(reader, set) {
+                Ok(()) => used.extend(set.list("modules").into_iter().map(module_id)),
+                Err(why) => {
+                    let [name, version] = ["name", "version"].map(|field| set.text(field).unwrap_or_default());
+                    reader.skip(set, format_args!("distribution set {name} {version}"), why);
                 }
             }
-            reader.extend_version(version, text(set, "description"), artifacts).is_required =
-                text(set, "requiredMigrationStep") == Some("true");
+        }
+        for (module, files) in self.artifacts.iter().filter(|(module, _)| !used.contains(*module)) {
+            files.iter().for_each(|file| file.consume());
+            reader.skip(files[0], format_args!("software module {module}"), "no usable distribution set in the input has it");
         }
     }
 
-    /// Why a set must not become a release.
-    fn problem(&self, reader: &Reader<'_>, set: &Node) -> Option<String> {
-        let missing: Vec<&str> = modules(set).filter(|module| !self.artifacts.contains_key(*module)).collect();
-        let Some(version) = text(set, "version") else { return Some("it has no version".to_owned()) };
-        if text(set, "valid") == Some("false") || text(set, "deleted") == Some("true") {
-            Some("it was invalidated or deleted in hawkBit".to_owned())
-        } else if !missing.is_empty() {
-            Some(format!("the input lacks the artifacts of software module {}", missing.join(", ")))
-        } else {
-            reader
-                .found
-                .versions
-                .iter()
-                .any(|known| known.version == version)
-                .then(|| "an earlier set has this version".to_owned())
+    /// Imports a set with all its files or not at all, because a device installs them together.
+    fn set(&mut self, reader: &mut Reader<'_>, set: Input<'p>) -> Result<(), String> {
+        let version = set.text("version").ok_or("it has no version")?;
+        if set.flag("valid") == Some(false) || set.flag("deleted") == Some(true) {
+            return Err("it was invalidated or deleted in hawkBit".to_owned());
         }
+        if set.flag("complete") == Some(false) {
+            return Err("it is incomplete in hawkBit".to_owned());
+        }
+        let modules = set.list("modules");
+        let missing: Vec<&str> = modules.iter().copied().map(module_id).filter(|id| !self.artifacts.contains_key(id)).collect();
+        if !missing.is_empty() {
+            return Err(format!("the input lacks the artifacts of software module {}", missing.join(", ")));
+        }
+        let known = reader.version(None, version, None);
+        if !reader.found.versions[known.0].artifacts.is_empty() {
+            return Err("an earlier set has this version; import it with another --product or --cohort".to_owned());
+        }
+        let version = reader.version(None, version, set.text("description"));
+        if !modules.into_iter().all(|module| self.module(reader, version, module)) {
+            reader.found.versions[version.0].artifacts.clear();
+            return Err("one of its files cannot be imported".to_owned());
+        }
+        reader.found.versions[version.0].is_required = set.flag("requiredMigrationStep") == Some(true);
+        Ok(())
+    }
+
+    /// Returns whether all its files were added.
+    fn module(&mut self, reader: &mut Reader<'_>, version: VersionIndex, module: Input<'p>) -> bool {
+        // hawkBit sends these two types to devices under their legacy names.
+        let part = module.text("type").map(|kind| match kind {
+            "application" => "bApp",
+            "runtime" => "jvm",
+            other => other,
+        });
+        let fields = [
+            (parameter::PART, part),
+            (parameter::MODULE, module.text("name")),
+            (parameter::MODULE_VERSION, module.text("version")),
+        ];
+        let id = module_id(module);
+        self.artifacts[id].iter().all(|file| {
+            let hashes = file.get("hashes").unwrap_or(*file);
+            let (md5, sha1) = (hashes.parsed("md5", digest::hex::<16>), hashes.parsed("sha1", digest::hex::<20>));
+            let name = file.text("providedFilename").unwrap_or_default();
+            let mut url = path_segment(name).into_owned();
+            if *self.hashes.entry(name).or_insert_with(|| sha1.clone()) != sha1 {
+                url = format!("{id}/{url}");
+                reader.warn(*file, format_args!("several files are named {name}: copy that of module {id} to {url} under --url"));
+            }
+            let described = File {
+                url: &url,
+                name: Some(name),
+                sha256: hashes.parsed("sha256", digest::hex::<32>),
+                digests: Digests { md5, sha1, sha512: None },
+                parameters: fields.iter().filter_map(|(name, value)| Some((*name, (*value)?.to_owned()))).collect(),
+                ..File::default()
+            };
+            reader.file(version, *file, described)
+        })
     }
 }
 
-fn modules(set: &Node) -> impl Iterator<Item = &str> {
-    list(set, "modules").iter().filter_map(|module| text(module, "id"))
+fn module_id(module: Input<'_>) -> &str {
+    module.text("id").map_or("(no id)", |id| id.trim_end_matches(".0"))
 }
 
-/// Adds an artifact of a module. `hashes` has the SHA-1 of the first file of each name: another one needs a URL of its own.
-fn artifact<'n>(
-    reader: &mut Reader<'_>,
-    module: &str,
-    file: &'n Node,
-    hashes: &mut BTreeMap<&'n str, Option<String>>,
-    artifacts: &mut Vec<Artifact>,
-) {
-    let hash = |name: &str, bytes| file.get("hashes").and_then(|all| text(all, name)).and_then(|hash| digest::hex(hash, bytes));
-    let digests = Digests { md5: hash("md5", 16), sha1: hash("sha1", 20), sha512: None };
-    let name = text(file, "providedFilename").unwrap_or_default();
-    let mut url = name.to_owned();
-    if *hashes.entry(name).or_insert_with(|| digests.sha1.clone()) != digests.sha1 {
-        url = format!("{module}/{name}");
-        reader.found.warnings.push(format!("several files are named {name}: copy that of module {module} to {url} under --url"));
-    }
-    let size = reader.size(file);
-    reader.file(file, artifacts, File { url: &url, size, sha256: hash("sha256", 32), digests, ..File::default() });
+fn device(reader: &mut Reader<'_>, target: Input<'_>, id: &str) {
+    let key = match DeviceKey::new(id) {
+        Ok(key) => key,
+        Err(invalid) => return reader.skip(target, "the target", invalid.at("controllerId")),
+    };
+    let installed = target.get("installedDS");
+    let installed_version =
+        installed.and_then(|set| set.parsed("version", |text| VersionText::new(text).ok()).inspect(|_| set.consume()));
+    reader.found.devices.push(FoundDevice {
+        key,
+        token_sha256: target.text("securityToken").map(|token| hex::encode(Sha256::digest(token))),
+        target_type: target.text("targetTypeName").map(str::to_owned),
+        installed_version,
+        has_installed: target.parsed("updateStatus", |status| (status == "in_sync").then_some(())).is_some()
+            || target.get("installedAt").is_some(),
+    });
 }

@@ -1,47 +1,72 @@
-//! Nebraska: an application as its API shows it, with the package that each channel points to.
+//! Nebraska: an application as its API shows it. It has a channel for each name and architecture, which points to a package.
 
+use std::collections::BTreeSet;
+
+use tidegate_model::platform::{Platform, parameter};
 use tidegate_model::{Digests, Invalid};
 
 use super::digest;
-use super::reader::{File, Reader, list, missing_field, text};
-use crate::tree::Node;
+use super::reader::{File, Reader};
+use crate::error::ManifestError;
+use crate::input::Input;
 
-pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result<(), Invalid> {
-    let channels = list(node, "channels");
-    if channels.is_empty() {
-        return Err(missing_field("channels", "a Nebraska application"));
-    }
-    let named = channels.iter().filter(|channel| text(channel, "name").is_some_and(|name| name.eq_ignore_ascii_case(wanted)));
-    let packages: Vec<&Node> = named.filter_map(|channel| channel.get("package").filter(|package| !package.is_null())).collect();
-    if packages.is_empty() {
-        let names: Vec<&str> = channels.iter().filter_map(|channel| text(channel, "name")).collect();
-        return Err(Invalid::new(
-            "channels",
-            wanted,
-            format!("must be a channel with a package; there are [{}]", names.join(", ")),
-        ));
-    }
-    // One channel for each architecture, all of the same name.
-    for package in packages {
-        let Some(version) = text(package, "version") else { continue };
-        let folder = text(package, "url").unwrap_or_default();
-        let file = text(package, "filename").unwrap_or_default();
-        let url = if folder.is_empty() || folder.ends_with('/') { format!("{folder}{file}") } else { format!("{folder}/{file}") };
-        let digests = Digests { sha1: text(package, "hash").and_then(|hash| digest::hex(hash, 20)), ..Digests::default() };
-        let action = package.get("flatcar_action");
-        let sha256 = action.and_then(|action| text(action, "sha256")).and_then(|hash| digest::hex(hash, 32));
-        let platform = match text(package, "arch") {
-            Some("1" | "amd64") => Some("linux-x86_64".to_owned()),
-            Some("2" | "aarch64") => Some("linux-aarch64".to_owned()),
-            _ => None, // For all.
-        };
-        let mut artifacts = Vec::new();
-        let size = reader.size(package);
-        for extra in list(package, "extra_files") {
-            reader.warn(extra, format_args!("extra file {} is not imported", text(extra, "name").unwrap_or_default()));
+pub(super) fn read(reader: &mut Reader<'_>, root: Input<'_>, wanted: &[String]) -> Result<(), ManifestError> {
+    let channels = root.get("channels").ok_or_else(|| root.missing("channels", "a Nebraska application"))?;
+    let (mut taken, mut others) = (BTreeSet::new(), BTreeSet::new());
+    for channel in channels.items() {
+        let name = channel.text("name").unwrap_or_default();
+        match (wanted.iter().find(|wanted| wanted.eq_ignore_ascii_case(name)), channel.get("package")) {
+            (Some(name), Some(input)) => {
+                taken.insert(name);
+                package(reader, name, channel, input);
+            }
+            (_, package) => {
+                others.extend(package.map(|_| name));
+                channel.consume();
+            }
         }
-        reader.file(package, &mut artifacts, File { url: &url, size, sha256, digests, platform, signature: None });
-        reader.extend_version(version, text(package, "description"), artifacts);
+    }
+    let others = Vec::from_iter(others).join(", ");
+    if taken.is_empty() {
+        let rule = format!("must be a channel with a package (--channel); there are [{others}]");
+        return Err(root.refuse(Invalid::new("channels", wanted.join(", "), rule)));
+    }
+    for name in wanted.iter().filter(|name| !taken.contains(name)) {
+        reader.warn(root, format_args!("there is no channel {name} with a package"));
+    }
+    if !others.is_empty() {
+        reader.warn(root, format_args!("channels that are not imported: {others} (add --channel CHANNEL=COHORT)"));
     }
     Ok(())
+}
+
+fn package(reader: &mut Reader<'_>, name: &str, channel: Input<'_>, package: Input<'_>) {
+    let item = format!("a package of channel {name}");
+    let Some(version) = package.text("version") else { return reader.skip(package, item, "it has no version") };
+    let arch = [package, channel]
+        .map(|input| Some(input.text("arch")?.trim_end_matches(".0")))
+        .into_iter()
+        .flatten()
+        .find(|arch| !["0", "all"].contains(arch));
+    let platform = Platform::parse(match arch {
+        None => "any",
+        Some("1" | "amd64") => "linux-x86_64",
+        Some("2" | "aarch64" | "arm64") => "linux-aarch64",
+        Some("3" | "x86") => "linux-i686",
+        Some(other) => return reader.skip(package, item, format_args!("arch {other:?} is unknown")),
+    });
+    let version = reader.version(Some(name), version, package.text("description"));
+    let folder = package.text("url").unwrap_or_default();
+    let mut add = |input: Input<'_>, name: Option<&str>, sha256, parameters| {
+        let slash = if folder.is_empty() || folder.ends_with('/') || name.is_none() { "" } else { "/" };
+        let url = format!("{folder}{slash}{}", name.unwrap_or_default());
+        let digests = Digests { sha1: input.parsed("hash", digest::hex::<20>), ..Digests::default() };
+        reader.file(version, input, File { url: &url, sha256, digests, platform, parameters, ..File::default() })
+    };
+    let sha256 = package.get("flatcar_action").and_then(|action| action.parsed("sha256", digest::hex::<32>));
+    if add(package, package.text("filename"), sha256, Vec::new()) {
+        for extra in package.list("extra_files") {
+            add(extra, extra.text("name"), extra.parsed("hash256", digest::hex::<32>), vec![(parameter::EXTRA, String::new())]);
+        }
+    }
 }

@@ -1,110 +1,125 @@
-//! State and field accessors shared by the importers.
+//! State shared by the importers.
+
+use std::fmt::Display;
 
 use tidegate_model::limits::TEXT_BYTES_MAX;
-use tidegate_model::{Artifact, Digests, Invalid};
+use tidegate_model::platform::Platform;
+use tidegate_model::{Artifact, Digests, Protocol};
 
+use super::files;
 use super::found::{Found, FoundVersion};
 use crate::appcast::address::{self, UrlError};
 use crate::appcast::cohorts::placeholder_sha256;
-use crate::tree::{Data, Node};
+use crate::input::{Input, byte_count};
+use crate::served::file_name;
 
 pub(super) struct Reader<'a> {
-    pub(super) name: &'a str,
+    pub(super) protocol: Protocol,
     pub(super) base_url: Option<&'a str>,
     pub(super) found: Found,
+    /// The names of files without a SHA-256.
+    pub(super) unhashed: Vec<String>,
 }
+
+/// A position in [`Found::versions`].
+#[derive(Clone, Copy)]
+pub(super) struct VersionIndex(pub(super) usize);
 
 /// An artifact as described by the source.
 #[derive(Default)]
 pub(super) struct File<'n> {
     pub(super) url: &'n str,
-    pub(super) size: u64,
+    /// By default, the end of the URL.
+    pub(super) name: Option<&'n str>,
     pub(super) sha256: Option<String>,
     pub(super) digests: Digests,
-    pub(super) signature: Option<String>,
-    pub(super) platform: Option<String>,
+    pub(super) signature: Option<&'n str>,
+    pub(super) platform: Platform<'n>,
+    pub(super) parameters: Vec<(&'static str, String)>,
 }
 
 impl Reader<'_> {
-    pub(super) fn warn(&mut self, node: &Node, text: impl std::fmt::Display) {
-        self.found.warnings.push(format!("{}:{}: {text}", self.name, node.mark.line));
+    pub(super) fn warn(&mut self, input: Input<'_>, text: impl Display) {
+        self.found.warnings.push(input.locate(text));
     }
 
-    /// Adds artifacts to a version, which is created with `notes` if it is new.
-    pub(super) fn extend_version(&mut self, version: &str, notes: Option<&str>, artifacts: Vec<Artifact>) -> &mut FoundVersion {
-        let index = self.found.versions.iter().position(|known| known.version == version).unwrap_or_else(|| {
-            let notes = self.notes(version, notes.unwrap_or_default());
-            self.found.versions.push(FoundVersion { version: version.into(), notes, ..FoundVersion::default() });
-            self.found.versions.len() - 1
+    /// Warns that an item is left out, with all its fields.
+    pub(super) fn skip(&mut self, input: Input<'_>, item: impl Display, why: impl Display) {
+        input.consume();
+        self.warn(input, format_args!("{item} is left out: {why}"));
+    }
+
+    /// Finds or adds a version. Its first notes are kept.
+    pub(super) fn version(&mut self, channel: Option<&str>, version: &str, notes: Option<&str>) -> VersionIndex {
+        let Found { versions, warnings, .. } = &mut self.found;
+        let version = version.strip_prefix(['v', 'V']).filter(|rest| rest.starts_with(char::is_numeric)).unwrap_or(version);
+        let known = versions.iter().position(|known| known.version == version && known.channel.as_deref() == channel);
+        let index = known.unwrap_or_else(|| {
+            versions.push(FoundVersion { version: version.into(), channel: channel.map(Into::into), ..FoundVersion::default() });
+            versions.len() - 1
         });
-        let known = &mut self.found.versions[index];
-        artifacts.into_iter().for_each(|artifact| add_artifact(&mut known.artifacts, artifact));
-        known
-    }
-
-    fn notes(&mut self, version: &str, notes: &str) -> String {
-        let end = (0..=TEXT_BYTES_MAX.min(notes.len())).rfind(|end| notes.is_char_boundary(*end)).unwrap_or_default();
-        if end < notes.len() {
-            self.found.warnings.push(format!("the notes of {version} are truncated from {} to {end} bytes", notes.len()));
+        let Some(notes) = notes else { return VersionIndex(index) };
+        let end = notes.floor_char_boundary(TEXT_BYTES_MAX);
+        if versions[index].notes.is_empty() {
+            notes[..end].clone_into(&mut versions[index].notes);
+            if end < notes.len() {
+                warnings.push(format!("the notes of {version} are truncated from {} to {end} bytes", notes.len()));
+            }
+        } else if versions[index].notes != notes[..end] {
+            warnings.push(format!("{version} has different notes for its platforms: only the first are imported"));
         }
-        notes[..end].to_owned()
+        VersionIndex(index)
     }
 
-    /// The field `size`, which tools write as `1002`, `"1002"` or `1002.0`; 0 if it is unknown.
-    pub(super) fn size(&mut self, node: &Node) -> u64 {
-        let Some(size) = text(node, "size") else { return 0 };
-        let whole = size.split_once('.').filter(|(_, fraction)| *fraction == "0").map_or(size, |(whole, _)| whole);
-        whole.parse().unwrap_or_else(|_| {
-            self.warn(node, format_args!("size {size:?} is not a number of bytes and is not imported"));
+    /// Adds a file to a version, unless its clients could not be served. Returns whether it was added.
+    pub(super) fn file(&mut self, version: VersionIndex, input: Input<'_>, file: File<'_>) -> bool {
+        let name = file.name.unwrap_or_else(|| file_name(file.url));
+        let platform = file.platform.to_string();
+        let artifact = self.artifact(input, name, file);
+        let version = &mut self.found.versions[version.0];
+        version.listed.push((platform.clone(), name.to_owned()));
+        let added = artifact.and_then(|artifact| files::add(&mut version.artifacts, artifact));
+        added.map_err(|why| self.skip(input, format_args!("file {name} ({platform})"), why)).is_ok()
+    }
+
+    fn artifact(&mut self, input: Input<'_>, name: &str, file: File<'_>) -> Result<Artifact, String> {
+        let url = address::resolve(file.url, self.base_url).map_err(|why| match why {
+            UrlError::Relative => "it needs a base URL (--url)".to_owned(),
+            UrlError::Foreign | UrlError::Malformed => format!("{:?} {}", file.url, why.rule()),
+        })?;
+        let (size, is_unhashed) = (self.size(input), file.sha256.is_none());
+        let identity = file.digests.sha512.as_deref().or(file.signature);
+        let artifact = Artifact {
+            name: name.to_owned(),
+            size,
+            sha256: file.sha256.unwrap_or_else(|| placeholder_sha256(&url, size, identity)),
+            base_sha256: None,
+            url: Some(url),
+            digests: file.digests,
+            signature: file.signature.map(str::to_owned),
+            platform: file.platform.with_parameters(&file.parameters),
+        };
+        if let Some(invalid) = artifact.validate().first() {
+            return Err(format!("{} {}", invalid.field, invalid.rule));
+        }
+        let missing = self.protocol.missing(&artifact).join(", ");
+        if !missing.is_empty() {
+            // A real SHA-256 still lets the agent verify the file.
+            if is_unhashed {
+                return Err(format!("it has no valid {missing}"));
+            }
+            self.warn(input, format_args!("{name} has no valid {missing}, which {} clients need", self.protocol.as_str()));
+        }
+        self.unhashed.extend(is_unhashed.then(|| name.to_owned()));
+        Ok(artifact)
+    }
+
+    /// The field `size`; 0 if it is unknown.
+    fn size(&mut self, input: Input<'_>) -> u64 {
+        let Some(size) = input.text("size") else { return 0 };
+        byte_count(size).unwrap_or_else(|| {
+            self.warn(input, format_args!("size {size:?} is not a number of bytes and is not imported"));
             0
         })
     }
-
-    /// Adds an artifact, or skips it if its URL is invalid.
-    pub(super) fn file(&mut self, node: &Node, artifacts: &mut Vec<Artifact>, file: File<'_>) {
-        let url = match address::resolve(file.url, self.base_url) {
-            Ok(url) => url,
-            Err(UrlError::Relative) => {
-                return self.warn(node, format_args!("{:?} needs a base URL (--url): the file is left out", file.url));
-            }
-            Err(why) => return self.warn(node, format_args!("{:?} {}: the file is left out", file.url, why.rule())),
-        };
-        let path = url.split(['?', '#']).next().unwrap_or_default();
-        let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("update").to_owned();
-        let File { size, sha256, digests, signature, platform, .. } = file;
-        let sha256 = sha256.unwrap_or_else(|| {
-            self.warn(node, format_args!("{name} has no SHA-256: a hash of its metadata is used as a placeholder"));
-            placeholder_sha256(&url, size, digests.sha512.as_deref().or(signature.as_deref()))
-        });
-        artifacts.push(Artifact { name, size, sha256, base_sha256: None, url: Some(url), digests, signature, platform });
-    }
-}
-
-/// Adds an artifact unless it is there already. Names are unique in a bundle, so a repeated one gets a prefix.
-fn add_artifact(artifacts: &mut Vec<Artifact>, artifact: Artifact) {
-    if artifacts.iter().any(|known| Artifact { name: artifact.name.clone(), ..known.clone() } == artifact) {
-        return;
-    }
-    let prefixes = artifact.platform.iter().cloned().chain((2..artifacts.len() + 2).map(|number| number.to_string()));
-    let name = std::iter::once(artifact.name.clone())
-        .chain(prefixes.map(|prefix| format!("{prefix}-{}", artifact.name)))
-        .find(|name| artifacts.iter().all(|known| known.name != *name))
-        .expect("there are more candidates than artifacts");
-    artifacts.push(Artifact { name, ..artifact });
-}
-
-/// A field's text; `None` if it is missing, empty or not a scalar.
-pub(super) fn text<'n>(node: &'n Node, field: &str) -> Option<&'n str> {
-    Some(node.get(field)?.scalar()?.text.trim()).filter(|text| !text.is_empty() && *text != "null")
-}
-
-pub(super) fn list<'n>(node: &'n Node, field: &str) -> &'n [Node] {
-    match node.get(field).map(|node| &node.data) {
-        Some(Data::List(items)) => items,
-        _ => &[],
-    }
-}
-
-pub(super) fn missing_field(field: &str, expected: &str) -> Invalid {
-    Invalid::new(field, "", format!("is missing: expected {expected}"))
 }

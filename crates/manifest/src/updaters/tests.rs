@@ -39,8 +39,9 @@ fn the_files_of_electron_updater_become_one_version() {
         shown(&found),
         [
             "1.2.0",
-            "linux-x86_64 7 https://dl.example/app/App-1.2.0.AppImage",
-            "macos-aarch64 8 https://dl.example/app/App-1.2.0-arm64-mac.zip"
+            "linux-x86_64-appimage;block_map_size=1 7 https://dl.example/app/App-1.2.0.AppImage",
+            "macos-aarch64-zip 8 https://dl.example/app/App-1.2.0-arm64-mac.zip",
+            "macos-any-dmg 9 https://dl.example/app/App-1.2.0.dmg"
         ]
     );
     assert_eq!(found.versions[0].artifacts[0].digests.sha512, Some("0".repeat(128)));
@@ -59,36 +60,49 @@ fn a_file_of_tauri_has_all_platforms() {
     let found = found(&Updater::Tauri, &[source("latest.json", text)], None);
     assert_eq!(shown(&found), ["2.0.1", "linux-x86_64 0 https://dl.example/a.AppImage"]);
     assert_eq!((found.versions[0].notes.as_str(), found.versions[0].artifacts[0].signature.as_deref()), ("Better", Some("c2ln")));
-    assert!(found.warnings.iter().any(|warning| warning.contains("windows-x86_64: must have url and signature")));
+    assert!(found.warnings.iter().any(|warning| warning.contains("(windows-x86_64) is left out: it has no valid signature")));
+}
+
+#[test]
+fn a_tauri_key_without_an_architecture_does_not_widen_its_file() {
+    let text = "{name: v1.0.0, platforms: {linux: &a {url: a, signature: c2ln}, linux-x86_64: *a, \
+                win64: {url: b_x64.msi, signature: c2ln}, darwin-universal: {url: c, signature: c2ln}}}";
+    let found = found(&Updater::Tauri, &[source("-", text)], Some("https://x"));
+    assert_eq!(
+        shown(&found),
+        ["1.0.0", "linux-x86_64 0 https://x/a", "windows-x86_64 0 https://x/b_x64.msi", "macos 0 https://x/c"]
+    );
 }
 
 #[test]
 fn a_channel_of_nebraska_points_to_its_package() {
-    let package = r#"{"version":"4081.2.0","url":"https://dl.example/4081.2.0","filename":"update.gz","size":"408000000","arch":1,
+    let package = r#"{"version":"4081.2.0","url":"https://dl.example/4081.2.0","filename":"update.gz","size":"408000000","arch":1.0,
         "hash":"qZk+NkcGgWq6PiVxeFDCbJzQ2J0=","flatcar_action":{"event":"postinstall","sha256":"ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0="}}"#;
     let text =
         format!(r#"{{"id":"e96281a6","channels":[{{"name":"beta","package":null}},{{"name":"Stable","package":{package}}}]}}"#);
-    let found = found(&Updater::Nebraska { channel: "stable".to_owned() }, &[source("app.json", &text)], None);
+    let found = found(&Updater::Nebraska { channels: vec!["stable".into()] }, &[source("app.json", &text)], None);
     assert_eq!(shown(&found), ["4081.2.0", "linux-x86_64 408000000 https://dl.example/4081.2.0/update.gz"]);
     let artifact = &found.versions[0].artifacts[0];
     assert_eq!(artifact.sha256, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
     assert_eq!(artifact.digests.sha1.as_deref(), Some("a9993e364706816aba3e25717850c26c9cd0d89d"));
-    let missing = read(&Updater::Nebraska { channel: "beta".to_owned() }, &[source("app.json", &text)], None);
-    assert!(missing.unwrap_err()[0].to_string().contains("\"beta\" must be a channel with a package; there are [beta, Stable]"));
+    let missing = read(&Updater::Nebraska { channels: vec!["beta".into()] }, &[source("app.json", &text)], None);
+    assert!(
+        missing.unwrap_err()[0].to_string().contains("\"beta\" must be a channel with a package (--channel); there are [Stable]")
+    );
 }
 
 #[test]
 fn pages_of_hawkbit_are_put_together() {
     let targets =
         r#"{"content":[{"controllerId":"d1","name":"d1","securityToken":"abc"},{"controllerId":"d2"}],"total":2,"size":2}"#;
-    let sets = r#"{"content":[{"id":3,"name":"fw","version":"1.4","modules":[{"id":12,"name":"os","version":"1.4"}]},
+    let sets = r#"{"content":[{"id":3,"name":"fw","version":"1.4","modules":[{"id":12,"name":"os","type":"application","version":"1.4"}]},
         {"id":4,"name":"old","version":"1.0","modules":[{"id":9}]}]}"#;
     let files = r#"[{"id":5,"providedFilename":"fw 1.4.swu","size":7,"hashes":{"sha1":"a9993e364706816aba3e25717850c26c9cd0d89d",
         "md5":"900150983cd24fb0d6963f7d28e17f72","sha256":"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"},
         "_links":{"self":{"href":"https://hawkbit.example/rest/v1/softwaremodules/12/artifacts/5"}}}]"#;
     let pages = [source("targets.json", targets), source("sets.json", sets), source("files.json", files)];
     let found = found(&Updater::Hawkbit, &pages, Some("https://dl.example/"));
-    assert_eq!(shown(&found), ["1.4", "- 7 https://dl.example/fw%201.4.swu"]);
+    assert_eq!(shown(&found), ["1.4", "any;part=bApp;module=os;module_version=1.4 7 https://dl.example/fw%201.4.swu"]);
     let tokens: Vec<_> = found.devices.iter().map(|device| (device.key.as_str(), device.token_sha256.as_deref())).collect();
     assert_eq!(tokens, [("d1", Some("ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad")), ("d2", None)]);
     assert!(
@@ -116,9 +130,9 @@ fn platforms_may_share_a_file_and_an_input_may_be_repeated() {
     for base in ["https://dl.example/app", "https://dl.example/app/", "https://dl.example/app/latest.json"] {
         let found = found(&Updater::Tauri, &sources, Some(base));
         let url = "https://dl.example/app/a.tar.gz";
-        assert_eq!(shown(&found), ["2.0.0".to_owned(), format!("darwin-aarch64 0 {url}"), format!("darwin-x86_64 0 {url}")]);
+        assert_eq!(shown(&found), ["2.0.0".to_owned(), format!("macos-aarch64 0 {url}"), format!("macos-x86_64 0 {url}")]);
         let names: Vec<&str> = found.versions[0].artifacts.iter().map(|artifact| artifact.name.as_str()).collect();
-        assert_eq!(names, ["a.tar.gz", "darwin-x86_64-a.tar.gz"]);
+        assert_eq!(names, ["a.tar.gz", "macos-x86_64/a.tar.gz"]);
         assert_eq!(found.versions[0].notes, "€".repeat(1_365));
         assert_warns(&found, &["truncated from 6000 to 4095 bytes"]);
     }
@@ -136,7 +150,9 @@ fn what_hawkbit_devices_install_is_imported_or_named() {
             (module.to_string().repeat(40), format!(r#"{{"self":{{"href":"/softwaremodules/{module}/artifacts/1"}}}}"#));
         source(
             "file.json",
-            &format!(r#"{{"providedFilename":"a.swu","size":{size},"hashes":{{"sha1":"{sha1}"}},"_links":{links}}}"#),
+            &format!(
+                r#"{{"providedFilename":"a.swu","size":{size},"hashes":{{"sha1":"{sha1}","sha256":"{sha1:0<64}"}},"_links":{links}}}"#
+            ),
         )
     };
     let targets = source("targets.json", r#"{"total":1234,"content":[{"controllerId":"d1"}]}"#);
@@ -146,6 +162,54 @@ fn what_hawkbit_devices_install_is_imported_or_named() {
     assert!(found.versions[0].is_required && !found.versions[1].is_required);
     assert_warns(&found, &["1 of hawkBit's 1234 targets", "5 of hawkBit's 60 distribution sets", "size \"2 kB\"", "to 2/a.swu"]);
     assert_warns(&found, &["sets.json:3: distribution set  3 is left out: it was invalidated", "module 7", "an earlier set"]);
+}
+
+#[test]
+fn electron_settings_are_kept_and_all_other_fields_are_named() {
+    let sha512 = "A".repeat(86) + "==";
+    let windows = format!(
+        "version: 1.2.0\nminimumSystemVersion: 10.0.19041\nreleaseNotes: [{{note: a}}]\nvendor: {{a: 1}}\nempty: []\nfiles:\n\
+         - {{url: a-ia32.exe, sha512: {sha512}, isAdminRightsRequired: true, mirror: b}}\n- {{url: b.exe, sha512: x, other: 1}}\n"
+    );
+    let legacy = format!("version: 1.2.0\npath: a.deb\nsha512: {sha512}\n");
+    let sources =
+        [source("latest.yml", &windows), source("latest-linux-arm.yml", &legacy), source("-", &legacy), source("b.yml", "a: 1")];
+    let found = found(&Updater::Electron, &sources, Some("https://x"));
+    let expected = [
+        "1.2.0",
+        "windows-i686-nsis;os_min=10.0.19041;admin 0 https://x/a-ia32.exe",
+        "linux-armv7-deb 0 https://x/a.deb",
+        "linux-x86_64-deb 0 https://x/a.deb",
+    ];
+    assert_eq!(shown(&found), expected);
+    assert_warns(&found, &["latest.yml:8: file b.exe", "b.yml:1:1: version: is missing"]);
+    assert_eq!(found.warnings.last().unwrap(), "latest.yml: fields that are not imported: files.mirror, releaseNotes, vendor");
+}
+
+#[test]
+fn concatenated_pages_are_read_and_a_bad_item_costs_only_itself() {
+    let pages = r#"{"content":[{"controllerId":"d1","installedDS":{"version":"1.4"}}],"total":2}{"content":[
+        {"a":1},{"controllerId":"d2","updateStatus":"in_sync"}],"total":2}
+        {"content":[{"contr"#;
+    let found = found(&Updater::Hawkbit, &[source("all.json", pages)], None);
+    let [first, second] = &found.devices[..] else { panic!("{found:?}") };
+    assert_eq!((first.installed_version.as_ref().unwrap().as_str(), second.has_installed), ("1.4", true));
+    assert_warns(&found, &["all.json:2:9: controllerId: is missing", "all.json:3:"]);
+    assert_eq!(found.warnings.len(), 2, "{found:?}");
+}
+
+#[test]
+fn a_merge_replaces_only_the_files_of_imported_platforms() {
+    let files = |keys: &[(&str, &str)]| {
+        let entries: Vec<_> = keys.iter().map(|(key, url)| format!("{key}: {{url: {url}, signature: c2ln}}")).collect();
+        let text = format!("{{version: 1.0.0, platforms: {{{}}}}}", entries.join(", "));
+        found(&Updater::Tauri, &[source("-", &text)], Some("https://x")).versions.remove(0).artifacts
+    };
+    let stored = files(&[("linux-x86_64", "a"), ("windows-x86_64", "old")]);
+    let imported = files(&[("linux-aarch64", "a"), ("windows-x86_64", "new")]);
+    let merged = merge(&stored, &imported).unwrap();
+    assert_eq!(merged.iter().map(|file| &file.name).collect::<Vec<_>>(), ["a", "linux-aarch64/a", "new"]);
+    assert_eq!(merge(&merged, &imported).unwrap(), merged);
 }
 
 #[test]
@@ -161,7 +225,7 @@ fn another_file_is_refused_by_name() {
 proptest::proptest! {
     #[test]
     fn nothing_that_is_read_makes_it_fail(text in "[\\[\\]{}:, a-z\"0-9\n-]{0,200}") {
-        for updater in [Updater::Electron, Updater::Tauri, Updater::Hawkbit, Updater::Nebraska { channel: "a".to_owned() }] {
+        for updater in [Updater::Electron, Updater::Tauri, Updater::Hawkbit, Updater::Nebraska { channels: vec!["a".into()] }] {
             let _read = read(&updater, &[source("latest.yml", &text)], None).is_ok();
         }
     }

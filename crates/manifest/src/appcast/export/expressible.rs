@@ -1,9 +1,9 @@
 //! Which conditions of a release an appcast can express.
 
-use tidegate_model::{Bundle, InstallMode, Release, Requirement, VersionText};
+use tidegate_model::{Artifact, Bundle, DottedVersion, InstallMode, Release, Requirement, VersionText};
 
-use super::super::address;
 use super::super::notes::{Notes, Part};
+use super::super::{address, platform};
 
 /// Checks that an item can state every condition that the client must apply.
 ///
@@ -14,8 +14,7 @@ pub fn check(release: &Release, bundle: &Bundle, version: &VersionText) -> Resul
         InstallMode::Info { versions, below } => versions.is_empty() && below.is_none(),
         InstallMode::Auto | InstallMode::Ask { .. } => false,
     };
-    let full = bundle.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
-    if full.is_none_or(|artifact| artifact.url.is_none()) && !is_informational {
+    if super::files::listed(bundle, &bundle.artifacts).is_empty() && !is_informational {
         return Err("its bundle has no file with a URL".to_owned());
     }
     let has_link = || Notes::read(&release.notes).first(Part::Link).is_some_and(|link| address::resolve(link, None).is_ok());
@@ -48,11 +47,14 @@ pub fn from<'r>(release: &'r Release, version: &VersionText) -> Option<&'r str> 
     requirement.strip_suffix(&format!(", <{version}"))
 }
 
-/// The combined OS requirement of bundle and release, and whether they require arm64.
-pub fn requirement(release: &Release, bundle: &Bundle) -> (Requirement, bool) {
+/// The combined OS requirement of file, bundle and release, and whether they require arm64.
+pub fn requirement(release: &Release, bundle: &Bundle, file: Option<&Artifact>) -> (Requirement, bool) {
     let (of_bundle, own) = (&bundle.requires, &release.requirement);
-    let os_min = of_bundle.os_min.max(own.os_min);
-    let os_max = [of_bundle.os_max, own.os_max].into_iter().flatten().min();
-    let is_arm = !of_bundle.attributes.is_empty() || !own.attributes.is_empty();
+    let of_file = |name| DottedVersion::parse(file?.parameter(name)?).ok();
+    let os_min = of_bundle.os_min.max(own.os_min).max(of_file(platform::SYSTEM_MIN));
+    let os_max = [of_bundle.os_max, own.os_max, of_file(platform::SYSTEM_MAX)].into_iter().flatten().min();
+    let is_arm = !of_bundle.attributes.is_empty()
+        || !own.attributes.is_empty()
+        || file.is_some_and(|file| platform::is_apple_silicon(file.target()));
     (Requirement { os_min, os_max, ..Requirement::default() }, is_arm)
 }

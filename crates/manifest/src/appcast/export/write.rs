@@ -7,13 +7,13 @@ use std::fmt::Write as _;
 use tidegate_eligibility::Phasing;
 use tidegate_model::{Artifact, Bundle, CohortId, InstallMode, ProductId, Release, Urgency, VersionText};
 
-use super::super::cohorts::{SIGNATURE_KEY, placeholder_sha256};
-use super::super::date;
+use super::super::cohorts::placeholder_sha256;
 use super::super::notes::{self, Notes, Part};
 use super::super::xml::{SPARKLE, TIDEGATE};
-use super::expressible;
+use super::super::{date, platform};
+use super::{expressible, files};
 
-/// One item of an appcast.
+/// One release of an appcast. It is written as an item for each platform.
 pub(super) struct Item<'s> {
     pub(super) version: &'s VersionText,
     pub(super) channel: Option<&'s CohortId>,
@@ -25,9 +25,6 @@ pub(super) struct Item<'s> {
     pub(super) bases: BTreeMap<&'s str, &'s VersionText>,
 }
 
-/// Length of a base64-encoded Ed25519 signature.
-const ED25519_BASE64: usize = 88;
-
 /// Writes a feed.
 pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
     let mut xml = XmlWriter::default();
@@ -36,16 +33,19 @@ pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
     xml.open("channel", &[]);
     xml.leaf("title", product.as_str());
     for item in items {
-        xml.open("item", &[]);
-        self::item(&mut xml, item);
-        xml.close("item");
+        let files = files::listed(item.bundle, &item.artifacts);
+        for file in files.iter().copied().map(Some).chain(files.is_empty().then_some(None)) {
+            xml.open("item", &[]);
+            self::item(&mut xml, item, file);
+            xml.close("item");
+        }
     }
     xml.close("channel");
     xml.close("rss");
     xml.text
 }
 
-fn item(xml: &mut XmlWriter, item: &Item<'_>) {
+fn item(xml: &mut XmlWriter, item: &Item<'_>, full: Option<&Artifact>) {
     let notes = Notes::read(&item.release.notes);
     if notes.first(Part::Title).is_none() {
         xml.leaf("title", item.version.as_str());
@@ -62,7 +62,7 @@ fn item(xml: &mut XmlWriter, item: &Item<'_>) {
         xml.leaf("sparkle:shortVersionString", item.version.as_str());
     }
     xml.some("sparkle:channel", item.channel.map(CohortId::as_str));
-    let (requirement, is_arm) = expressible::requirement(item.release, item.bundle);
+    let (requirement, is_arm) = expressible::requirement(item.release, item.bundle, full);
     xml.some("sparkle:minimumSystemVersion", requirement.os_min.map(|os| os.to_string()).as_deref());
     xml.some("sparkle:maximumSystemVersion", requirement.os_max.map(|os| os.to_string()).as_deref());
     xml.some("sparkle:hardwareRequirements", is_arm.then_some("arm64"));
@@ -76,16 +76,15 @@ fn item(xml: &mut XmlWriter, item: &Item<'_>) {
         Urgency::Critical => xml.empty("sparkle:criticalUpdate", &[]),
         Urgency::CriticalBelow(version) => xml.empty("sparkle:criticalUpdate", &[("sparkle:version", version.as_str())]),
     }
-    let full = item.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
     install_mode(xml, &item.release.install_mode, full.is_some());
     xml.lines(&notes, Part::ReleaseNotes, "sparkle:releaseNotesLink");
     xml.lines(&notes, Part::FullReleaseNotes, "sparkle:fullReleaseNotesLink");
     descriptions(xml, &notes);
-    if let Some(full) = full {
-        enclosure(xml, item, full, notes.first(Part::InstallationType));
-    }
-    let deltas: Vec<&Artifact> =
-        item.artifacts.iter().filter(|artifact| item.bases.contains_key(artifact.name.as_str())).collect();
+    let Some(full) = full else { return };
+    enclosure(xml, item, full, notes.first(Part::InstallationType).filter(|_| platform::is_for_mac(full.target())));
+    let is_own =
+        |delta: &&Artifact| item.bases.contains_key(delta.name.as_str()) && files::is_delta_of(delta, full, &item.artifacts);
+    let deltas: Vec<&Artifact> = item.artifacts.iter().filter(is_own).collect();
     if !deltas.is_empty() {
         xml.open("sparkle:deltas", &[]);
         deltas.into_iter().for_each(|delta| enclosure(xml, item, delta, None));
@@ -125,17 +124,15 @@ fn install_mode(xml: &mut XmlWriter, mode: &InstallMode, has_file: bool) {
 
 fn enclosure(xml: &mut XmlWriter, item: &Item<'_>, artifact: &Artifact, installation_type: Option<&str>) {
     let Some(url) = &artifact.url else { return };
-    let key = format!("{SIGNATURE_KEY}{}", artifact.name);
-    let signature = item.bundle.signatures.iter().find(|by| by.key == key).and_then(|by| by.signature.as_deref());
-    // The artifact's signature may be for another updater.
-    let signature = signature.or_else(|| artifact.signature.as_deref().filter(|text| text.len() == ED25519_BASE64));
+    let (signature, system) = (files::ed_signature(item.bundle, artifact), platform::os_marker(artifact.target()));
     let length = artifact.size.to_string();
     let mut attributes = vec![("url", url.as_str()), ("length", &length), ("type", "application/octet-stream")];
     attributes.extend(installation_type.map(|how| ("sparkle:installationType", how)));
     attributes.extend(item.bases.get(artifact.name.as_str()).map(|from| ("sparkle:deltaFrom", from.as_str())));
     attributes.extend(signature.map(|signature| ("sparkle:edSignature", signature)));
-    let system = artifact.platform.as_deref().map(|platform| platform.split('-').next().unwrap_or_default());
-    attributes.extend(system.map(|system| ("sparkle:os", if system == "darwin" { "macos" } else { system })));
+    attributes.extend(files::dsa_signature(item.bundle, artifact).map(|signature| ("sparkle:dsaSignature", signature)));
+    attributes.extend(system.as_deref().map(|system| ("sparkle:os", system)));
+    attributes.extend(artifact.parameter(platform::ARGUMENTS).map(|arguments| ("sparkle:installerArguments", arguments)));
     if artifact.sha256 != placeholder_sha256(url, artifact.size, signature) {
         attributes.push(("tidegate:sha256", &artifact.sha256));
     }

@@ -7,49 +7,26 @@ use tidegate_model::{DottedVersion, InstallMode, Requirement, Span, Timestamp, U
 
 use super::super::address::{self, UrlError};
 use super::super::xml::{self, SPARKLE};
-use super::super::{date, interval};
+use super::super::{date, interval, platform};
 use super::reader::{Reader, shorten};
 use super::{Item, texts};
 
-/// Sparkle elements that are supported, or irrelevant to a server.
-const KNOWN: [&str; 17] = [
-    "version",
-    "shortVersionString",
-    "channel",
-    "phasedRolloutInterval",
-    "criticalUpdate",
-    "tags",
-    "minimumAutoupdateVersion",
-    "informationalUpdate",
-    "minimumSystemVersion",
-    "maximumSystemVersion",
-    "minimumUpdateVersion",
-    "hardwareRequirements",
-    "releaseNotesLink",
-    "fullReleaseNotesLink",
-    "deltas",
-    "installationType",
-    "os",
-];
-
 impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
-    /// Parses the item; `None` if it is invalid or for another platform.
+    /// Parses the item; `None` if it is invalid or no client accepts it.
     pub fn item(mut self) -> Option<Item> {
-        let enclosure = self.plain("enclosure");
-        let item = self.is_for_macos(enclosure).then(|| self.read(enclosure)).flatten();
+        let mut enclosures: Vec<_> = self.node.children().filter(|node| xml::is_plain(*node, "enclosure")).collect();
+        let is_informational = enclosures.is_empty();
+        enclosures.retain(|enclosure| self.has_client(*enclosure));
+        let item = (is_informational || !enclosures.is_empty()).then(|| self.read(&enclosures)).flatten();
         let Some((at, first)) = self.errors.first().cloned() else { return item };
         self.report.skip(at, &self.name, first);
         None
     }
 
-    fn read(&mut self, enclosure: Option<Node<'n, 'n>>) -> Option<Item> {
+    fn read(&mut self, enclosures: &[Node<'n, 'n>]) -> Option<Item> {
+        let enclosure = enclosures.first().copied();
         let version = self.own_version(enclosure)?;
         self.name = format!("item {version}");
-        for node in self.node.children().filter(|node| node.tag_name().namespace() == Some(SPARKLE)) {
-            if !KNOWN.contains(&node.tag_name().name()) {
-                self.warn(node, &format!("sparkle:{} is unknown and ignored", node.tag_name().name()));
-            }
-        }
         let urgency = self.urgency();
         let (date, interval) = self.phase(urgency == Urgency::Critical);
         let link = self.link(enclosure);
@@ -63,21 +40,18 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
             install_mode,
             requirement: self.requirement(),
             from: self.version_of("minimumUpdateVersion"),
-            files: self.files(enclosure),
+            files: self.files(enclosures),
             notes: texts::notes(self, &version, enclosure, link.as_deref()),
             version,
         })
     }
 
-    /// Sparkle accepts only items for `macos` or without an OS, and no delta without a full file.
-    fn is_for_macos(&mut self, enclosure: Option<Node<'n, 'n>>) -> bool {
-        let Some(enclosure) = enclosure else { return true };
+    /// Clients accept only their exact `sparkle:os`, and no delta without a full file.
+    fn has_client(&mut self, enclosure: Node<'n, 'n>) -> bool {
         let name = enclosure.attribute((SPARKLE, "version")).map(str::to_owned).or(self.sparkle("version").map(xml::text));
         let name = name.map_or_else(|| self.name.clone(), |version| format!("item {version}"));
-        let is_mac = |os: &str| ["macos", "osx", "macosx"].iter().any(|mac| os.trim().eq_ignore_ascii_case(mac));
-        let why = match enclosure.attribute((SPARKLE, "os")).filter(|os| *os != "macos") {
-            Some(os) if is_mac(os) => format!("is for {os}, which Sparkle's clients do not treat as macos: the item is left out"),
-            Some(os) => format!("is for {os}: the item is left out"),
+        let why = match enclosure.attribute((SPARKLE, "os")).filter(|os| platform::of_marker(os).is_none()) {
+            Some(os) => format!("sparkle:os {os:?} is unknown to Sparkle and WinSparkle: the enclosure is left out"),
             None if enclosure.has_attribute((SPARKLE, "deltaFrom")) => "is a delta alone: the item is left out".to_owned(),
             None => return true,
         };
@@ -183,10 +157,16 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
 
     fn urgency(&mut self) -> Urgency {
         let in_tags = |tags: Node<'n, 'n>| tags.children().find(|node| xml::is_sparkle(*node, "criticalUpdate"));
-        let Some(node) = self.sparkle("criticalUpdate") else {
-            let is_tagged = self.sparkle("tags").and_then(in_tags).is_some();
-            return if is_tagged { Urgency::Critical } else { Urgency::Normal };
-        };
+        let own = self.sparkle("criticalUpdate");
+        let Some(node) = own.or_else(|| self.sparkle("tags").and_then(in_tags)) else { return Urgency::Normal };
+        let content = shorten(&xml::text(node));
+        if !content.is_empty() && !content.eq_ignore_ascii_case("true") {
+            let effect = "the item is critical until the element is removed";
+            self.warn(node, &format!("sparkle:criticalUpdate: {content:?} is ignored, as Sparkle ignores it: {effect}"));
+        }
+        if own.is_none() {
+            return Urgency::Critical;
+        }
         let Some(text) = node.attribute((SPARKLE, "version")).map(str::trim) else {
             if node.has_attribute("version") {
                 let text = "version on sparkle:criticalUpdate is ignored, as Sparkle ignores it: the item is critical for everybody \
@@ -260,6 +240,14 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
     fn requirement(&mut self) -> Requirement {
         let os_min = self.os("minimumSystemVersion");
         let os_max = self.os("maximumSystemVersion");
+        if let Some((min, max)) = os_min.zip(os_max).filter(|(min, max)| min > max) {
+            self.refuse(
+                self.node,
+                "sparkle:minimumSystemVersion",
+                &min.to_string(),
+                format!("must not exceed the maximum {max}"),
+            );
+        }
         let mut attributes = BTreeMap::new();
         if let Some((node, text)) = self.non_empty("hardwareRequirements") {
             for required in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|required| !required.is_empty()) {

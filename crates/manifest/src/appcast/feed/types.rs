@@ -6,6 +6,7 @@ pub struct Feed {
     pub scheme: VersionScheme,
     /// In the order of the feed.
     pub items: Vec<Item>,
+    pub newest: super::survey::Newest,
 }
 
 pub struct Item {
@@ -22,7 +23,7 @@ pub struct Item {
     pub requirement: Requirement,
     /// The minimum version to update from.
     pub from: Option<VersionText>,
-    /// Files, the full one first.
+    /// Files, the full ones first.
     pub files: Vec<File>,
     /// Release notes.
     pub notes: String,
@@ -37,6 +38,11 @@ pub struct File {
     pub length: u64,
     /// Ed25519 signature, base64.
     pub signature: Option<String>,
+    /// DSA signature, base64.
+    pub dsa_signature: Option<String>,
+    /// Its platform, without parameters.
+    pub platform: String,
+    pub parameters: Vec<(&'static str, String)>,
     /// SHA-256, if the feed has one.
     pub sha256: Option<String>,
     /// The base version, if it is a delta.

@@ -216,9 +216,9 @@ fn hardware_is_named_in_any_case() {
 }
 
 #[test]
-fn only_what_is_for_macos_is_taken() {
+fn a_system_that_no_client_accepts_is_left_out() {
     let for_os = |version: &str, os: &str| item(version, "").replace(" length=", &format!(" sparkle:os=\"{os}\" length="));
-    let (cluster, warnings) = imported(&[for_os("2.0", "macos"), for_os("3.0", "osx"), for_os("4.0", "windows")], day(0));
+    let (cluster, warnings) = imported(&[for_os("2.0", "macos"), for_os("3.0", "osx"), for_os("4.0", "win64")], day(0));
     assert_eq!(cluster.offered(&host("1.0"), day(1)).as_deref(), Some("2.0"));
     assert_eq!(warnings.len(), 2, "{warnings:?}");
 }

@@ -182,11 +182,12 @@ fn a_feed_as_it_is_found() {
     expect![[r#"
         new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
         new cohort stable
+        new release 5: offered
         new release 2950: offered
         new release 3007: offered
         new release 3104: offered, in 7 groups, one each 1d
-        warning: line 32: item 3007: sparkle:ignoreSkippedUpgradesBelowVersion is unknown and ignored
-        warning: line 44: item 5: is for windows: the item is left out
+        warning: the feed is for several systems: clients of /v1/check must send the attribute platform
+        warning: fields that are not imported: channel/description, channel/language, channel/link, item/sparkle:ignoreSkippedUpgradesBelowVersion
     "#]]
     .assert_eq(&shown(&plan));
     let mac = |version, os| Host { os: Some(os), group: Some(6), ..host(version) };

@@ -112,9 +112,10 @@ impl<'a> Planner<'a> {
         let (id, is_new) = self.names.bundle(version)?;
         let details = entry.details.as_ref();
         if is_new {
+            let artifacts = details.map(|details| &details.artifacts).or(self.stream.payloads.get(version));
             self.objects.bundles.push(Spec::Bundle(Bundle {
                 version: Some(version.clone()),
-                artifacts: details.map(|details| details.artifacts.clone()).unwrap_or_default(),
+                artifacts: artifacts.cloned().unwrap_or_default(),
                 requires: details.map(|details| details.requirement.clone()).unwrap_or_default(),
                 signatures: details.map(|details| details.signatures.clone()).unwrap_or_default(),
                 ..Bundle::new(id.clone(), self.product.clone())

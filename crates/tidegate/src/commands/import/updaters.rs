@@ -1,17 +1,18 @@
 //! `import electron|tauri|nebraska|hawkbit`: imports draft releases and device records.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use tidegate_client::{Client, Consistency, Run};
+use tidegate_client::Client;
 use tidegate_manifest::print as manifest_print;
-use tidegate_manifest::updaters::{self, Found, FoundDevice, FoundVersion, Updater};
+use tidegate_manifest::updaters::{self, Found, FoundVersion, Updater};
 use tidegate_model::{
-    Bundle, Command, Device, DeviceKey, Document, ObjectRef, Product, Protocol, Release, ReleaseId, Spec, StoredBody as _,
-    VersionScheme,
+    Catalog, Cohort, CohortId, Command, Document, ObjectRef, Product, Spec, Version, VersionScheme, VersionText,
 };
-use tidegate_planning::release::{Plan, Target, containers, plan, version};
+use tidegate_planning::release::{Target, version};
 
-use super::fits_one_entry;
+use super::comparison::{self, Row};
+use super::drafts::{Effect, IfPublished, Planned, Planner};
+use super::{devices, entries, product};
 use crate::cli::Output;
 use crate::cli::import::ImportFiles;
 use crate::commands::apply::report;
@@ -21,188 +22,176 @@ use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
 use crate::{files, lookup};
 
-const DEVICES_PER_ENTRY: usize = 2_000;
+/// The format, with its own options.
+pub struct Options {
+    pub updater: Updater,
+    /// The cohort of each Nebraska channel; by default that of the import.
+    pub cohorts: Vec<(String, Option<CohortId>)>,
+    /// The version of hawkBit targets that name none.
+    pub installed_version: Option<VersionText>,
+}
+
+impl Options {
+    pub fn new(updater: Updater) -> Self {
+        Self { updater, cohorts: Vec::new(), installed_version: None }
+    }
+}
 
 /// Runs one of these imports.
-pub async fn import(client: &Client, output: Output, updater: &Updater, arguments: &ImportFiles) -> Outcome {
-    let sources = files::sources(&arguments.files)?;
+pub async fn import(client: &Client, output: Output, arguments: &ImportFiles, options: &Options) -> Outcome {
+    let found = read(arguments, options)?;
     let mut target = target(client, Some(&arguments.product), arguments.cohort.as_deref(), NewProduct::IfMissing).await?;
-    let base_url = arguments.url.as_deref();
-    let Found { versions, devices, warnings } = updaters::read(updater, &sources, base_url)?;
-    for warning in warnings {
-        note(format!("warning: {warning}"));
+    let stored = lookup::find::<Product>(client, &ObjectRef::Product(target.product.clone())).await?;
+    let (catalog, _) = lookup::catalog(client, &target.product).await?;
+    let mut wanted = stored.as_ref().map_or_else(|| new_product(&target), |stored| stored.body.clone());
+    if catalog.bundles().is_empty() && needs_dotted_versions(target.scheme, &found) {
+        note(format!("product {} gets dotted versions, which the input needs", target.product));
+        (target.scheme, wanted.version_scheme) = (VersionScheme::Dotted, VersionScheme::Dotted);
     }
-    if target.is_new {
-        target.scheme = scheme(&versions);
-    }
-    let mut plans = Vec::new();
-    for version in &versions {
-        match importable(&target, version) {
-            Ok(plan) => plans.push((version, plan)),
-            Err(problem) => note(format!("warning: skipped {}: {problem}", version.version)),
-        }
-    }
-    if plans.is_empty() && devices.is_empty() {
-        return Err(Failure::usage("nothing was imported: the input has no usable version or device"));
-    }
-    let mut drafts = Vec::new();
-    let mut commands = Vec::new();
-    for (version, plan) in plans {
-        let Some(Plan { release, documents }) = new_release(client, plan, version).await? else { continue };
-        let documents = documents.into_iter().filter(|document| !matches!(document.spec, Spec::Product(_) | Spec::Cohort(_)));
-        commands.push(Command::Apply(documents.collect()));
-        drafts.push((release, version.is_required));
-    }
-    let records = changed_records(client, &target, devices).await?;
-    let protocol = updater.protocol();
-    if target.is_new {
-        commands.insert(0, create_product(&target, protocol));
-    } else if lookup::find::<Product>(client, &ObjectRef::Product(target.product.clone()))
-        .await?
-        .is_some_and(|product| !product.body.protocols.contains(&protocol))
-    {
-        let (name, product) = (protocol.as_str(), &target.product);
+    let if_published = if arguments.new_release { IfPublished::NewRelease } else { IfPublished::Keep };
+    let (releases, rows) = plan(Planner::new(&catalog, if_published), &target, &wanted, &found.versions, options);
+    for blocked in releases.iter().filter(|planned| planned.effect == Effect::Blocked) {
         note(format!(
-            "warning: add {name} to the `protocols` of product {product}: unless `protocols.all` is set, its clients get 404"
+            "warning: {} is published, so its files cannot change; to create a new release with the merged files:",
+            blocked.release.id
         ));
+        note(format!("  {} --new-release", command_line(arguments, options)));
     }
+    if found.devices.is_empty() && releases.iter().all(|planned| planned.effect == Effect::Blocked) {
+        let why =
+            if releases.is_empty() { "the input has no usable version or device" } else { "published bundles are immutable" };
+        return Err(Failure::usage(format!("nothing was imported: {why}")));
+    }
+    let records = devices::changed_records(client, &target, found.devices).await?;
+    product::enable(&mut wanted, &target, options.updater.protocol()).iter().for_each(note);
+    if options.updater == Updater::Hawkbit && wanted.allow_unregistered && wanted.gateway_token_sha256.is_none() {
+        let advice = "set `allow_unregistered: false` or `gateway_token_sha256` to prevent that";
+        note(format!("warning: product {} admits unregistered devices, which need no token; {advice}", wanted.id));
+    }
+    let containers: Vec<_> =
+        product::document(wanted, stored.as_deref()).into_iter().chain(new_cohorts(&catalog, &target, &releases)).collect();
+    let first = (!containers.is_empty()).then(|| vec![Command::Apply(containers)]);
+    let entries = entries::pack(first.into_iter().chain(releases.iter().map(|planned| planned.commands.clone())));
     if arguments.dry_run {
-        return show(&commands, &records);
-    }
-    if commands.is_empty() && records.is_empty() {
+        show(&entries.concat(), &records);
+    } else if entries.is_empty() && records.is_empty() {
         note("nothing new to import");
-        return Ok(());
+    } else {
+        let id = request_id(client, &arguments.request)?;
+        if !entries.is_empty() {
+            report(output, &entries::commit_all(client, &entries, &id).await?, false);
+        }
+        devices::write_devices(client, &records).await?;
+        report_drafts(releases, target.scheme);
     }
-    let id = request_id(client, &arguments.request)?;
-    if !commands.is_empty() {
-        report(output, &client.batch(&commands, &id, Run::Commit).await?, false);
-    }
-    write_devices(client, &records).await?;
-    report_drafts(&drafts);
+    comparison::lines(rows).iter().for_each(note);
     Ok(())
 }
 
-/// The version scheme of a new product: dotted numbers if that accepts more versions, such as `1.0.0.17`.
-fn scheme(versions: &[FoundVersion]) -> VersionScheme {
-    let accepted = |scheme| versions.iter().filter(|found| version(scheme, &found.version).is_ok()).count();
-    if accepted(VersionScheme::Dotted) > accepted(VersionScheme::SemVer) { VersionScheme::Dotted } else { VersionScheme::SemVer }
-}
-
-/// The product and its cohort. The product lists `protocol`, unless the cluster is too old for that.
-fn create_product(target: &Target, protocol: Protocol) -> Command {
-    let documents = containers(target).into_iter().map(|mut spec| {
-        if let Spec::Product(product) = &mut spec {
-            product.protocols.extend(target.protocols.get(&protocol));
-        }
-        Document { spec, expected_version: None }
-    });
-    Command::Apply(documents.collect())
-}
-
-/// The plan of a version, or why it has none.
-fn importable(target: &Target, found: &FoundVersion) -> Result<Plan, String> {
-    if found.artifacts.is_empty() {
-        return Err("it has no downloadable file".to_owned());
+fn read(arguments: &ImportFiles, options: &Options) -> Outcome<Found> {
+    let mut found = updaters::read(&options.updater, &files::sources(&arguments.files)?, arguments.url.as_deref())?;
+    for warning in &found.warnings {
+        note(format!("warning: {warning}"));
     }
-    plan(target, &found.version, found.artifacts.clone(), None, None).map_err(|error| error.to_string())
+    for device in found.devices.iter_mut().filter(|device| device.installed_version.is_none()) {
+        device.installed_version.clone_from(&options.installed_version);
+    }
+    Ok(found)
 }
 
-/// Completes the plan of a release, unless the release exists.
-async fn new_release(client: &Client, mut plan: Plan, found: &FoundVersion) -> Outcome<Option<Plan>> {
-    if lookup::find::<Release>(client, &ObjectRef::Release(plan.release.clone())).await?.is_some() {
-        note(format!("{} already exists", plan.release));
-        return Ok(None);
-    }
-    for document in &mut plan.documents {
-        if let Spec::Release(release) = &mut document.spec {
-            release.notes.clone_from(&found.notes);
-            release.required = found.is_required;
+/// Plans each version, and skips those that cannot be imported.
+fn plan(
+    mut planner: Planner<'_>,
+    target: &Target,
+    product: &Product,
+    versions: &[FoundVersion],
+    options: &Options,
+) -> (Vec<Planned>, Vec<Row>) {
+    let (mut releases, mut rows) = (Vec::new(), Vec::new());
+    for found in versions {
+        let mapped = options.cohorts.iter().find(|(channel, _)| found.channel.as_ref() == Some(channel));
+        let cohort = mapped.and_then(|(_, cohort)| cohort.clone()).unwrap_or_else(|| target.cohort.clone());
+        if let Some((channel, None)) = mapped.filter(|(channel, _)| !channel.eq_ignore_ascii_case(cohort.as_str())) {
+            note(format!("warning: channel {channel} goes into cohort {cohort}; --channel {channel}=COHORT names another"));
         }
-        // Another cohort may use the bundle already. The cluster refuses the import if the imported fields differ.
-        if let Spec::Bundle(bundle) = &mut document.spec
-            && let Some(stored) = lookup::find::<Bundle>(client, &ObjectRef::Bundle(bundle.id.clone())).await?
-        {
-            let Bundle { product, version, artifacts, .. } = bundle.clone();
-            *bundle = Bundle { product, version, artifacts, ..stored.body.clone() };
-            document.expected_version = Some(stored.version);
-        }
+        let target = Target { is_default_cohort: product.default_cohort.as_ref() == Some(&cohort), cohort, ..target.clone() };
+        let planned =
+            planner.plan(&target, found).inspect_err(|why| note(format!("warning: skipped {}: {why}", found.version))).ok();
+        rows.extend(comparison::of_version(options.updater.protocol(), &target.cohort, found, planned.as_ref()));
+        releases.extend(planned);
     }
-    Ok(Some(plan))
+    for warning in planner.warnings {
+        note(format!("warning: {warning}"));
+    }
+    (releases, rows)
 }
 
-/// The records that the import creates or changes. Each names the revision it was merged with, so a concurrent edit is not lost.
-async fn changed_records(client: &Client, target: &Target, found: Vec<FoundDevice>) -> Outcome<Vec<Document>> {
-    let objects = if target.is_new || found.is_empty() {
-        Vec::new()
-    } else {
-        client.export(Some(&target.product), Consistency::Linearizable).await?.value
+/// Whether dotted numbers accept more of the versions, such as `1.0.0.17`.
+fn needs_dotted_versions(scheme: VersionScheme, found: &Found) -> bool {
+    let installed = found.devices.iter().filter_map(|device| Some(device.installed_version.as_ref()?.as_str()));
+    let all: BTreeSet<&str> = found.versions.iter().map(|found| found.version.as_str()).chain(installed).collect();
+    let accepted = |scheme| all.iter().filter(|text| version(scheme, text).is_ok()).count();
+    accepted(VersionScheme::Dotted) > accepted(scheme)
+}
+
+fn new_product(target: &Target) -> Product {
+    Product { allow_unregistered: true, default_cohort: Some(target.cohort.clone()), ..Product::new(target.product.clone()) }
+}
+
+fn new_cohorts(catalog: &Catalog, target: &Target, releases: &[Planned]) -> Vec<Document> {
+    let used: BTreeSet<_> =
+        releases.iter().map(|planned| &planned.release.cohort).chain(target.is_new.then_some(&target.cohort)).collect();
+    let missing = used.into_iter().cloned().filter(|id| !catalog.cohorts().contains_key(&(target.product.clone(), id.clone())));
+    missing.map(|id| Document { spec: Spec::Cohort(Cohort::new(id, target.product.clone())), expected_version: None }).collect()
+}
+
+/// This import as a shell command, without the connection flags, which may hold a token.
+fn command_line(arguments: &ImportFiles, options: &Options) -> String {
+    let quoted = |word: &str| {
+        let is_plain = word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=@".contains(c));
+        if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
     };
-    let stored: BTreeMap<_, _> = objects.iter().filter_map(Device::of).map(|stored| (&stored.body.key, stored)).collect();
-    let mut merged: BTreeMap<DeviceKey, Device> = BTreeMap::new();
-    for device in found {
-        let before = merged.get(&device.key).or_else(|| stored.get(&device.key).map(|stored| &stored.body));
-        let record = device.merged(&target.product, before);
-        merged.insert(record.key.clone(), record);
-    }
-    let has_other_token = |record: &&Device| {
-        stored
-            .get(&record.key)
-            .is_some_and(|stored| stored.body.token_sha256.is_some() && stored.body.token_sha256 != record.token_sha256)
+    let format = match options.updater {
+        Updater::Electron => "electron",
+        Updater::Tauri => "tauri",
+        Updater::Nebraska { .. } => "nebraska",
+        Updater::Hawkbit => "hawkbit",
     };
-    let mut replaced = merged.values().filter(has_other_token);
-    if let Some(first) = replaced.next() {
-        note(format!("warning: device tokens that the import replaces: {} (first: {})", replaced.count() + 1, first.key));
-    }
-    let changed = merged.into_values().filter_map(|record| {
-        let before = stored.get(&record.key);
-        let expected_version = Some(before.map_or(0, |stored| stored.version));
-        before.is_none_or(|stored| stored.body != record).then_some(Document { spec: Spec::Device(record), expected_version })
+    let channels = options.cohorts.iter().map(|(channel, cohort)| {
+        ("channel", Some(cohort.as_ref().map_or_else(|| channel.clone(), |cohort| format!("{channel}={cohort}"))))
     });
-    Ok(changed.collect())
+    let flags =
+        [("product", Some(arguments.product.clone())), ("cohort", arguments.cohort.clone()), ("url", arguments.url.clone())];
+    let flags = flags.into_iter().chain(channels).filter_map(|(name, value)| Some(format!("--{name} {}", quoted(&value?))));
+    let words: Vec<_> = arguments.files.iter().map(|path| quoted(&path.to_string_lossy())).chain(flags).collect();
+    format!("tidegate import {format} {}", words.join(" "))
 }
 
-fn show(commands: &[Command], records: &[Document]) -> Outcome {
+fn show(commands: &[Command], records: &[Document]) {
     let applied = commands.iter().filter_map(|command| match command {
         Command::Apply(documents) => Some(documents),
-        _ => None, // This import only applies documents.
+        _ => None, // A manifest cannot express the deletion of a draft.
     });
     let manifests: Vec<_> = applied.flatten().chain(records).map(manifest_print::document).collect();
     print_text(&manifest_print::to_yaml(&manifests));
-    note("nothing was changed; `tidegate apply -f` accepts this manifest");
-    Ok(())
+    let is_merge = commands.iter().any(|command| matches!(command, Command::Delete(_)));
+    let condition = if is_merge { " once the drafts that it replaces are deleted" } else { "" };
+    note(format!("nothing was changed; `tidegate apply -f` accepts this manifest{condition}"));
 }
 
-/// Writes device records in as many log entries as they need.
-async fn write_devices(client: &Client, records: &[Document]) -> Outcome {
-    let mut written = 0;
-    while written < records.len() {
-        let rest = &records[written..];
-        // Merged records carry their attributes and tags, so their size varies.
-        let mut part = &rest[..rest.len().min(DEVICES_PER_ENTRY)];
-        while part.len() > 1 && !fits_one_entry(part) {
-            part = &part[..part.len() / 2];
-        }
-        client.apply(part, &client.request_id(), Run::Commit).await.map_err(|error| {
-            Failure::Refused(format!(
-                "{error}\n  {written} of {} devices were imported; run the import again to resume",
-                records.len()
-            ))
-        })?;
-        written += part.len();
-        note(format!("{written} of {} devices", records.len()));
-    }
-    Ok(())
-}
-
-fn report_drafts(drafts: &[(ReleaseId, bool)]) {
-    for (step, _) in drafts.iter().filter(|(_, is_required)| *is_required) {
-        note(format!("{step} is a required step: publish and complete it before any later version, or devices skip it"));
-    }
-    match drafts {
-        [] => {}
-        [(draft, _)] => note(format!("created a draft; to publish it: tidegate rollout publish {draft}")),
-        [.., (newest, _)] => {
-            note(format!("created {} drafts; to publish the latest: tidegate rollout publish {newest}", drafts.len()))
+/// Lists the drafts oldest first, which is the order to publish them in.
+fn report_drafts(mut releases: Vec<Planned>, scheme: VersionScheme) {
+    let parse = |planned: &Planned| Version::parse(scheme, planned.release.version.as_ref()?.as_str()).ok();
+    releases.sort_by(|a, b| parse(a).zip(parse(b)).and_then(|(a, b)| a.precedence(&b)).unwrap_or(std::cmp::Ordering::Equal));
+    for Planned { effect, release, .. } in releases {
+        let (id, action) = match effect {
+            Effect::Created => (release.id, "created a draft"),
+            Effect::Merged => (release.id, "merged into the draft"),
+            Effect::Unchanged | Effect::Blocked => continue,
+        };
+        note(format!("{action}; to publish it: tidegate rollout publish {id}"));
+        if release.required {
+            note(format!("{id} is a required step: publish and complete it before any later version, or devices skip it"));
         }
     }
 }

@@ -193,7 +193,11 @@ fn totals_survive_the_eviction_of_attempts() {
 #[test]
 fn a_reported_release_resolves_by_id_bundle_or_version() {
     let runner = Runner::with(canary("r1", Gate::default()));
-    let found = |release, bundle, version| ReportedRelease { release, bundle, version }.find(runner.state.catalog(), &os());
+    let (attributes, tags) = Default::default();
+    let sighting = Sighting { product: os(), device: crate::support::key("d1"), attributes, tags, runs: None, offered: None };
+    let found = |release, bundle, version| {
+        ReportedRelease { release, bundle, version }.matches(runner.state.catalog(), &os()).of(&sighting)
+    };
     assert_eq!(found("r0", "", ""), Some(release_id("r0")));
     assert_eq!(found("gone", "b1", ""), Some(release_id("r1")));
     assert_eq!(found("", "", "1.0.0"), Some(release_id("r1")));

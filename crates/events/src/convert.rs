@@ -1,9 +1,10 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 
-use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, ReportedRelease, Sighting, StageProgress};
+use tidegate_controller::{
+    CellProgress, Counts, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress,
+};
 use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, DeviceKey, Held, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
@@ -94,7 +95,7 @@ pub(crate) struct SightingReader<'a> {
     catalog: &'a Catalog,
     at: Timestamp,
     /// Cached, because most devices report the same few versions and a lookup scans all releases.
-    found: BTreeMap<(ProductId, String, String, String), Option<ReleaseId>>,
+    found: BTreeMap<(ProductId, String, String, String), ReleaseMatches<'a>>,
 }
 
 impl<'a> SightingReader<'a> {
@@ -106,10 +107,8 @@ impl<'a> SightingReader<'a> {
     pub(crate) fn read(&mut self, sighting: wire::Sighting) -> Option<TimedSighting> {
         let product = ProductId::new(&sighting.product).ok()?;
         let wire::Sighting { release, bundle, version, .. } = &sighting;
-        let runs = match self.found.entry((product.clone(), release.clone(), bundle.clone(), version.clone())) {
-            Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(new) => new.insert(ReportedRelease { release, bundle, version }.find(self.catalog, &product)).clone(),
-        };
+        let matches = self.found.entry((product.clone(), release.clone(), bundle.clone(), version.clone()));
+        let matches = matches.or_insert_with(|| ReportedRelease { release, bundle, version }.matches(self.catalog, &product));
         let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
         let checked_at = check_time(sighting.checked_at_ms, self.at).filter(|_| names_software);
         let sighting = Sighting {
@@ -117,10 +116,10 @@ impl<'a> SightingReader<'a> {
             device: DeviceKey::new(&sighting.device).ok()?,
             attributes: sighting.attributes,
             tags: sighting.tags.into_iter().collect(),
-            runs,
+            runs: None,
             offered: ReleaseId::new(&sighting.offered).ok(),
         };
-        Some(TimedSighting { sighting, checked_at })
+        Some(TimedSighting { sighting: Sighting { runs: matches.of(&sighting), ..sighting }, checked_at })
     }
 }
 

@@ -97,3 +97,20 @@ async fn a_paused_flag_is_off_and_browsers_may_ask() {
     let refused = http::fetch(browser.address(), path, &[], TIMEOUT).await.unwrap();
     assert_eq!(refused.headers()["access-control-allow-origin"], "*");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_means_the_release_of_the_own_cohort_however_it_is_spelled() {
+    let cluster = start().await;
+    let beta = "{kind: cohort, id: beta, product: pump}\n---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
+    cluster.apply(beta).await;
+    run(&cluster, "rollout publish b2 --yes").await;
+    for (cohort, version, release) in [("pump", "2.0.0.0", "r2"), ("beta", "v2.0.0", "b2")] {
+        let request = json!({"product": "pump", "device": cohort, "version": version, "attributes": {"cohort": cohort}});
+        cluster.device(0).check(&request, TIMEOUT).await.unwrap();
+        let is_known = || async {
+            let known = cluster.run(&["device", "list", "--known", "--product=pump", "-o=json"]).await;
+            known.contains(&format!("\"runs\": \"{release}\"")).then_some(())
+        };
+        wait::until(&format!("a device runs {release}"), TIMEOUT, is_known).await;
+    }
+}

@@ -80,3 +80,29 @@ async fn files_of_one_name_reach_their_own_architecture() {
         assert_eq!((path.starts_with(start), &*get(&cluster, path, &[]).await), (true, "200 arm64"), "{path}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sparkle_that_ignores_hardware_sees_only_the_intel_build() {
+    let cluster = Cluster::start(1).await;
+    let [intel, arm] =
+        ["e-mac-x64.zip", "e-mac-arm64.zip"].map(|name| format!("--file={}/{name}", write(&cluster, "out", &[(name, name)])));
+    cluster
+        .run(&[
+            "release",
+            "create",
+            "2.0.0",
+            &intel,
+            &arm,
+            "--product=e",
+            "--new-product",
+            "--protocol=sparkle",
+            "--publish",
+            "--yes",
+        ])
+        .await;
+    fleet::catch_up(&cluster).await;
+    for (client, has_arm) in [("E/1 Sparkle/2.8.1", false), ("E/1 Sparkle/2.10.0", true), ("E/1 Sparkle/1.27", false)] {
+        let feed = get(&cluster, "/v1/appcast/e/stable.xml", &[("user-agent", client)]).await;
+        assert_eq!((feed.contains("/e-mac-x64.zip"), feed.contains("/e-mac-arm64.zip")), (true, has_arm), "{client}: {feed}");
+    }
+}

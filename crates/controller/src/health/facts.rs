@@ -25,7 +25,7 @@ impl SeenFacts {
         Self(bytes.into())
     }
 
-    pub(super) fn of(sighting: &Sighting) -> Self {
+    pub(crate) fn of(sighting: &Sighting) -> Self {
         let attributes = sighting.attributes.iter().take(SIGHTED_FACTS_MAX).map(|(name, value)| (name.as_str(), value.as_str()));
         Self::new(attributes, sighting.tags.iter().take(SIGHTED_FACTS_MAX).map(String::as_str))
     }

@@ -8,7 +8,7 @@ use http_body_util::BodyExt as _;
 use tidegate_check::{Offer, Query, Verdict};
 use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
 use tidegate_dialects::{usable, version_of};
-use tidegate_model::{Catalog, Product, Protocol};
+use tidegate_model::{Catalog, Product, Protocol, VersionText};
 use tidegate_proto::device::v1::InstallEvent;
 
 use super::{ProtocolHandler, ProtocolRequest, event_id};
@@ -153,7 +153,9 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
 
 /// The newest release of the product that has this version.
 fn running(catalog: &Catalog, product: &Product, version: &str) -> Option<String> {
+    // Omaha clients write versions with four parts.
+    let version = VersionText::new(version).ok()?.normalized(product.version_scheme)?;
     let releases = catalog.releases().values().filter(|release| release.body.product == product.id && release.body.linked);
-    let has_it = releases.filter(|release| version_of(catalog, release.body.id.as_str(), "") == Some(version));
+    let has_it = releases.filter(|release| version_of(catalog, release.body.id.as_str(), "") == Some(version.as_str()));
     has_it.max_by_key(|release| release.created).map(|release| release.body.id.to_string())
 }

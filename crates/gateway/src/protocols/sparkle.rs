@@ -11,13 +11,13 @@ use tidegate_model::{CohortId, ProductId, Protocol, ReleaseId};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::problem::{HttpResult, Refusal};
-use crate::response::TaggedBody;
+use crate::response::{TaggedBody, header};
 
 /// Cached appcasts. At the limit, the one with the lowest key is evicted.
 const CACHED_MAX: usize = 64;
 
-/// Product, cohort and base URL.
-type CacheKey = (ProductId, CohortId, String);
+/// Product, cohort, base URL, and whether the client ignores hardware requirements.
+type CacheKey = (ProductId, CohortId, String, bool);
 
 /// A rendered appcast, with everything else that its XML depends on.
 struct Rendered {
@@ -33,16 +33,23 @@ pub(crate) struct AppcastCache(RwLock<BTreeMap<CacheKey, Rendered>>);
 pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let [product, cohort] = http.parameters.strip_suffix(".xml").and_then(segments::<2>).ok_or(Refusal::NotFound)?;
     let cohort = CohortId::new(&cohort).map_err(|_| Refusal::NotFound)?;
+    let is_old = header(http.headers, "user-agent").is_some_and(ignores_hardware);
     let body = handler.with_snapshot(http, |view| {
         let catalog = view.catalog();
         let product = handler.product(catalog, &product, Protocol::Sparkle)?;
         let feeds: Vec<_> =
             appcast::channels(catalog, &product.id, &cohort)?.into_iter().map(|cohort| view.feed(cohort)).collect();
-        let key = (product.id.clone(), cohort.clone(), http.origin(handler).base_url());
-        let render = |base_url: &str| appcast::render(catalog, product, &feeds, base_url).xml;
+        let key = (product.id.clone(), cohort.clone(), http.origin(handler).base_url(), is_old);
+        let render = |base_url: &str| appcast::render(catalog, product, &feeds, base_url, is_old).xml;
         Some(handler.appcasts.get_or_render(key, view.stamp(), &feeds, render))
     });
     Ok(body.await?.ok_or(Refusal::NotFound)?.into_response(http.headers, "application/rss+xml; charset=utf-8"))
+}
+
+/// Sparkle reads `hardwareRequirements` from 2.9 on. Before, an Intel Mac would take the item for Apple silicon.
+fn ignores_hardware(user_agent: &str) -> bool {
+    let Some((_, version)) = user_agent.rsplit_once(" Sparkle/") else { return false };
+    version.split(|letter: char| !letter.is_ascii_digit()).map(|part| part.parse().unwrap_or(0_u32)).lt([2, 9])
 }
 
 impl AppcastCache {

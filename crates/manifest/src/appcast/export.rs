@@ -46,7 +46,7 @@ pub fn export(
     let snapshot = Snapshot::of(&catalog, Stamp::default());
     let wanted = cohorts.into_iter().filter(|other| with_followers || other.id == *cohort);
     let feeds: Vec<_> = wanted.map(|cohort| Feed::for_export(&snapshot, cohort, now)).collect();
-    Ok(render(&catalog, &stored.body, &feeds, ""))
+    Ok(render(&catalog, &stored.body, &feeds, "", false))
 }
 
 /// The cohorts of an appcast: this one, and then those that follow it. `None` if there is no such cohort.
@@ -59,8 +59,9 @@ pub fn channels<'c>(catalog: &'c Catalog, product: &ProductId, cohort: &CohortId
 }
 
 /// Writes the feeds of [`channels`]: the first one is the default channel. `base_url` is the prefix for hosted files.
+/// A client that `ignores_hardware` gets no file for Apple silicon where there is one that all Macs can run.
 #[must_use]
-pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url: &str) -> Exported {
+pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url: &str, ignores_hardware: bool) -> Exported {
     let versions = versions_by_file(catalog, &product.id);
     let (mut items, mut warnings, mut in_default) = (Vec::new(), Vec::new(), BTreeSet::new());
     for (index, feed) in feeds.iter().enumerate() {
@@ -81,6 +82,9 @@ pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url
         by_version.retain(|version, _| !in_default.contains(version));
         in_default.extend(by_version.keys().copied().filter(|_| channel.is_none()));
         items.extend(by_version.into_values());
+    }
+    if ignores_hardware {
+        items.iter_mut().for_each(|item| files::prefer_intel(item.artifacts.to_mut()));
     }
     items.sort_by(|a, b| compare_versions(product.version_scheme, b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
     Exported { xml: write::feed(&product.id, &items), warnings }

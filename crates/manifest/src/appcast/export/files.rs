@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_model::platform::Platform;
 use tidegate_model::{Artifact, Bundle};
 
 use super::super::cohorts::{DSA_SIGNATURE_KEY, SIGNATURE_KEY};
@@ -19,6 +20,13 @@ pub fn listed<'a>(bundle: &Bundle, artifacts: &'a [Artifact]) -> Vec<&'a Artifac
     let mut seen = BTreeSet::new();
     files.retain(|file| seen.insert((platform::os_marker(file.target()), platform::is_apple_silicon(file.target()))));
     files
+}
+
+/// Removes the files for Apple silicon, if there is another one for Macs.
+pub fn prefer_intel(files: &mut Vec<Artifact>) {
+    if files.iter().any(|file| file.is_installable() && file.target().fit(Platform::parse("macos-x86_64")).is_some()) {
+        files.retain(|file| !platform::is_apple_silicon(file.target()));
+    }
 }
 
 /// The base of a Sparkle delta. The agent's deltas, which Sparkle cannot apply, are named `FILE.from-HASH`.

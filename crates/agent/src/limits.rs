@@ -96,7 +96,7 @@ pub const BESIDE_OVERLAP_MS: i64 = 5_000;
 /// How long a new version may fail its probes alone before the old one is started again.
 pub const BESIDE_ALONE_MS: i64 = 1_000;
 
-/// The time limit of those probes. A slower one gets its full time at the end of the start-up allowance.
+/// The time limit of those probes, plus twice as long as the last one took beside the old version.
 pub const BESIDE_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Intervals for which probes must fail before a healthy version counts as unhealthy: three probes, or one that times out.

@@ -82,7 +82,8 @@ impl Machine {
     /// The time limit of the next probe. While the old version is stopped for it, a hung probe is an outage.
     #[must_use]
     pub fn probe_timeout(&self, configured: Duration) -> Duration {
-        if self.is_trial_alone && !self.has_failed_alone { configured.min(BESIDE_PROBE_TIMEOUT) } else { configured }
+        let enough = BESIDE_PROBE_TIMEOUT + Duration::from_millis(self.beside_probe_ms) * 2;
+        if self.is_trial_alone { configured.min(enough) } else { configured }
     }
 
     /// Begins to probe a new process or installation.
@@ -118,6 +119,7 @@ impl Machine {
             return;
         }
         if probe.is_beside_old && self.rules.alive_ms.is_none() {
+            self.beside_probe_ms = u64::try_from(now - self.probe_due_ms().unwrap_or(now)).unwrap_or(0);
             self.is_trial_alone = true;
             return;
         }

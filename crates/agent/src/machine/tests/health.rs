@@ -69,7 +69,8 @@ fn the_old_version_returns_while_a_slow_new_one_starts() {
     device.passes_probe().stops_surplus().pass(1_000).fails_probe();
     assert_eq!(device.starts(), "r1");
     assert_eq!(device.machine.probe_due_ms(), Some(started + 30_000));
-    assert_eq!(device.passes_probe().stops_surplus().passes_probe().runs(), "r2");
+    let timeout = device.passes_probe().stops_surplus().machine.probe_timeout(std::time::Duration::from_secs(30));
+    assert_eq!((timeout.as_secs(), device.passes_probe().runs()), (3, "r2"));
 }
 
 #[test]

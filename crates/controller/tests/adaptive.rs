@@ -91,7 +91,7 @@ fn the_few_live_devices_of_a_stale_fleet_are_found() {
         runner.expect("r1", "Completed all -");
     }
     let mut runner = with_fleet(built_in(), 3_000);
-    assert!(play(&mut runner, 0..50, 5, |_| &[Failed]).len() <= 10);
+    assert_eq!(play(&mut runner, 0..5, 8, |_| &[Failed]).len(), 1, "the live devices have a canary");
     runner.expect("r1", PAUSED);
 }
 

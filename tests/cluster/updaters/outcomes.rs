@@ -109,8 +109,26 @@ async fn a_version_means_the_release_of_the_own_cohort_however_it_is_spelled() {
         cluster.device(0).check(&request, TIMEOUT).await.unwrap();
         let is_known = || async {
             let known = cluster.run(&["device", "list", "--known", "--product=pump", "-o=json"]).await;
-            known.contains(&format!("\"runs\": \"{release}\"")).then_some(())
+            known.replace(' ', "").contains(&format!("\"runs\":\"{release}\"")).then_some(())
         };
         wait::until(&format!("a device runs {release}"), TIMEOUT, is_known).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn devices_without_a_fitting_file_take_no_slot() {
+    let cluster = Cluster::start(1).await;
+    let release = updaters::release("pump", "r2", "2.0.0", "").replace("size: 3,", "size: 3, platform: arm64,");
+    let device = |number| {
+        format!(
+            "{{kind: device, id: d{number}, product: pump, attributes: {{arch: {}}}}}\n---\n",
+            if number == 0 { "arm64" } else { "x64" }
+        )
+    };
+    let policy = "{kind: policy, release: r2, stages: [{name: one, exposure: {count: 1}}]}";
+    cluster.apply(&[updaters::product("pump"), release, (0..100).map(device).collect(), policy.to_owned()].concat()).await;
+    run(&cluster, "rollout publish r2 --yes").await;
+    let request = json!({"product": "pump", "device": "d0", "version": "1.0.0"});
+    let is_offered = || async { (cluster.device(0).check(&request, TIMEOUT).await.ok()?.body["eligible"] == true).then_some(()) };
+    wait::until("the one fitting device has the slot", TIMEOUT, is_offered).await;
 }

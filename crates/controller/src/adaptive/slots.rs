@@ -97,6 +97,8 @@ impl<'a> Slots<'a> {
     fn presence_known_at(&self) -> Option<Timestamp> {
         let rollout = self.view.rollout();
         let slots = rollout.admitted.len().saturating_add(usize::try_from(self.free()).ok()?).max(1);
+        // The roster may have had more slots before it was sized to the live devices.
+        let slots = if let Exposure::Proven(proven) = self.stage.exposure { slots.max(proven.first as usize) } else { slots };
         if rollout.dismissed.len() < slots || !self.prefers_present() {
             return None;
         }
@@ -114,6 +116,7 @@ impl<'a> Slots<'a> {
         let (admitted, known) = (&self.population.admitted, self.ledger.summary().roster_members);
         match self.stage.exposure {
             Exposure::Proven(proven) => {
+                let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(known);
                 earned((known / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into()), proven.factor, admitted)
             }
             Exposure::Percent { share, basis: Basis::Roster } => {
@@ -125,6 +128,14 @@ impl<'a> Slots<'a> {
             }
             Exposure::All | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => 0,
         }
+    }
+
+    /// The devices that have shown to be online, counted up to about `enough`, if most others are absent. They need a canary too.
+    fn live_devices(&self, enough: u64) -> Option<u64> {
+        let started = self.population.admitted.started();
+        let is_mostly_absent = self.prefers_present() && self.view.rollout().dismissed.len() as u64 > 2 * started;
+        let present = || self.ledger.present().take(usize::try_from(enough).unwrap_or(usize::MAX)).count() as u64;
+        is_mostly_absent.then(|| started + present()).filter(|live| *live > 0)
     }
 
     /// The free slots of one model. Only a `proven` exposure limits them.

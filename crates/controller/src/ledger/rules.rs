@@ -8,9 +8,10 @@ mod adaptive;
 use std::collections::BTreeSet;
 
 use tidegate_model::missing_files::required;
+use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Span, Stage,
-    Timestamp,
+    Artifact, Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Span,
+    Stage, Timestamp,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -59,6 +60,8 @@ pub(crate) struct Rules {
     /// Attribute values that are held from the release.
     isolated: Vec<(String, String)>,
     silence: Option<Silence>,
+    /// The files of the bundle, if any is for a platform. A device that none fits is no target.
+    files: Vec<Artifact>,
 }
 
 impl Rules {
@@ -70,7 +73,9 @@ impl Rules {
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
         let timing = Timing::of(catalog, view, health);
+        let files = catalog.bundles().get(&release.bundle).map(|bundle| &bundle.body.artifacts);
         Some(Self {
+            files: files.filter(|files| files.iter().any(|file| file.platform.is_some())).cloned().unwrap_or_default(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
             timing,
@@ -205,7 +210,8 @@ impl Rules {
     }
 
     fn is_member(&self, row: &DeviceRow<'_>) -> bool {
-        is_in_service(row) && self.stage.selector.matches(&row.known)
+        let has_file = || self.files.is_empty() || Platform::of_device(|name| row.known.attribute(name)).can_install(&self.files);
+        is_in_service(row) && self.stage.selector.matches(&row.known) && has_file()
     }
 
     fn inactive_at(&self, known: &Known<'_>) -> Option<Timestamp> {

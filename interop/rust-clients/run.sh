@@ -53,4 +53,5 @@ build() {
   echo "bundle-$1-$2"
 }
 install_update() { client packager "$public_url/v1/tauri/app" "$@"; }
+client sign /dev/null > /dev/null
 scenario app tauri

@@ -91,8 +91,8 @@ async fn a_hawkbit_device_continues_on_any_node_or_edge() {
 
     cluster.nodes[1].kill();
     let mut left = nodes[2].lock().await;
-    let quiet = left.get("/pump/controller/v1/d2", TIMEOUT).await.expect("a node without a majority answers").body;
-    assert!(quiet["config"].is_object() && quiet["_links"]["deploymentBase"].is_null(), "and offers nothing: {quiet}");
+    let poll = left.get("/pump/controller/v1/d2", TIMEOUT).await.expect("a node without a majority responds");
+    assert_eq!(poll.status, 429, "after an empty poll, SWUpdate would discard its outcome");
     assert_eq!(send_feedback(&mut left, &offered, "closed", "success").await, 429);
 }
 

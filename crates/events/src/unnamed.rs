@@ -24,12 +24,15 @@ impl UnnamedReleases {
         }
         let (device, guess) = ((event.product.clone(), event.device.clone()), event.release.clone());
         let attempt = self.attempts.get(&device).cloned().or_else(|| health.current_attempt(&event.product, &event.device));
-        let bundle = |release: &ReleaseId| catalog.releases().get(release).map(|stored| &stored.body.bundle);
+        let version = |release: &ReleaseId| {
+            let release = &catalog.releases().get(release)?.body;
+            release.version.as_ref().or(catalog.bundles().get(&release.bundle)?.body.version.as_ref())
+        };
         let release = match event.kind {
             // A download begins right after the offer.
             EventKind::Downloading => guess.or(attempt),
             // The version is certain, but several cohorts may have a release of it.
-            EventKind::Succeeded => attempt.filter(|attempt| bundle(attempt) == guess.as_ref().and_then(bundle)),
+            EventKind::Succeeded => attempt.filter(|attempt| version(attempt) == guess.as_ref().and_then(version)),
             _ => attempt.or(guess), // Everything else continues or ends an attempt.
         }?;
         self.attempts.insert(device, release.clone());

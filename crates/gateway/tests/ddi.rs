@@ -135,7 +135,7 @@ async fn a_stale_node_neither_serves_nor_cancels_an_action() {
     let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
     let fresh = fake.script.lock().unwrap().staleness.take();
-    assert_eq!((link(&gateway).await, get(&gateway, &path).await.status.as_u16()), (None, 429));
+    assert_eq!([get(&gateway, DEVICE).await.status, get(&gateway, &path).await.status], [429, 429]);
     fake.set(|script| script.staleness = fresh);
     assert_eq!(get(&gateway, &path).await.status, 200);
 }
@@ -229,7 +229,7 @@ async fn a_device_that_its_attributes_exclude_is_asked_for_them_at_every_poll() 
 }
 
 #[tokio::test]
-async fn a_device_that_is_up_to_date_or_waiting_is_not_asked_for_its_attributes() {
+async fn an_idle_device_is_asked_for_its_attributes_only_if_it_reports_a_version() {
     for (version, is_paused) in [("2.0.0", false), ("1.0.0", true)] {
         let fake = Fake::new();
         let gateway = with_all_protocols(&fake);
@@ -238,8 +238,10 @@ async fn a_device_that_is_up_to_date_or_waiting_is_not_asked_for_its_attributes(
         }
         let installed = json!({"version": version}).to_string();
         assert_eq!(send(&gateway, Method::PUT, &format!("{DEVICE}/installedBase"), installed).await.status, 200);
-        report_version(&gateway, version).await;
+        send(&gateway, Method::PUT, &format!("{DEVICE}/configData"), r#"{"data": {"serial": "7"}}"#).await;
         assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None, "{version}");
+        report_version(&gateway, version).await;
+        assert!(get(&gateway, DEVICE).await.json()["_links"].get("configData").is_some(), "it may have been reflashed");
     }
 }
 
@@ -260,8 +262,7 @@ async fn a_node_that_does_not_know_offers_nothing_and_forgets_nothing() {
     let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
     let kept = fake.script.lock().unwrap().registers.take();
-    let quiet = get(&gateway, DEVICE).await;
-    assert_eq!((quiet.status.as_u16(), quiet.json()), (200, json!({"config": {"polling": {"sleep": "00:05:00"}}})));
+    assert_eq!(get(&gateway, DEVICE).await.status, 429, "after an empty poll, SWUpdate would discard its outcome");
     assert_eq!(send_feedback(&gateway, &path, "closed", "success").await, 429, "clients say it again");
     fake.set(|script| script.registers = kept);
     assert_eq!(send_feedback(&gateway, &path, "closed", "success").await, 200);

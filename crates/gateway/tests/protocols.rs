@@ -47,6 +47,10 @@ async fn omaha_events_are_ingested_before_the_decision() {
     let reported: Vec<_> = recorded.iter().map(|event| (event.kind(), event.release.as_deref(), event.code.as_str())).collect();
     use tidegate_proto::device::v1::InstallEventKind::{Downloading, Failed};
     assert_eq!(reported, [(Downloading, Some("os-r1"), ""), (Failed, Some("os-r1"), "omaha-37")]);
+
+    fake.set(|script| script.events = Err(tidegate_gateway::EventLogError::Unavailable));
+    let refused = send(&with_all_protocols(&fake), Method::POST, "/v1/update", update_engine("os", failed)).await;
+    assert_eq!(refused.status, 503, "a failure that is not stored is not acknowledged");
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use tidegate_check::{Offer, Query, Verdict};
 use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
 use tidegate_dialects::{usable, version_of};
 use tidegate_model::{Catalog, Product, Protocol, VersionText};
-use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use super::{ProtocolHandler, ProtocolRequest, event_id};
 use crate::body::Body;
@@ -92,9 +92,14 @@ async fn ingest_and_decide(
         Vec::new()
     };
     if !events.is_empty() {
-        // Omaha cannot request a retry, but most clients report again at their next start.
-        if let Err(refusal) = handler.events.record(events, http.origin(handler).device_token()).await {
-            tracing::warn!(%refusal, "cannot ingest Omaha events");
+        let has_failure = events.iter().any(|event| event.kind() == InstallEventKind::Failed);
+        match handler.events.record(events, http.origin(handler).device_token()).await {
+            // A later check implies a success, but nothing repeats a failure that was acknowledged.
+            Err(refusal) if has_failure && !matches!(refusal, Refusal::InvalidRequest { .. } | Refusal::NotFound) => {
+                return Err(refusal);
+            }
+            Err(refusal) => tracing::warn!(%refusal, "cannot ingest Omaha events"),
+            Ok(_) => {}
         }
     }
     handler
@@ -133,7 +138,7 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
     let Some(product) = known else { return Vec::new() };
     let Ok(check) = app.to_check(product.id.as_str()) else { return Vec::new() };
     let offered = view.decide(&check, Query::Update).offer.and_then(|offer| offer.release());
-    let runs = running(view.catalog(), product, app.version());
+    let runs = running(view.catalog(), product, app.version(), check.attribute("cohort"));
     let event = |update: tidegate_dialects::omaha::UpdateEvent| {
         let release = if update.is_after_update { Some(runs.clone()?) } else { offered.map(str::to_owned) };
         Some(InstallEvent {
@@ -151,11 +156,19 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
     updates.into_iter().filter_map(event).collect()
 }
 
-/// The newest release of the product that has this version.
-fn running(catalog: &Catalog, product: &Product, version: &str) -> Option<String> {
+/// The newest release of the product that has this version, preferably in the cohort `track`, or else in the default one.
+fn running(catalog: &Catalog, product: &Product, version: &str, track: Option<&str>) -> Option<String> {
     // Omaha clients write versions with four parts.
     let version = VersionText::new(version).ok()?.normalized(product.version_scheme)?;
     let releases = catalog.releases().values().filter(|release| release.body.product == product.id && release.body.linked);
     let has_it = releases.filter(|release| version_of(catalog, release.body.id.as_str(), "") == Some(version.as_str()));
-    has_it.max_by_key(|release| release.created).map(|release| release.body.id.to_string())
+    has_it
+        .max_by_key(|release| {
+            (
+                Some(release.body.cohort.as_str()) == track,
+                Some(&release.body.cohort) == product.default_cohort.as_ref(),
+                release.created,
+            )
+        })
+        .map(|release| release.body.id.to_string())
 }

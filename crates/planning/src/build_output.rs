@@ -54,6 +54,13 @@ pub fn electron_channel<'n>(file_name: &str, document: &'n Node) -> Option<(&'n 
     Some((field(document, "version")?, files.iter().map(listed).collect::<Option<_>>()?))
 }
 
+/// The fields of a channel file that a release made from it does not serve.
+pub fn ignored_fields(document: &Node) -> Vec<&str> {
+    const SERVED: [&str; 6] = ["version", "files", "path", "sha512", "releaseDate", "minimumSystemVersion"];
+    let Data::Map(fields) = &document.data else { return Vec::new() };
+    fields.iter().map(|field| field.name.as_str()).filter(|name| !SERVED.contains(name)).collect()
+}
+
 /// The platform of a signed file in Tauri's `bundle` directory. `all` has the paths of all files there.
 ///
 /// # Errors

@@ -20,6 +20,17 @@ pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
     catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
 }
 
+/// The releases above `version` that are recalled but not withdrawn. Their devices stay on them.
+pub fn recalled_above<'c>(catalog: &'c Catalog, target: &Target, version: &VersionText) -> Vec<&'c Release> {
+    let parse = |text: &VersionText| Version::parse(target.scheme, text.as_str()).ok();
+    let mut releases = published(catalog, target);
+    releases.retain(|release| release.rollout.state != RolloutState::RolledBack && is_recalled(catalog, release));
+    releases.retain(|release| {
+        parse(version).zip(release.version.as_ref().and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
+    });
+    releases
+}
+
 /// The policy of a release, or the implicit one.
 pub fn policy(catalog: &Catalog, release: &ReleaseId) -> Policy {
     catalog.policies().get(release).map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone())

@@ -45,6 +45,9 @@ pub async fn import(client: &Client, output: Output, command: &Import) -> Outcom
         }
         Import::Nebraska { files, channel } => {
             let cohorts = channels::of_nebraska(channel, files.cohort.as_deref())?;
+            crate::output::note(
+                "Nebraska groups are not imported: machines whose group has no cohort get the default cohort's releases",
+            );
             let updater = Updater::Nebraska { channels: cohorts.iter().map(|(channel, _)| channel.clone()).collect() };
             (files, Options { cohorts, ..Options::new(updater) })
         }

@@ -132,6 +132,7 @@ async fn create_new(client: &Client, output: Output, request: &Request<'_>, rele
     if arguments.new_product && !target.is_new {
         return Err(Failure::Refused(format!("ALREADY_EXISTS: product {} already exists; omit --new-product", target.product)));
     }
+    artifacts::warn_about_leftovers(&request.catalog, &request.version, &request.contents.artifacts);
     let options = order::Options {
         is_publishing: arguments.publish,
         supersede: arguments.supersede,

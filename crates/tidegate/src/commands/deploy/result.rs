@@ -50,14 +50,22 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
         .take(NAMES_MAX)
         .for_each(|line| note(format!("warning: {line}")));
     let count = |codes: &[&str]| reasons.iter().filter(|reason| codes.contains(&reason.as_str())).count() as u64;
-    // The counts of the rollout are those of all devices, so they compare only with a complete list.
-    let progress = progress.clone().filter(|_| !matches.is_partial).unwrap_or_default();
-    let reported: u64 = progress.stages.iter().filter_map(|stage| stage.counts).map(|counts| counts.failed).sum();
-    // A device that has rolled back is listed with the release until its next check.
-    let known = (running.len() + absent.len()) as u64;
-    let failed = count(&["HOLD_BACKOFF"]).max(reported.min(known));
+    let progress = progress.clone().unwrap_or_default();
+    let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
+    let reported: u64 = stages().map(|counts| counts.failed).sum();
+    let (running, failed) = if matches.is_partial {
+        // The listed targets may all be absent ones.
+        let succeeded: u64 = stages().map(|counts| counts.succeeded).sum();
+        note(format!("of all devices, {succeeded} have succeeded and {reported} have failed"));
+        (succeeded.max(running.len() as u64), reported.max(count(&["HOLD_BACKOFF"])))
+    } else {
+        // A device that has rolled back is listed with the release until its next check.
+        let known = (running.len() + absent.len()) as u64;
+        let failed = count(&["HOLD_BACKOFF"]).max(reported.min(known));
+        ((running.len() as u64).min(known - failed), failed)
+    };
     let targets = Targets {
-        running: (running.len() as u64).min(known - failed),
+        running,
         failed,
         blocked: count(&["HOLD_FREEZE", "HOLD_SAFEGUARD"]),
         crashes: progress.crashes,
@@ -96,6 +104,9 @@ fn describe(device: &KnownDevice, reason: &str) -> String {
     match (reason, device.seen_at_ms) {
         ("HOLD_BACKOFF", _) => format!("failed: {key} (runs {runs})"),
         _ if reason.starts_with("HOLD_") || reason.contains("OVERRIDE") => format!("held back: {key} (runs {runs}, {reason})"),
+        _ if reason.starts_with("INCOMPATIBLE_") || reason == "DOWNGRADE_BLOCKED" => {
+            format!("not eligible: {key} (runs {runs}, {reason})")
+        }
         (_, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
         (_, None) => format!("absent: {key} (never seen)"),
     }

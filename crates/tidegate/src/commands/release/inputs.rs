@@ -43,9 +43,6 @@ pub fn find(values: &[PathBuf], version: &str) -> Outcome<Vec<Input>> {
             inputs.extend(of_directory(&path, platform, version)?);
             continue;
         }
-        // A single file is for all devices, whatever its name.
-        let implied = || build_output::platform_of_name(&name_of(&path)).with_parameters(&[]).filter(|_| values.len() > 1);
-        let platform = platform.map(str::to_owned).or_else(implied);
         let signature = match signature {
             Some(signature) => Some(read_signature(Path::new(signature))?),
             // It may be another kind of signature, for another purpose.
@@ -54,6 +51,13 @@ pub fn find(values: &[PathBuf], version: &str) -> Outcome<Vec<Input>> {
             }),
         };
         let (signature, protocol) = signature.unzip();
+        // A single file is for all devices, whatever its name, unless it is an installer that was signed for Tauri.
+        let implied = || {
+            build_output::platform_of_name(&name_of(&path))
+                .with_parameters(&[])
+                .filter(|_| values.len() > 1 || protocol == Some(Protocol::Tauri))
+        };
+        let platform = platform.map(str::to_owned).or_else(implied);
         let is_image = path.extension().is_some_and(|extension| extension == "swu" || extension == "raucb");
         let protocol = is_image.then_some(Protocol::Ddi).or(protocol);
         inputs.push(Input { name: name_of(&path), path, platform, signature, protocol, ..Input::default() });
@@ -114,6 +118,13 @@ fn of_electron(channel: &Path, version: &str) -> Outcome<Vec<Input>> {
     if own != version.trim().trim_start_matches('v') {
         note(format!("warning: skipped {}: it is for version {own}", channel.display()));
         return Ok(Vec::new());
+    }
+    let ignored: Vec<_> = documents.iter().flatten().flat_map(build_output::ignored_fields).collect();
+    if !ignored.is_empty() {
+        note(format!(
+            "warning: {name}: not carried over: {}; set stages with --stages, and notes in the release's manifest",
+            ignored.join(", ")
+        ));
     }
     let (siblings, mut inputs) = (files::entries(channel.parent().unwrap_or(channel))?, Vec::new());
     for Listed { name, platform, sha512 } in files {

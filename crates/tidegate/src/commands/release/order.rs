@@ -25,6 +25,11 @@ pub struct Options {
 
 /// The release before which `version` is inserted; `None` if it becomes the latest.
 pub fn successor(catalog: &Catalog, target: &Target, version: &VersionText, options: Options) -> Outcome<Option<ReleaseId>> {
+    for Release { id, .. } in graph::recalled_above(catalog, target, version) {
+        note(format!(
+            "warning: devices that run the recalled {id} do not go down to {version}; to revert them: tidegate rollout undo {id} --revert"
+        ));
+    }
     let superseded = graph::constrained_latest(catalog, target, time::now()).filter(|_| options.supersede);
     let Some(Release { id, .. }) = graph::higher(catalog, target, version, superseded) else { return Ok(None) };
     if options.insert {

@@ -79,14 +79,17 @@ pub struct Verdict<'s> {
 /// Decides one check at `now`.
 pub fn decide<'s>(guard: &'s (impl SnapshotGuard + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
     let snapshot = guard.snapshot();
-    let mut trace = Trace::default();
+    let mut lines = Vec::new();
     let decision = if explain {
-        tidegate_eligibility::decide_traced(snapshot, request, now, &mut trace)
+        let mut trace = Trace::default();
+        let decision = tidegate_eligibility::decide_traced(snapshot, request, now, &mut trace);
+        lines = trace.lines(snapshot, request);
+        decision
     } else {
         // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
-    conclude(guard, request, decision, trace.lines(snapshot, request), now)
+    conclude(guard, request, decision, lines, now)
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
@@ -107,6 +110,7 @@ pub fn decide_query<'s>(
 }
 
 /// Applies the stop list, and then reads the snapshot's age.
+#[inline]
 fn conclude<'s>(
     guard: &(impl SnapshotGuard + ?Sized),
     request: &Request<'_>,
@@ -191,7 +195,7 @@ impl<'s> Decided<'s> {
             expires_at: decision.is_offer().then(|| self.now.plus(decision.retry_after)),
             nonce,
             hypothetical: self.max_staleness.is_none(),
-            trace: trace.to_vec(),
+            trace: if trace.is_empty() { Vec::new() } else { trace.to_vec() },
         })
     }
 }

@@ -10,8 +10,9 @@ use tidegate_model::{Artifact, PAYLOADS};
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// The files of the decision's bundle that fit the device, the best first.
+#[inline]
 pub(crate) fn fitting<'s>(decision: &Decision<'s>, snapshot: &Snapshot, request: &Request<'_>) -> Cow<'s, [Artifact]> {
-    let all = decision.target.map_or(&[][..], |target| &target.bundle.artifacts);
+    let all = decision.target.as_ref().map_or(&[][..], |target| &target.bundle.artifacts);
     if all.iter().any(|artifact| artifact.platform.is_some()) { platform_of(snapshot, request).select(all) } else { all.into() }
 }
 

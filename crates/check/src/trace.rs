@@ -13,7 +13,6 @@ pub(crate) struct Trace<'s> {
 
 impl Trace<'_> {
     /// The lines, in which a release without a file for the device names the platforms.
-    #[inline]
     pub(crate) fn lines(&self, snapshot: &Snapshot, request: &Request<'_>) -> Vec<TraceLine> {
         let detailed = |line: TraceLine| {
             let release = line.release.as_deref().filter(|_| line.code == Reason::IncompatibleHardware.as_str());

@@ -22,7 +22,7 @@ mod verdict;
 use std::cell::OnceCell;
 
 use tidegate_model::platform::Platform;
-use tidegate_model::{Product, Timestamp};
+use tidegate_model::{DeviceKey, Product, ProductId, Timestamp};
 
 use crate::compiled::{ProductView, ReleaseView};
 use crate::decide::candidate_search::Search;
@@ -49,7 +49,8 @@ pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp)
 /// The platform that decisions assume for a device: what the request names, completed from the device's record.
 #[must_use]
 pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Platform<'a> {
-    let record = || Some(&snapshot.view(request.product)?.0.devices.get(request.device?)?.body);
+    let key = || ProductId::new(request.product).ok().zip(DeviceKey::new(request.device?).ok());
+    let record = || Some(&snapshot.catalog().devices().get(&key()?)?.body);
     Facts { request, device: record(), key: None, cohort: None }.platform()
 }
 

@@ -31,8 +31,11 @@ impl<'a> Facts<'a> {
         DottedVersion::read(reported.or_else(recorded)?)
     }
 
+    /// No attribute of a platform is authoritative. Out of line, because most bundles name no platform.
+    #[inline(never)]
     pub(crate) fn platform(&self) -> Platform<'a> {
-        Platform::of_device(|name| self.find(name))
+        let reported = |name: &str| self.request.attributes.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);
+        Platform::of_device(|name| reported(name).or_else(|| self.device?.attributes.get(name)))
     }
 
     /// The operating system's version.

@@ -2,6 +2,8 @@
 //!
 //! An invalid artifact or device is skipped with a warning. Nothing that a device would install is guessed.
 
+#![expect(clippy::result_large_err, reason = "returned once per input, and then moved into a list")]
+
 mod digest;
 mod electron;
 mod files;

@@ -1,5 +1,7 @@
 //! Outcomes count for the release that a device has installed, whatever is offered by then.
 
+#![allow(clippy::unwrap_used, reason = "tests")]
+
 use hyper::Method;
 use serde_json::json;
 use tidegate_harness::cluster::Cluster;

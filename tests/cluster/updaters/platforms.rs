@@ -1,5 +1,7 @@
 //! Releases with several files, from the command line to the download.
 
+#![allow(clippy::unwrap_used, reason = "tests")]
+
 use serde_json::json;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::{fleet, http};

@@ -248,7 +248,7 @@ mod tests {
 
     #[test]
     fn a_poll_keeps_its_bytes_and_so_its_etag() {
-        let installed = Some(DdiAction { id: 7, ..DdiAction::default() });
+        let installed = Some(DdiAction { id: 7, bundle: "b1".to_owned(), ..DdiAction::default() });
         let body = poll(&DdiDevice { installed, ..DdiDevice::default() }, Links { base: "http://\"h", is_old_edge: false }, 300);
         let links =
             json!({"configData": {"href": "http://\"h/configData"}, "installedBase": {"href": "http://\"h/installedBase/7"}});

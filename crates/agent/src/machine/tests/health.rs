@@ -67,7 +67,8 @@ fn the_old_version_returns_while_a_slow_new_one_starts() {
     let mut device = trying(Mode::Service { is_beside: true });
     let started = device.now;
     device.passes_probe().stops_surplus().pass(1_000).fails_probe();
-    assert_eq!(device.starts(), "r1");
+    assert_eq!(wanted(&device), ["r1", "r2"]);
+    device.machine.starting(&sha("r1"), device.now);
     assert_eq!(device.machine.probe_due_ms(), Some(started + 30_000));
     let timeout = device.passes_probe().stops_surplus().machine.probe_timeout(std::time::Duration::from_secs(30));
     assert_eq!((timeout.as_secs(), device.passes_probe().runs()), (3, "r2"));

@@ -141,7 +141,7 @@ fn new_product(target: &Target) -> Product {
 fn new_cohorts(catalog: &Catalog, target: &Target, releases: &[Planned]) -> Vec<Document> {
     let used: BTreeSet<_> =
         releases.iter().map(|planned| &planned.release.cohort).chain(target.is_new.then_some(&target.cohort)).collect();
-    let missing = used.into_iter().cloned().filter(|id| !catalog.cohorts().contains_key(&(target.product.clone(), id.clone())));
+    let missing = used.into_iter().filter(|&id| !catalog.cohorts().contains_key(&(target.product.clone(), id.clone()))).cloned();
     missing.map(|id| Document { spec: Spec::Cohort(Cohort::new(id, target.product.clone())), expected_version: None }).collect()
 }
 

@@ -50,7 +50,8 @@ for number in itertools.count():
     name, errors = f"{kind}-{number}", []
     for attempt in range(attempts):
         node = nodes[(number + attempt) % len(nodes)]
-        time.sleep(interval if attempt < 2 else 1)
+        # The first retry is immediate. After a delay, the next node may be the one that restarts.
+        time.sleep({0: interval, 1: 0}.get(attempt, 1))
         try:
             request(node, name)
             break

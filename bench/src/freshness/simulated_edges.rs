@@ -78,6 +78,7 @@ impl SimulatedEdges {
         let followers = (0..count).map(|_| {
             let (applied, freshness) = (Applied::default(), Freshness::new(Arc::clone(&platform.clock), BOUND));
             let following = Following {
+                name: String::new(),
                 upstreams: Upstreams {
                     network: Arc::new(CountedNetwork(Arc::clone(&counters))),
                     addresses: addresses.clone(),

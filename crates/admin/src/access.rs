@@ -9,6 +9,7 @@ use std::sync::Arc;
 use tidegate_events::Events;
 use tidegate_model::{Command, Role};
 use tidegate_payloads::Payloads;
+use tidegate_replica::peer::Router;
 use tidegate_replica::{Replica, RequestError, Result};
 use tidegate_webhooks::Dispatcher;
 
@@ -16,10 +17,12 @@ use crate::backup_state::Backups;
 use crate::caller::Caller;
 use crate::membership::Membership;
 use crate::repairs::Repairs;
+use crate::scans::Scans;
+use crate::session;
 
 /// The operations of one node.
 pub struct Admin {
-    backends: Backends,
+    backends: Arc<Backends>,
 }
 
 /// What operations work on.
@@ -38,6 +41,8 @@ pub struct Backends {
     pub backups: Arc<Backups>,
     /// The uploads that are repairing a bundle.
     pub repairs: Repairs,
+    /// Running and cached fleet scans.
+    pub scans: Scans,
     /// For the node's status.
     pub certificates: CertificateExpiries,
 }
@@ -75,15 +80,28 @@ pub enum Action<'a> {
 }
 
 impl Admin {
-    /// The operations on these services.
+    /// The operations on these services. It also serves the status requests of `peers`.
     #[must_use]
-    pub fn new(backends: Backends) -> Self {
+    pub fn new(backends: Backends, peers: &Router) -> Self {
+        let backends = Arc::new(backends);
+        peers.add(&backends, |node: Arc<Backends>, request| async move { node.handle_peer(request) });
         Self { backends }
     }
 
     /// Identifies the sender of an `authorization` header.
     pub fn authenticate(&self, authorization: Option<&[u8]>) -> Result<Caller> {
         Caller::identify(&self.backends.replica.snapshots.peek().state, authorization)
+    }
+
+    /// Exchanges a token for a session, which every node accepts until it expires or the token is revoked.
+    pub fn begin_session(&self, token: &str) -> Result<String> {
+        let replica = &self.backends.replica;
+        session::seal(&replica.snapshots.peek().state, token, replica.now(), &*replica.platform.random)
+    }
+
+    /// Identifies the holder of a session.
+    pub fn resume_session(&self, session: &str) -> Result<Caller> {
+        session::open(&self.backends.replica.snapshots.peek().state, session, self.backends.replica.now())
     }
 
     /// Authorizes something that an adapter serves itself, such as gRPC reflection.

@@ -26,7 +26,7 @@ impl Admin {
             let (mut rows, mut scanned) = (Vec::new(), 0);
             // A page scans a bounded number of records, however few match.
             while rows.len() < limit && scanned < AUDIT_SCAN_MAX {
-                let slice = journal.audit(below, PAGE_OBJECTS_MAX)?;
+                let slice = journal.audit(below, if principal.is_some() { PAGE_OBJECTS_MAX } else { limit })?;
                 if slice.is_empty() {
                     return Ok((rows, String::new()));
                 }

@@ -47,6 +47,12 @@ impl Caller {
     pub fn principal(&self) -> &Principal {
         &self.principal
     }
+
+    /// The caller's role.
+    #[must_use]
+    pub fn role(&self) -> Role {
+        self.role
+    }
 }
 
 fn bearer(header: &[u8]) -> Option<&[u8]> {

@@ -3,10 +3,9 @@
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
-use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, RpcError, RpcRejection, Target};
+use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, RpcError, RpcRejection, Target};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
-use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
 use tidegate_proto::peer::v1::{self as wire, change};
@@ -72,60 +71,6 @@ impl Admin {
         let to = request.to.unwrap_or(0);
         let leader = node.membership.change(caller, change::Kind::Transfer(to)).await?;
         Ok(admin::TransferLeaderResponse { leader })
-    }
-
-    /// This node's view of the cluster. It needs no quorum.
-    pub async fn get_status(&self, caller: &Caller, _: admin::GetStatusRequest) -> Result<admin::GetStatusResponse> {
-        let node = self.authorize(caller, Action::ReadCluster)?;
-        let status = node.replica.consensus.status();
-        // An unhealthy node responds too: this is how operators find the cause.
-        let published = node.replica.snapshots.load();
-        let expiries = (node.certificates)();
-        let disk = access::disk_space(&node.payloads.config.data_dir).ok();
-        let role = match status.role {
-            Role::Leader => admin::NodeRole::Leader,
-            Role::Follower => admin::NodeRole::Follower,
-            Role::Candidate => admin::NodeRole::Candidate,
-            Role::Learner => admin::NodeRole::Learner,
-            Role::Stopped => admin::NodeRole::Stopped,
-        };
-        Ok(admin::GetStatusResponse {
-            node: status.node,
-            store_uuid: format!("{:032x}", status.store_uuid),
-            cluster_id: format!("{:032x}", status.cluster_id),
-            epoch: status.epoch,
-            term: status.term,
-            leader: status.leader,
-            role: role.into(),
-            last_index: status.last_index,
-            committed_index: status.committed_index,
-            applied_index: status.applied_index,
-            snapshot_index: status.snapshot_index,
-            purged_index: status.purged_index,
-            members: status.members.iter().map(member_status_out).collect(),
-            is_disk_low: status.is_disk_low,
-            clock_ahead_ms: status.clock_alarm.map(|alarm| alarm.ahead_ms),
-            config_version: published.state.config_version(),
-            digest: published.snapshot.digest().to_string(),
-            staleness_ms: node.replica.staleness().map(ceil_ms),
-            ready: node.replica.is_ready(),
-            build: env!("CARGO_PKG_VERSION").to_owned(),
-            has_diverged: node.replica.snapshots.has_diverged(),
-            poison: node.replica.snapshots.poison_reason().unwrap_or_default().to_owned(),
-            unready: node.replica.not_ready_reason().unwrap_or_default(),
-            certificates: expiries
-                .into_iter()
-                .map(|(listener, expires_at_ms)| admin::CertificateExpiry { listener: listener.to_owned(), expires_at_ms })
-                .collect(),
-            backup_sent_at_ms: node.backups.last_sent_ms(),
-            disk_free_bytes: disk.map(|disk| disk.free),
-            disk_bytes: disk.map(|disk| disk.total),
-            fleet_state_unavailable: node.events.unavailable_reason().unwrap_or_default(),
-            discarded_reports: node.events.recent_discards(),
-            principal: caller.principal().to_string(),
-            supported_version: node.replica.config.command_versions.supported(),
-            cluster_version: published.state.settings().cluster_version,
-        })
     }
 
     /// This node's webhook receivers, with their delivery status.
@@ -299,7 +244,7 @@ fn member_out(member: &Member, kind: admin::MemberKind) -> admin::Member {
     }
 }
 
-fn member_status_out(status: &MemberStatus) -> admin::Member {
+pub(crate) fn member_status_out(status: &MemberStatus) -> admin::Member {
     let kind = match status.kind {
         MemberKind::Voter => admin::MemberKind::Voter,
         MemberKind::Learner => admin::MemberKind::Learner,

@@ -7,6 +7,7 @@ use tidegate_controller::{
 };
 use tidegate_model::{CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1::CheckRequest;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
 use tidegate_replica::{Published, RequestError, Result};
 
@@ -161,6 +162,12 @@ fn device_out(device: KnownDevice) -> admin::KnownDevice {
         attributes: device.attributes.into_iter().collect(),
         tags: device.tags.into_iter().collect(),
     }
+}
+
+/// The check that a device would send, according to what it last reported.
+pub(crate) fn last_check(product: &ProductId, mut device: KnownDevice) -> CheckRequest {
+    device.cohort = device.reported_cohort.take();
+    tidegate_planning::comparison::last_check(product.as_str(), device_out(device))
 }
 
 fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {

@@ -1,7 +1,8 @@
 //! Every read and write of an operator, as methods of [`Admin`].
 //!
 //! Each method takes a [`Caller`] and reaches the node's services only through one authorization function (`access`). Requests and
-//! responses are the plain structs of `tidegate.admin.v1`. This crate knows no transport: gRPC and HTTP are adapters in `tidegate-api`.
+//! responses are the plain structs of `tidegate.admin.v1`. This crate knows no transport: gRPC and HTTP are adapters in `tidegate-api`,
+//! and web pages in `tidegate-console`.
 
 mod access;
 mod apply;
@@ -22,18 +23,27 @@ mod kinds;
 mod known_devices;
 pub mod limits;
 mod membership;
+mod nodes;
 mod objects;
 mod pages;
 mod payloads;
+mod preview;
+mod queries;
 mod reboots;
 mod repairs;
 mod rollout;
+mod scans;
+mod session;
 mod stream;
+mod view;
 mod watch;
 
 pub use access::{Action, Admin, Backends, CertificateExpiries};
 pub use backup_state::Backups;
 pub use caller::Caller;
 pub use membership::Membership;
+pub use preview::Confirmation;
 pub use repairs::Repairs;
+pub use scans::{Demand, Scanned, Scans};
 pub use stream::ResponseStream;
+pub use view::View;

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tidegate_model::Span;
+
 /// Timeout of a membership change.
 pub const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
 /// Objects in one page. Larger page sizes are clamped.
@@ -40,3 +42,21 @@ pub const FORGET_ATTEMPTS_MAX: usize = 4;
 pub const FLEET_DIGESTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay between digest requests to a lagging node.
 pub const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Lifetime of a session. Then its user signs in again.
+pub const SESSION_LIFETIME: Span = Span::from_secs(12 * 3_600);
+/// How long a page waits for other nodes before it shows what this one knows.
+pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
+/// Scans that a node runs or caches. The one that was read least recently is dropped.
+pub const SCANS_MAX: usize = 256;
+/// A scan whose result nobody reads for this long stops, and is dropped.
+pub const SCAN_IDLE_MAX: Duration = Duration::from_secs(45);
+/// A request waits for a new scan of up to this many rows, for at most [`VIEW_TIMEOUT`].
+pub const SCAN_SMALL_ROWS: u64 = 20_000;
+/// How long a request waits for a larger scan. Then it gets a partial or an earlier result.
+pub const SCAN_WAIT: Duration = Duration::from_millis(40);
+/// A large scan is repeated for a user once its result is this many times older than it took.
+pub const SCAN_REUSE_FACTOR: u32 = 5;
+/// All scans for automatic refreshes together take at most one part in this many of one core.
+pub const SCAN_REFRESH_FACTOR: u32 = 50;
+/// Characters of the reason for a confirmed action. A longer one is refused, because the audit log would cut it.
+pub const REASON_CHARS_MAX: usize = 240;

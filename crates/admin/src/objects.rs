@@ -28,7 +28,7 @@ impl Admin {
             return self.execute(caller, request_id, command).await;
         }
         let (node, write) = self.prepare(caller, request_id, command)?;
-        node.replica.dry_run(write).await
+        Ok(node.replica.dry_run(write).await?.outcome)
     }
 
     /// Reads all objects, linearizably.
@@ -57,7 +57,7 @@ impl Admin {
         Ok((own.cloned().unwrap_or_default(), outcome))
     }
 
-    fn prepare(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
+    pub(crate) fn prepare(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
         let node = self.authorize(caller, Action::Execute(&command))?;
         let request_id = if request_id.is_empty() {
             node.replica.generate_request_id()

@@ -1,5 +1,11 @@
 //! Uploads, and the state of hosted files.
 
+use bytes::Bytes;
+use futures_util::TryStreamExt as _;
+use futures_util::stream::BoxStream;
+use tidegate_machine::settings::PROTOCOLS;
+use tidegate_model::{Artifact, PAYLOADS, Protocol};
+use tidegate_planning::ExtraDigests;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
 
@@ -43,6 +49,27 @@ impl Admin {
             node.replica.audit_result(started, result.as_ref().err()).await;
         }
         result
+    }
+
+    /// Stores a whole file from a stream, and describes it with the digests of all protocols.
+    pub async fn upload_file(&self, caller: &Caller, name: String, mut parts: BoxStream<'_, Result<Bytes>>) -> Result<Artifact> {
+        let node = self.authorize(caller, Action::UploadFiles)?;
+        let mut upload = node.payloads.begin_streamed_upload().await?;
+        let is_supported =
+            node.replica.cluster_version() >= PROTOCOLS || node.replica.snapshots.peek().state.config_version() == 0;
+        let mut digests = ExtraDigests::new(&Protocol::ALL.into_iter().filter(|_| is_supported).collect());
+        while let Some(part) = parts.try_next().await? {
+            let copy = part.clone();
+            let hashing = node.replica.blocking("upload digests", move || {
+                digests.update(&copy);
+                digests
+            });
+            (digests, ()) = tokio::try_join!(hashing, upload.append(part))?;
+        }
+        let list = upload.finish().await?;
+        let (size, sha256, digests) = (list.size(), list.file().to_string(), digests.finish());
+        let url = Some(format!("{PAYLOADS}{sha256}"));
+        Ok(Artifact { name, size, sha256, base_sha256: None, url, digests, signature: None, platform: None })
     }
 
     /// Returns the nodes that have a file.

@@ -1,7 +1,8 @@
 //! Lifecycle transitions and the status of a rollout.
 
 use tidegate_machine::lifecycle;
-use tidegate_model::{Command, Object, ObjectRef, Policy, Ppm, ReleaseId, RolloutState, Span, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ObjectRef, Ppm, ReleaseId, Span, Timestamp, Transition, Verb};
+use tidegate_planning::RolloutView;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{Published, RequestError, Result, codec};
@@ -46,16 +47,19 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let release = id("release", &request.release, ReleaseId::new)?;
         let published = node.replica.read(request.consistency).await?;
-        // The decision time can trail the leader's clock slightly. A stage that has just opened must not look scheduled.
-        let now = node.replica.decision_time();
-        let now = published.state.log_time().clamp(now, now.plus(Span::from_secs(1)));
-        let mut status = status(&published, &release, now)?;
+        let mut status = status(&published, &release, node.display_time(&published))?;
         status.progress = node.events.progress(&release).await;
         Ok(status)
     }
 }
 
 impl Backends {
+    /// The decision time can trail the leader's clock slightly. A stage that has just opened must not look scheduled.
+    pub(crate) fn display_time(&self, published: &Published) -> Timestamp {
+        let now = self.replica.decision_time();
+        published.state.log_time().clamp(now, now.plus(Span::from_secs(1)))
+    }
+
     /// Warns that a pause also stops the release's promoted copies.
     fn copies_paused(&self, release: &ReleaseId) -> Option<types::Warning> {
         let copies = tidegate_eligibility::copies(self.replica.snapshots.load().state.catalog(), release);
@@ -89,20 +93,17 @@ fn status(published: &Published, release: &ReleaseId, now: Timestamp) -> Result<
         return Err(RequestError::not_found(&reference));
     };
     let own_policy = catalog.policies().get(release).cloned();
-    let policy = own_policy.as_ref().map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone());
-    let body = &stored.body;
-    let index = usize::try_from(body.rollout.stage_index).unwrap_or(usize::MAX);
-    let stage = policy.stages.get(index);
-    let exposure = stage.map(|stage| &stage.exposure);
-    let is_running = body.rollout.state == RolloutState::Active;
+    let (body, view) = (&stored.body, RolloutView::of(catalog, &stored.body, now));
+    let policy = view.policy();
+    let stage = policy.stages.get(view.stage_index());
     Ok(admin::GetRolloutStatusResponse {
         release: Some(types::Object::from(&Object::Release(stored.clone()))),
         policy: own_policy.map(|policy| types::Object::from(&Object::Policy(policy))),
         sub_status: tidegate_machine::sub_status(body, now).map_or("", |status| status.as_str()).to_owned(),
         stage: stage.map_or_else(String::new, |stage| stage.name.clone()),
         stage_count: u32::try_from(policy.stages.len()).unwrap_or(u32::MAX),
-        share_ppm: exposure.filter(|_| is_running).and_then(|exposure| body.share(exposure, now)).map(Ppm::get),
-        next_change_at_ms: exposure.and_then(|exposure| body.next_step_at(exposure, now)).map(Timestamp::as_millis),
+        share_ppm: view.share.map(Ppm::get),
+        next_change_at_ms: view.next_change_at.map(Timestamp::as_millis),
         is_latest: body.linked && body.next.is_none(),
         config_version: published.state.config_version(),
         as_of_ms: now.as_millis(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop, with_full_quota};
+use tidegate_distribution::{Batch, FollowError, Followers, Origin, Scope, StampedCatalog, Stop, with_full_quota};
 use tidegate_eligibility::Stamp;
 use tidegate_events::Events;
 use tidegate_gateway::{DeviceToken, Gateway};
@@ -121,6 +121,10 @@ impl Origin for EdgeOrigin {
 
     fn slot(&self) -> Result<OwnedSemaphorePermit, FollowError> {
         self.replica.watcher_slot().map_err(refused)
+    }
+
+    fn followers(&self) -> Option<&Followers> {
+        Some(&self.replica.followers)
     }
 
     fn spawner(&self) -> &dyn Spawner {

@@ -87,7 +87,7 @@ fn unary_operations() -> Vec<(String, Route)> {
         ApplyService: apply, batch, get_object, list_objects, delete_object, get_history;
         AuditService: list_audit;
         BundleService: put_bundle, get_bundle, list_bundles, delete_bundle, put_attestation, list_attestations;
-        ClusterService: init, join, add_learner, promote, remove, transfer_leader, get_status, get_settings, update_settings,
+        ClusterService: init, join, add_learner, promote, remove, transfer_leader, drain, get_status, get_settings, update_settings,
             put_token, revoke_token, list_tokens, list_webhooks, verify;
         CohortService: put_cohort, get_cohort, list_cohorts, delete_cohort;
         DeploymentService: request_deploy_payload_to_targets, report_running_version;

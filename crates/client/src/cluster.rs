@@ -86,6 +86,11 @@ impl Client {
         self.call(Kind::Once, &message, rpc!(ClusterServiceClient::transfer_leader)).await.map(|response| response.leader)
     }
 
+    /// Takes a node out of load balancing, or with `undo` puts it back.
+    pub async fn cluster_drain(&self, node: u64, undo: bool) -> Result<(), Error> {
+        self.call(Kind::Once, &admin::DrainRequest { node, undo }, rpc!(ClusterServiceClient::drain)).await.map(drop)
+    }
+
     /// Compares the digests of all nodes. A mismatch is reported in the response, not as an error.
     pub async fn cluster_verify(&self) -> Result<admin::VerifyResponse, Error> {
         let message = admin::VerifyRequest {};

@@ -135,18 +135,26 @@ impl Controller {
         scan_rows_max: u64,
     ) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
-        // A paused rollout keeps its ledger, so that resuming it needs no scan.
-        let is_under_way = |state| matches!(state, RolloutState::Active | RolloutState::Paused);
         let under_way = catalog.releases().values().filter(|stored| is_under_way(stored.body.rollout.state));
-        let has_roster = |view: &RolloutView<'_>| view.stage().is_some_and(|stage| stage.exposure.needs_roster());
-        let rollouts =
-            under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
+        let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(has_counters);
         let stale = self.ledgers.update(catalog, health, rollouts, self.outage, now, scan_rows_max);
         // An upgrade enables steps that were not due before.
         let is_upgraded = std::mem::replace(&mut self.cluster_version, state.settings().cluster_version) != self.cluster_version;
         self.idle.retain(if is_upgraded { &Stale::All } else { &stale }, now);
         (DeviceReports { catalog, health, ledgers: &self.ledgers, now }, &mut self.idle)
     }
+}
+
+/// Whether the controller keeps counters for a rollout, so that its progress needs no scan.
+#[must_use]
+pub fn has_counters(view: &RolloutView<'_>) -> bool {
+    let has_roster = view.stage().is_some_and(|stage| stage.exposure.needs_roster());
+    is_under_way(view.rollout().state) && (has_roster || needs_counts(view))
+}
+
+/// A paused rollout keeps its ledger, so that resuming it needs no scan.
+fn is_under_way(state: RolloutState) -> bool {
+    matches!(state, RolloutState::Active | RolloutState::Paused)
 }
 
 /// Whether the command stops a release because its gate failed.

@@ -80,6 +80,21 @@ pub fn count_outcomes(
     Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })
 }
 
+/// Like [`count_outcomes`], but always from counters, which notice silence later. The groups are not named.
+pub(crate) fn estimate_outcomes(
+    catalog: &Catalog,
+    health: &Health,
+    release: &ReleaseId,
+    now: Timestamp,
+) -> Option<Vec<OutcomeCounts>> {
+    let view = RolloutView::of(catalog, catalog.releases().get(release)?);
+    let product = &catalog.products().get(&view.release().product)?.body;
+    let mut table =
+        Table { catalog, health, product, release, timing: Timing::of(catalog, &view, health), now, counts: BTreeMap::new() };
+    table.add_counters();
+    Some(table.counts.into_values().collect())
+}
+
 /// The counts of one query, by stage, value and previous release.
 struct Table<'a> {
     catalog: &'a Catalog,

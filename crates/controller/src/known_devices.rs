@@ -18,6 +18,8 @@ pub struct KnownDevice {
     pub is_registered: bool,
     /// The cohort that it is in.
     pub cohort: Option<CohortId>,
+    /// The cohort that it asked for.
+    pub reported_cohort: Option<CohortId>,
     /// The installed release, if reported.
     pub runs: Option<ReleaseId>,
     /// When it was seen last.
@@ -41,12 +43,12 @@ pub struct DeviceFilter {
 
 impl DeviceFilter {
     /// What an unregistered device must have reported. Its cohort may also come from a rule.
-    fn terms(&self) -> impl Iterator<Item = Term> {
+    pub(crate) fn terms(&self) -> impl Iterator<Item = Term> {
         let attributes = self.attributes.iter().filter(|(name, _)| *name != "cohort");
         attributes.map(|(name, value)| Term::attribute(name, value)).chain(self.tags.iter().map(|tag| Term::tag(tag)))
     }
 
-    fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>) -> bool {
+    pub(crate) fn admits(&self, known: &Known<'_>, cohort: Option<&CohortId>) -> bool {
         let has = |(name, value): (&String, &String)| match name.as_str() {
             "cohort" => cohort.is_some_and(|cohort| cohort.as_str() == value),
             name => known.attribute(name) == Some(value),
@@ -129,7 +131,7 @@ pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attri
     value.unwrap_or_default()
 }
 
-fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
+pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
     let recorded = known.record.iter().flat_map(|record| record.attributes.iter().map(|(name, _)| name));
     let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes().map(|(name, _)| name));
     let names: BTreeSet<&str> = recorded.chain(reported).collect();
@@ -138,6 +140,7 @@ fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice 
         key: known.key.clone(),
         is_registered: known.record.is_some(),
         cohort: cohort.cloned(),
+        reported_cohort: known.seen.and_then(|seen| CohortId::new(seen.facts.attribute("cohort")?).ok()),
         runs: known.seen.and_then(|seen| seen.runs.clone()),
         seen_at: known.seen.map(|seen| seen.at),
         attributes: names.into_iter().filter(|name| *name != "cohort").filter_map(attribute).collect(),

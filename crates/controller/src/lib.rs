@@ -42,11 +42,12 @@ mod reported_release;
 mod retention;
 mod rollout_view;
 mod roster;
+pub mod scans;
 mod sequential;
 mod silence;
 mod stale;
 
-pub use controller::{Controller, Lookup, is_gate_failure};
+pub use controller::{Controller, Lookup, has_counters, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use event::{Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};

@@ -136,3 +136,11 @@ pub const INDEX_COMMON_DEVICES: u32 = 4_096;
 pub const INDEX_NAMES_MAX: usize = 64;
 /// Values of one attribute that are counted. Others are always indexed.
 pub const INDEX_VALUES_MAX: usize = 1_024;
+/// Rows that one step of a query reads.
+pub const QUERY_STEP_ROWS: usize = 4_096;
+/// Devices that a search lists. It counts the others.
+pub const SEARCH_HITS_MAX: usize = 1_000;
+/// Points of a timeline. Beyond that, neighbours are merged.
+pub const TIMELINE_POINTS_MAX: usize = 128;
+/// Models that a timeline counts separately. The others are counted as one without a name.
+pub const TIMELINE_MODELS_MAX: usize = 1_024;

@@ -61,6 +61,8 @@ pub enum Event<'a> {
 
 /// A follower of one catalog.
 pub struct Following<S> {
+    /// The name under which upstreams list it.
+    pub name: String,
     /// The upstreams to follow.
     pub upstreams: Upstreams,
     /// Clock and randomness.
@@ -189,7 +191,8 @@ impl<S: Sink> Following<S> {
         let mut client = self.upstreams.connect(number).await?;
         let opened = self.platform.clock.boot();
         let (requests, receiver) = mpsc::channel(PROBES_MAX + 1);
-        let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(self.replica.open())) };
+        let open = edge::FollowOpen { name: self.name.clone(), ..self.replica.open() };
+        let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(open)) };
         requests.try_send(open).expect("an empty channel has capacity");
         let responses = client.follow(self.upstreams.authorized(ReceiverStream::new(receiver))).await?;
         Ok(Session { requests, responses: responses.into_inner(), opened, probes: BTreeMap::new(), received_at: Instant::now() })

@@ -6,6 +6,7 @@
 pub mod batch;
 pub mod follow;
 mod follow_error;
+mod followers;
 pub mod full_snapshot;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
@@ -28,6 +29,7 @@ mod upstream_backoff;
 pub use batch::{Batch, RecentBatches};
 pub use follow::{Event, Following, Sink};
 pub use follow_error::FollowError;
+pub use followers::Followers;
 pub use full_snapshot::FullSnapshot;
 pub use origin::{Origin, StampedCatalog};
 pub use replica::{Replica, VerifiedCatalog};

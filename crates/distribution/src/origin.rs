@@ -16,6 +16,7 @@ use tonic::Status;
 
 use crate::batch::Batch;
 use crate::follow_error::FollowError;
+use crate::followers::Followers;
 use crate::roots::Roots;
 use crate::scope::Scope;
 use crate::stops::Stop;
@@ -98,6 +99,11 @@ pub trait Origin: Send + Sync + 'static {
     /// # Errors
     /// [`FollowError::Busy`] if all are taken.
     fn slot(&self) -> Result<OwnedSemaphorePermit, FollowError>;
+
+    /// Where followers are listed, if anywhere.
+    fn followers(&self) -> Option<&Followers> {
+        None
+    }
 
     /// Starts tasks.
     fn spawner(&self) -> &dyn Spawner;

@@ -218,7 +218,7 @@ impl Replica {
             stamp: Some(encode_stamp(verified.cluster_id, verified.stamp)),
             roots: Some(self.scope.roots(&verified.roots)),
         });
-        edge::FollowOpen { products: self.scope.names(), have }
+        edge::FollowOpen { products: self.scope.names(), have, name: String::new() }
     }
 
     /// Applies one message.

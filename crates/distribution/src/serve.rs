@@ -18,6 +18,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::batch::Batch;
 use crate::follow_error::FollowError;
+use crate::followers::Registration;
 use crate::full_snapshot::{self, FullSnapshot, encode_stamp};
 use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
 use crate::origin::{Origin, StampedCatalog};
@@ -100,8 +101,17 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let task = async move {
             let _slot = slot;
             let upstream_stops = origin.stops();
-            let mut follower =
-                Follower { origin: Arc::clone(&origin), scope, sender, sent: 0, epoch: 0, stops_sent: 0, upstream_stops };
+            let registration = origin.followers().map(|followers| followers.register(&open.name));
+            let mut follower = Follower {
+                origin: Arc::clone(&origin),
+                scope,
+                sender,
+                sent: 0,
+                epoch: 0,
+                stops_sent: 0,
+                upstream_stops,
+                registration,
+            };
             if let Err(refused) = follower.run(open.have, requests).await {
                 follower.sender.end(origin.status(refused));
             }
@@ -118,6 +128,7 @@ fn first_must_open() -> FollowError {
 /// One follower of the catalog.
 struct Follower<O> {
     origin: Arc<O>,
+    registration: Option<Arc<Registration>>,
     scope: Scope,
     sender: StatusSender<edge::FollowResponse>,
     epoch: u64,
@@ -297,6 +308,7 @@ impl<O: Origin> Follower<O> {
             decision_time_ms: self.origin.decision_time_ms(),
             roots: is_current.then(|| self.scope.roots(&current.roots)),
         };
+        self.registration.iter().for_each(|registration| registration.record_probe(self.sent));
         self.send(Message::ProbeAnswer(response)).await
     }
 }

@@ -259,6 +259,7 @@ fn follow_upstreams(upstreams: Upstreams, cluster_id: Option<u128>, products: &[
     let scope = Scope::of(products.iter().map(|id| ProductId::new(id).unwrap()).collect::<BTreeSet<_>>());
     let (verified, (sender, notes)) = (Arc::default(), watch::channel(Vec::new()));
     let following = Following {
+        name: String::new(),
         upstreams,
         platform,
         replica: Replica::new(scope, cluster_id),

@@ -132,6 +132,7 @@ impl Edge {
         let written = *versions.borrow();
         let authorization = shared.authorization.clone();
         let following = Following {
+            name: shared.config.name.clone(),
             upstreams: Upstreams { network: upstream, addresses: shared.config.upstreams.clone(), authorization },
             platform: shared.platform.clone(),
             replica,

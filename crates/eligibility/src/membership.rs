@@ -22,7 +22,9 @@ impl<'c> Membership<'c> {
     /// Of a product of this catalog.
     #[must_use]
     pub fn of(catalog: &'c Catalog, product: &'c Product) -> Self {
-        let of_product = catalog.cohorts().values().filter(|stored| stored.body.product == product.id);
+        let first = (product.id.clone(), CohortId::new("0").expect("the smallest id"));
+        let of_product =
+            catalog.cohorts().range(first..).map(|(_, stored)| stored).take_while(|stored| stored.body.product == product.id);
         let mut rules = Vec::new();
         let mut cohorts = Vec::new();
         for stored in of_product {

@@ -165,6 +165,11 @@ impl EventArchive {
         *self.newest.borrow()
     }
 
+    /// The position before the oldest event on this node.
+    pub fn before_oldest(&self) -> u64 {
+        self.store.first_retained(self.base + 1).map_or(self.base, |oldest| oldest - 1)
+    }
+
     /// Watches [`newest`](Self::newest).
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.newest.subscribe()

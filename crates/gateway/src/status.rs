@@ -13,6 +13,9 @@ pub struct Status {
     pub members: Vec<Member>,
     /// Active alarms, one line each.
     pub alarms: Vec<String>,
+    /// The address of the web console.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console_url: Option<String>,
 }
 
 /// One member of the cluster.

@@ -7,12 +7,14 @@ use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
 use tidegate_model::{Catalog, CatalogChange, Command, Entry, Object, Principal, RequestId, Seed, Timestamp};
+use tidegate_proto::admin::v1::KnownDevice;
+use tidegate_proto::device::v1 as device;
 
 /// The offered release (for an override, the bundle), if any, and the reason code.
 pub type Decision = (Option<String>, &'static str);
 
 /// Counts of one comparison.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FleetComparison {
     /// Number of devices compared.
     pub devices: u64,
@@ -44,6 +46,25 @@ impl FleetComparison {
     /// Number of devices whose offer changes.
     pub fn changed(&self) -> u64 {
         self.moves.iter().filter(|((before, after), _)| before.0 != after.0).map(|(_, count)| count).sum()
+    }
+}
+
+/// The check that a device would send, according to what it last reported.
+pub fn last_check(product: &str, device: KnownDevice) -> device::CheckRequest {
+    device::CheckRequest {
+        product: product.to_owned(),
+        device: Some(device.key),
+        // hawkBit devices report their version as an attribute.
+        version: device.attributes.get("version").filter(|_| device.runs.is_empty()).cloned(),
+        release: Some(device.runs).filter(|runs| !runs.is_empty()),
+        // An unregistered device may have chosen its cohort.
+        attributes: device
+            .attributes
+            .into_iter()
+            .chain((!device.cohort.is_empty()).then(|| ("cohort".to_owned(), device.cohort)))
+            .collect(),
+        tags: device.tags,
+        ..device::CheckRequest::default()
     }
 }
 

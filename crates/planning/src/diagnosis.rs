@@ -10,7 +10,7 @@ mod reboots;
 mod storage;
 
 pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
-pub use cluster::{NodeProbe, of_cluster};
+pub use cluster::{NodeProbe, of_cluster, of_members};
 pub use discards::{discards_summary, of_discards};
 pub use freeze::of_freeze;
 pub use held::of_held;

@@ -91,8 +91,16 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
     None
 }
 
+/// The release that the devices of a withdrawn `release` go back to by default. It is never a recalled one.
+pub fn revert_to(catalog: &Catalog, release: &Release) -> Option<ReleaseId> {
+    let releases = catalog.releases().values().map(|stored| &stored.body).filter(|other| other.product == release.product);
+    let releases: Vec<Release> =
+        releases.map(|other| Release { disabled: other.disabled || is_recalled(catalog, other), ..other.clone() }).collect();
+    revert_target(&releases, &release.id).cloned()
+}
+
 /// The nearest predecessor of `release` that is neither withdrawn nor disabled. Among equally near ones, the last published wins.
-pub fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) -> Option<&'r ReleaseId> {
+fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) -> Option<&'r ReleaseId> {
     let mut seen = BTreeSet::from([release]);
     let mut frontier = vec![release];
     while !frontier.is_empty() {

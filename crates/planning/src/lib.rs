@@ -6,11 +6,14 @@
 pub mod build_output;
 pub mod comparison;
 pub mod diagnosis;
+pub mod diff;
+mod digests;
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]
 mod git_tests;
 pub mod graph;
+pub mod headline;
 mod inventory;
 pub mod machines;
 mod plural;
@@ -25,6 +28,7 @@ pub mod verdict;
 mod view;
 pub mod wait;
 
+pub use digests::ExtraDigests;
 pub use inventory::Inventory;
 pub use plural::plural;
 pub use size::Size;

@@ -67,6 +67,11 @@ impl Reach {
         Some(reach)
     }
 
+    /// The summary without the device count.
+    pub fn audience(&self) -> &str {
+        self.summary.strip_suffix(&format!("; {}", self.count())).unwrap_or(&self.summary)
+    }
+
     fn count(&self) -> String {
         match (self.known, self.admitted) {
             (None, _) => "device count unknown".to_owned(),

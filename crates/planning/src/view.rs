@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use tidegate_model::{Policy, Ppm, Release, Timestamp};
+use tidegate_model::{Catalog, Policy, Ppm, Release, RolloutState, Timestamp};
 
 /// A rollout at one point in time.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +21,21 @@ pub struct RolloutView<'a> {
     pub as_of: Timestamp,
 }
 
-impl RolloutView<'_> {
+impl<'a> RolloutView<'a> {
+    /// A release of this catalog at `now`, without a device count.
+    pub fn of(catalog: &'a Catalog, release: &'a Release, now: Timestamp) -> Self {
+        let policy = catalog.policies().get(&release.id).map(|stored| &stored.body);
+        let view = Self { release, policy, share: None, known_devices: None, next_change_at: None, as_of: now };
+        let policy = view.policy();
+        let exposure = policy.stages.get(view.stage_index()).map(|stage| &stage.exposure);
+        let is_active = release.rollout.state == RolloutState::Active;
+        Self {
+            share: exposure.filter(|_| is_active).and_then(|exposure| release.share(exposure, now)),
+            next_change_at: exposure.and_then(|exposure| release.next_step_at(exposure, now)),
+            ..view
+        }
+    }
+
     /// The release's policy, or the implicit one that admits all devices.
     pub fn policy(&self) -> Cow<'_, Policy> {
         self.policy.map_or_else(|| Cow::Owned(Policy::implicit(self.release.id.clone())), Cow::Borrowed)

@@ -48,14 +48,11 @@ impl Listeners {
         admin: SocketAddr,
         status: Option<SocketAddr>,
     ) -> Result<Self, SetupError> {
-        let (for_devices, for_admin, for_status) = (networks.of("device"), networks.of("admin"), networks.of("status"));
+        let (for_devices, for_admin) = (networks.of("device"), networks.of("admin"));
         Ok(Self {
             device: bind("device", device, for_devices.listen_with_workers(device, CONNECTIONS_BEFORE_WORKERS)).await?,
             admin: bind("admin", admin, for_admin.listen_with_workers(admin, 0)).await?,
-            status: match status {
-                Some(status) => Some(bind("status", status, for_status.listen(status)).await?),
-                None => None,
-            },
+            status: networks.bind_optional("status", status).await?,
         })
     }
 }
@@ -92,6 +89,15 @@ impl Networks {
     pub fn of(&self, listener: &str) -> Arc<dyn Network> {
         let tls = self.tls.iter().find(|(name, _)| *name == listener);
         tls.map_or_else(|| Arc::clone(&self.plain), |(_, network)| Arc::clone(network) as Arc<dyn Network>)
+    }
+
+    /// Binds a listener if it has an address.
+    ///
+    /// # Errors
+    /// The address cannot be bound.
+    pub async fn bind_optional(&self, listener: &'static str, address: Option<SocketAddr>) -> Result<Option<Bound>, SetupError> {
+        let Some(address) = address else { return Ok(None) };
+        bind(listener, address, self.of(listener).listen(address)).await.map(Some)
     }
 
     /// The certificate expiry of each TLS listener, in Unix milliseconds.

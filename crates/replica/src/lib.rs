@@ -38,4 +38,4 @@ pub use read::is_linearizable;
 pub use replica::{Precondition, Replica, ReplicaConfig};
 pub use replicated_state::{ApplyObserver, ReplicatedState};
 pub use tasks::TaskGroup;
-pub use write::Write;
+pub use write::{DryRun, Write};

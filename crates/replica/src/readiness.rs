@@ -31,7 +31,10 @@ impl Replica {
         }
         let (recovering, age) = (self.consensus.recovering(), self.staleness());
         let is_ready = recovering.is_none() && age.is_some_and(|age| age <= self.config.max_staleness);
-        (!is_ready).then(|| reason(&self.consensus.status(), recovering, age))
+        if !is_ready {
+            return Some(reason(&self.consensus.status(), recovering, age));
+        }
+        self.is_drained().then(|| format!("drained until `tidegate cluster drain {} --undo` or a restart", self.config.node))
     }
 
     /// The `NOT_READY` error, with the reason.

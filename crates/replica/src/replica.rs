@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tidegate_consensus::Handle;
+use tidegate_distribution::Followers;
 use tidegate_model::{Command, RequestId, Timestamp};
 use tidegate_platform::Platform;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
@@ -57,6 +58,8 @@ pub struct Replica {
     pub changes: ChangeFeed,
     /// Clock, randomness, files, sockets and tasks.
     pub platform: Platform,
+    /// The edges that follow this node.
+    pub followers: Followers,
     /// Weak, because its implementation holds the replica.
     pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
     /// Held while a new cluster gets its initial version.
@@ -64,6 +67,7 @@ pub struct Replica {
     watchers: Arc<Semaphore>,
     /// Set once all services run, cleared when draining.
     is_open: AtomicBool,
+    is_drained: AtomicBool,
     /// When pending writes give up during shutdown.
     drain_deadline: watch::Sender<Option<Instant>>,
 }
@@ -90,6 +94,8 @@ impl Replica {
             precondition: OnceLock::new(),
             initial_version_lock: Mutex::new(()),
             watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
+            followers: Followers::default(),
+            is_drained: AtomicBool::new(false),
             is_open: AtomicBool::new(false),
             drain_deadline: watch::Sender::new(None),
         })
@@ -133,6 +139,17 @@ impl Replica {
     /// Opens the node for traffic, or closes it.
     pub fn set_open(&self, is_open: bool) {
         self.is_open.store(is_open, Ordering::Release);
+    }
+
+    /// Whether an operator has taken the node out of load balancing. It still serves the requests that reach it.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        self.is_drained.load(Ordering::Acquire)
+    }
+
+    /// Drains the node, or ends that.
+    pub fn set_drained(&self, is_drained: bool) {
+        self.is_drained.store(is_drained, Ordering::Release);
     }
 
     /// Makes writes that are still pending at `deadline` fail with an unknown outcome.

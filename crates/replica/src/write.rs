@@ -3,14 +3,15 @@
 //! The result is definite or explicitly unknown. A write is retried here only if it was certainly not executed. A draining node
 //! fails pending writes as unknown, and the client retries them elsewhere with the same request id.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
 use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
+use tidegate_eligibility::Snapshot;
 use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{Command, Entry, Principal, RequestId, Seed};
+use tidegate_model::{Catalog, CatalogChange, Command, Entry, Principal, RequestId, Seed, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
@@ -32,6 +33,21 @@ pub struct Write {
     pub request_id: RequestId,
     /// The command.
     pub command: Command,
+}
+
+/// What a write would do.
+#[derive(Clone)]
+pub struct DryRun {
+    /// Its result.
+    pub outcome: types::Outcome,
+    /// The snapshot that it was tried on.
+    pub before: Snapshot,
+    /// The catalog that it would leave.
+    pub after: Catalog,
+    /// Its log time.
+    pub at: Timestamp,
+    /// The difference.
+    pub changes: Arc<[CatalogChange]>,
 }
 
 impl Write {
@@ -64,7 +80,7 @@ impl Replica {
     }
 
     /// Returns what [`write`](Self::write) would return now, without changing anything.
-    pub async fn dry_run(&self, write: Write) -> Result<types::Outcome> {
+    pub async fn dry_run(&self, write: Write) -> Result<DryRun> {
         check_windows(&write.command)?;
         self.read_linearizable().await?;
         let mut published = self.published_with_requests().await?;
@@ -78,12 +94,12 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
         }
-        let mut state = published.state;
+        let (mut state, before) = (published.state, published.snapshot);
         let index = state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut state, index, &entry);
         let mut outcome = outcome(codec::result_out(&applied.result))?;
         outcome.config_version = config_version;
-        Ok(outcome)
+        Ok(DryRun { outcome, before, after: state.catalog().clone(), at: state.log_time(), changes: applied.changes })
     }
 
     /// The write with its caller as the author of its approvals and attestations.

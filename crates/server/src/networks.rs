@@ -10,13 +10,18 @@ use crate::config::{Config, Fragment, Problem, Tls, TlsFiles};
 
 /// The settings of the listeners that have TLS.
 pub(crate) fn tls_listeners(tls: &Tls) -> Vec<ListenerTls> {
-    let all = [("device", &tls.device), ("admin", &tls.admin), ("peer", &tls.peer), ("status", &tls.status)];
+    let all =
+        [("device", &tls.device), ("admin", &tls.admin), ("peer", &tls.peer), ("status", &tls.status), ("console", &tls.console)];
     all.into_iter().filter_map(|(name, files)| Some(listener_tls(name, files.as_ref()?))).collect()
 }
 
 fn listener_tls(name: &'static str, files: &TlsFiles) -> ListenerTls {
     let is_peer = name == "peer";
-    let protocols = if is_peer { vec!["h2".to_owned()] } else { vec!["h2".to_owned(), "http/1.1".to_owned()] };
+    let protocols = match name {
+        "peer" => vec!["h2".to_owned()],
+        "console" => vec!["http/1.1".to_owned()],
+        _ => vec!["h2".to_owned(), "http/1.1".to_owned()],
+    };
     let identity = KeyPair { certificate: files.cert.clone(), key: files.key.clone() };
     // The peer certificate is also used for outgoing connections.
     let connect = files.ca.clone().filter(|_| is_peer).map(|authority| ConnectTls {

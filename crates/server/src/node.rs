@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use tidegate_api::{Api, ApiMetrics, EdgeOrigin};
+use tidegate_console::Console;
 use tidegate_gateway::{CupKeys, Gateway, gateway::GatewayOptions};
 use tidegate_platform::{Platform, Spawner, VfsFile};
-use tidegate_process::{Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates};
+use tidegate_process::{Bound, Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates};
 use tidegate_store::Journal;
 use tidegate_store::journal::JournalBounds;
 use tidegate_webhooks::Webhooks;
@@ -39,6 +40,7 @@ pub struct Node {
     drain: Duration,
     device_addr: SocketAddr,
     admin_addr: SocketAddr,
+    console_addr: Option<SocketAddr>,
     networks: Arc<Networks>,
     shell: Supervisor,
     threads: Arc<TrackingSpawner>,
@@ -72,6 +74,8 @@ impl Node {
         let at = &config.listen;
         let listeners = Listeners::bind(&networks, at.device, at.admin, at.status).await?;
         let (device_addr, admin_addr) = (listeners.device.address, listeners.admin.address);
+        let console = networks.bind_optional("console", at.console).await?;
+        let console_addr = console.as_ref().map(|console| console.address);
         let status_addr = listeners.status.as_ref().map(|status| status.address);
 
         let advertised = |set: &Option<String>, bound: SocketAddr| set.clone().unwrap_or_else(|| bound.to_string());
@@ -89,8 +93,10 @@ impl Node {
             certificates: Box::new(move || tls.expiries()),
         };
         let (services, drain) = (Services::start(&config, wiring, &raft_threads).await?, config.limits.drain);
-        let node = Self { services, raft_threads, drain, device_addr, admin_addr, networks, shell, threads, _lock: lock };
+        let node =
+            Self { services, raft_threads, drain, device_addr, admin_addr, console_addr, networks, shell, threads, _lock: lock };
         node.serve(&config, listeners, cup_keys);
+        console.into_iter().for_each(|console| node.serve_console(&config, console));
         let (consensus, membership) = (node.services.replica.consensus.clone(), Arc::clone(&node.services.membership));
         node.services.tasks.spawn("bootstrap", bootstrap::run(config, consensus, membership));
         tracing::info!(
@@ -99,6 +105,7 @@ impl Node {
             admin = %admin_addr,
             peer = %node.services.peer_addr(),
             status = status_addr.map(tracing::field::display),
+            console = console_addr.map(tracing::field::display),
             "node started"
         );
         Ok(node)
@@ -122,7 +129,8 @@ impl Node {
             public_url: config.public_url.clone(),
             has_tls: config.tls.device.is_some(),
         };
-        let source = self.services.source();
+        let mut source = self.services.source();
+        source.console_url = self.console_addr.map(|address| console_options(config, address).link());
         let gateway =
             Gateway::new(source, &replica.platform, gateway_metrics, Arc::new(registry), bounds).with_cup_keys(cup_keys);
         let relays = gateway.for_relays();
@@ -146,8 +154,20 @@ impl Node {
                 metrics.refresh(replica, &events, &payloads, &backups);
             }
             replica.consensus.set_unready(replica.not_ready_reason());
-            replica.is_ready()
+            replica.is_ready() && !replica.is_drained()
         });
+    }
+
+    fn serve_console(&self, config: &Config, bound: Bound) {
+        let (admin, platform) = (Arc::clone(&self.services.admin), self.services.replica.platform.clone());
+        let console = Console { admin, platform, options: console_options(config, bound.address) };
+        self.shell.serve("console", console.serve(bound.listener, self.shell.stopping()));
+    }
+
+    /// The address of the console listener, if there is one.
+    #[must_use]
+    pub fn console_addr(&self) -> Option<SocketAddr> {
+        self.console_addr
     }
 
     /// The node's services.
@@ -230,6 +250,18 @@ impl Node {
             Ok(leader) => tracing::info!(leader, "leadership transferred"),
             Err(error) => tracing::warn!(%error, "cannot transfer leadership"),
         }
+    }
+}
+
+fn console_options(config: &Config, address: SocketAddr) -> tidegate_console::Options {
+    tidegate_console::Options {
+        cluster: config.cluster_name.clone(),
+        node: config.node,
+        address,
+        host: config.advertise.admin.as_ref().and_then(|address| Some(address.rsplit_once(':')?.0.to_owned())),
+        url: config.console_url.clone(),
+        has_tls: config.tls.console.is_some(),
+        is_anonymous: config.is_console_anonymous,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership, Repairs};
+use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership, Repairs, Scans};
 use tidegate_consensus::{Service, Settings};
 use tidegate_events::{Events, EventsBuilder, EventsConfig, Records};
 use tidegate_payloads::{Payloads, PayloadsConfig};
@@ -95,16 +95,20 @@ impl Services {
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
         let membership = Membership::start(Arc::clone(&replica), Arc::clone(&events), config.peer_addr(), &config_peers);
         let backups = Arc::new(Backups::default());
-        let admin = Arc::new(Admin::new(Backends {
-            replica: Arc::clone(&replica),
-            events: Arc::clone(&events),
-            payloads: Arc::clone(&payloads),
-            webhooks: Arc::clone(&webhooks),
-            membership: Arc::clone(&membership),
-            backups: Arc::clone(&backups),
-            repairs: Repairs::default(),
-            certificates,
-        }));
+        let admin = Arc::new(Admin::new(
+            Backends {
+                replica: Arc::clone(&replica),
+                events: Arc::clone(&events),
+                payloads: Arc::clone(&payloads),
+                webhooks: Arc::clone(&webhooks),
+                membership: Arc::clone(&membership),
+                backups: Arc::clone(&backups),
+                repairs: Repairs::default(),
+                scans: Scans::new(Arc::clone(&replica), Arc::clone(&events)),
+                certificates,
+            },
+            &config_peers,
+        ));
         if !is_fleet_large {
             let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
         }

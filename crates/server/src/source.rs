@@ -26,12 +26,14 @@ pub struct Source {
     events: Arc<Events>,
     pieces: Arc<PieceCache>,
     node: String,
+    /// The address of the web console, if it is public.
+    pub(crate) console_url: Option<String>,
 }
 
 impl Source {
     pub(crate) fn new(replica: Arc<Replica>, events: Arc<Events>, pieces: Arc<PieceCache>) -> Self {
         let node = replica.config.node.to_string();
-        Self { replica, events, pieces, node }
+        Self { replica, events, pieces, node, console_url: None }
     }
 }
 
@@ -138,7 +140,7 @@ impl SnapshotSource for Source {
     }
 
     fn is_ready(&self) -> bool {
-        self.replica.is_open()
+        self.replica.is_open() && !self.replica.is_drained()
     }
 
     fn unready_reason(&self) -> Option<String> {
@@ -178,7 +180,13 @@ impl SnapshotSource for Source {
             away_since: away_since(member.presence),
             why: member.reason.clone(),
         });
-        Status { term: Some(status.term), leader: status.leader.map(|id| id.to_string()), members: members.collect(), alarms }
+        Status {
+            term: Some(status.term),
+            leader: status.leader.map(|id| id.to_string()),
+            members: members.collect(),
+            alarms,
+            console_url: self.console_url.clone(),
+        }
     }
 }
 

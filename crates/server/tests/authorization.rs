@@ -20,7 +20,7 @@ const TOKENS: [(&str, Role); 4] =
 const STATUS: &str = "/tidegate.admin.v1.ClusterService/GetStatus";
 
 const ADMIN: &str =
-    "Init Join AddLearner Promote Remove TransferLeader UpdateSettings PutToken RevokeToken ListTokens AdoptBucket";
+    "Init Join AddLearner Promote Remove TransferLeader Drain UpdateSettings PutToken RevokeToken ListTokens AdoptBucket";
 const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttestation PutCohort DeleteCohort UploadNewPayloads
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod authorization;
+mod console;
 mod drain;
 mod edges;
 mod encrypted;

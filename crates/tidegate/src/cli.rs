@@ -45,6 +45,8 @@ pub struct Cli {
 pub enum Command {
     /// Run a local development cluster with sample data
     Dev(Dev),
+    /// Simulate 1,000 devices of the products demo-thermostat and demo-gateway, with a good rollout and a bad one
+    Demo(Demo),
     /// Run a cluster node
     Serve(Serve),
     /// Run an edge: a read-only replica that serves devices from outside the cluster
@@ -147,6 +149,13 @@ pub struct Dev {
     /// Offset added to every port, for running a second cluster
     #[arg(long, default_value_t = 0, value_name = "N", value_parser = clap::value_parser!(u16).range(0..=50_000))]
     pub port_offset: u16,
+}
+
+#[derive(Debug, Args)]
+pub struct Demo {
+    /// How long the devices run
+    #[arg(long = "for", default_value = "1h", value_name = "TIME")]
+    pub duration: String,
 }
 
 #[derive(Debug, Args)]
@@ -411,6 +420,14 @@ pub enum Cluster {
         /// ID of the new leader; defaults to the most up-to-date follower
         #[arg(long)]
         to: Option<u64>,
+    },
+    /// Take a node out of load balancing before maintenance: it fails /readyz and gives up leadership until it restarts
+    Drain {
+        /// Node ID
+        node: u64,
+        /// Put the node back into service
+        #[arg(long)]
+        undo: bool,
     },
     /// Show or change cluster-wide settings
     Settings {

@@ -6,11 +6,10 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use md5::Md5;
-use sha1::Sha1;
-use sha2::{Digest as _, Sha256, Sha512};
+use sha2::{Digest as _, Sha256};
 use tidegate_client::PIECE_BYTES;
 use tidegate_model::{Artifact, Digests, PAYLOADS, Protocol};
+use tidegate_planning::ExtraDigests;
 
 use crate::progress;
 
@@ -38,10 +37,7 @@ impl LocalFile {
         anyhow::ensure!(!metadata.is_dir(), "{name} is a directory, not a file");
         let (mut hash, mut size, mut chunk) = (Sha256::new(), 0_u64, Vec::with_capacity(CHUNK_BYTES));
         let (mut pieces, mut piece) = (Vec::new(), Sha256::new());
-        let mut md5 = protocols.contains(&Protocol::Ddi).then(Md5::new);
-        let is_sha1_wanted = protocols.contains(&Protocol::Omaha) || protocols.contains(&Protocol::Ddi);
-        let mut sha1 = is_sha1_wanted.then(Sha1::new);
-        let mut sha512 = protocols.contains(&Protocol::Electron).then(Sha512::new);
+        let mut extra = ExtraDigests::new(protocols);
         let mut progress = progress::reporter(format!("reading {name}"));
         loop {
             chunk.clear();
@@ -51,9 +47,7 @@ impl LocalFile {
             }
             hash.update(&chunk);
             piece.update(&chunk);
-            md5.iter_mut().for_each(|hash| hash.update(&chunk));
-            sha1.iter_mut().for_each(|hash| hash.update(&chunk));
-            sha512.iter_mut().for_each(|hash| hash.update(&chunk));
+            extra.update(&chunk);
             size += chunk.len() as u64;
             if size.is_multiple_of(PIECE_BYTES.into()) {
                 pieces.push(piece.finalize_reset().into());
@@ -64,12 +58,7 @@ impl LocalFile {
         if !size.is_multiple_of(PIECE_BYTES.into()) {
             pieces.push(piece.finalize().into());
         }
-        let digests = Digests {
-            md5: md5.map(|hash| hex::encode(hash.finalize())),
-            sha1: sha1.map(|hash| hex::encode(hash.finalize())),
-            sha512: sha512.map(|hash| hex::encode(hash.finalize())),
-        };
-        Ok(Self { path: path.to_owned(), size, sha256: hash.finalize().into(), digests, pieces })
+        Ok(Self { path: path.to_owned(), size, sha256: hash.finalize().into(), digests: extra.finish(), pieces })
     }
 
     /// The file name, without the directory.

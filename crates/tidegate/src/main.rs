@@ -11,7 +11,6 @@ mod complete;
 mod confirm;
 mod connect;
 mod dev;
-mod diff;
 mod drawing;
 mod event_format;
 mod exit;
@@ -27,6 +26,7 @@ mod output;
 mod progress;
 mod prune;
 mod settings;
+mod simulated_fleet;
 mod stages;
 mod time;
 
@@ -70,6 +70,7 @@ async fn run(cli: &Cli) -> Outcome {
     let client = || connect::client(&cli.global);
     match &cli.command {
         Command::Dev(arguments) => dev::dev(arguments).await,
+        Command::Demo(arguments) => commands::demo::demo(&cli.global, &client()?, arguments).await,
         Command::Serve(arguments) => commands::serve::serve(arguments).await,
         Command::Edge(arguments) => commands::edge::edge(&cli.global, arguments).await,
         Command::Agent(arguments) => commands::agent::agent(&cli.global, arguments).await,

@@ -6,7 +6,7 @@ use super::{Health, VersionChange};
 
 impl Health {
     /// How many seen devices run each release; `None` for those that have not reported one.
-    pub(crate) fn current_versions<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = (Option<&'a ReleaseId>, u64)> {
+    pub fn current_versions<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = (Option<&'a ReleaseId>, u64)> {
         self.versions.current(product)
     }
 

@@ -374,6 +374,7 @@ impl SnapshotSource for Fake {
 
     fn status(&self) -> Status {
         Status {
+            console_url: None,
             term: Some(3),
             leader: Some("1".to_owned()),
             members: vec![Member {

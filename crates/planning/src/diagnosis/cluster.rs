@@ -27,12 +27,18 @@ pub struct NodeProbe {
 
 /// Runs all cluster checks. `tokens` is the number of API tokens, if the caller may list them.
 pub fn of_cluster(nodes: &[NodeProbe], tokens: Option<usize>, now: Timestamp) -> Vec<Finding> {
+    let mut findings = of_members(nodes, now);
+    findings.splice(2..2, nodes.iter().flat_map(listeners));
+    findings.extend(tokens.map(|count| tokens_of(count, nodes)));
+    findings
+}
+
+/// The checks that need only the status of the nodes, however it was fetched.
+pub fn of_members(nodes: &[NodeProbe], now: Timestamp) -> Vec<Finding> {
     let mut findings = vec![members(nodes), clocks(nodes)];
-    findings.extend(nodes.iter().flat_map(listeners));
     findings.extend(statuses(nodes).flat_map(faults));
     findings.extend([disks(nodes), certificates(nodes, now), versions(nodes)].into_iter().flatten());
     findings.push(backups(nodes, now));
-    findings.extend(tokens.map(|count| tokens_of(count, nodes)));
     findings
 }
 

@@ -2269,6 +2269,16 @@ pub struct TransferLeaderResponse {
     pub leader: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrainRequest {
+    #[prost(uint64, tag = "1")]
+    pub node: u64,
+    /// End the drain.
+    #[prost(bool, tag = "2")]
+    pub undo: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DrainResponse {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetStatusRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetStatusResponse {
@@ -2353,6 +2363,24 @@ pub struct GetStatusResponse {
     /// Name of the caller's token, or `anonymous`.
     #[prost(string, tag = "41")]
     pub principal: ::prost::alloc::string::String,
+    /// See Drain.
+    #[prost(bool, tag = "42")]
+    pub is_drained: bool,
+    /// The edges that follow this node directly.
+    #[prost(message, repeated, tag = "43")]
+    pub edges: ::prost::alloc::vec::Vec<EdgeStatus>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EdgeStatus {
+    /// Empty for older edges.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The config version that it was sent last.
+    #[prost(uint64, tag = "2")]
+    pub config_version: u64,
+    /// Time since its last probe.
+    #[prost(uint64, tag = "3")]
+    pub idle_ms: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
@@ -2845,6 +2873,29 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Takes a node out of load balancing, or puts it back. A drained node fails its readiness probe and gives up leadership, but
+        /// still votes and serves the requests that reach it. A restart ends it.
+        pub async fn drain(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DrainRequest>,
+        ) -> std::result::Result<tonic::Response<super::DrainResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.ClusterService/Drain",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidegate.admin.v1.ClusterService", "Drain"));
+            self.inner.unary(req, path, codec).await
+        }
         /// This node's view of itself and of the cluster.
         pub async fn get_status(
             &mut self,
@@ -3130,6 +3181,12 @@ pub mod cluster_service_server {
             tonic::Response<super::TransferLeaderResponse>,
             tonic::Status,
         >;
+        /// Takes a node out of load balancing, or puts it back. A drained node fails its readiness probe and gives up leadership, but
+        /// still votes and serves the requests that reach it. A restart ends it.
+        async fn drain(
+            &self,
+            request: tonic::Request<super::DrainRequest>,
+        ) -> std::result::Result<tonic::Response<super::DrainResponse>, tonic::Status>;
         /// This node's view of itself and of the cluster.
         async fn get_status(
             &self,
@@ -3534,6 +3591,50 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TransferLeaderSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.ClusterService/Drain" => {
+                    #[allow(non_camel_case_types)]
+                    struct DrainSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::DrainRequest> for DrainSvc<T> {
+                        type Response = super::DrainResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DrainRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::drain(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DrainSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -232,6 +232,9 @@ pub struct FollowOpen {
     /// What the caller has; absent: nothing.
     #[prost(message, optional, tag = "2")]
     pub have: ::core::option::Option<Have>,
+    /// The caller's name, for status pages.
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Have {

@@ -4,7 +4,7 @@
 pub struct Question {
     #[prost(
         oneof = "question::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30, 31, 32"
     )]
     pub kind: ::core::option::Option<question::Kind>,
 }
@@ -51,6 +51,11 @@ pub mod question {
         /// Get the recent digests of the fleet state.
         #[prost(message, tag = "30")]
         FleetDigests(super::FleetDigestsQuestion),
+        #[prost(message, tag = "31")]
+        Status(super::super::super::admin::v1::GetStatusRequest),
+        /// Drains the receiver, or ends that. The response is `changed`.
+        #[prost(bool, tag = "32")]
+        Drain(bool),
     }
 }
 /// A forwarded write of an authenticated caller.
@@ -233,7 +238,7 @@ pub struct ProgressQuestion {
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30")]
+    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 31")]
     pub kind: ::core::option::Option<answer::Kind>,
 }
 /// Nested message and enum types in `Answer`.
@@ -273,6 +278,8 @@ pub mod answer {
         /// Digests of the fleet state.
         #[prost(message, tag = "30")]
         FleetDigests(super::FleetDigestsAnswer),
+        #[prost(message, tag = "31")]
+        Status(super::super::super::admin::v1::GetStatusResponse),
     }
 }
 /// Some bytes of a piece.

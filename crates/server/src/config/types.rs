@@ -59,6 +59,10 @@ pub struct Config {
     pub cup_keys: Option<PathBuf>,
     /// Concurrency limits and timeouts.
     pub limits: Limits,
+    /// The address of the web console in browsers.
+    pub console_url: Option<tidegate_console::Origin>,
+    /// Whether the console needs no sign-in while the cluster has no tokens.
+    pub is_console_anonymous: bool,
     /// A `tracing` filter.
     pub log_level: String,
     /// The log format.
@@ -76,6 +80,8 @@ pub struct Listen {
     pub peer: SocketAddr,
     /// Dashboard and metrics; absent: served on the device listener.
     pub status: Option<SocketAddr>,
+    /// For the web console.
+    pub console: Option<SocketAddr>,
 }
 
 /// Advertised addresses; absent: the bound address.
@@ -100,6 +106,8 @@ pub struct Tls {
     pub peer: Option<TlsFiles>,
     /// Dashboard and metrics.
     pub status: Option<TlsFiles>,
+    /// Of the console listener.
+    pub console: Option<TlsFiles>,
 }
 
 /// PEM files of one listener.

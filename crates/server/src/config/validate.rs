@@ -87,6 +87,8 @@ impl Validator<'_> {
         let insecure = self.require("insecure", value::switch);
         let public_url = self.get("protocols.public_url", |raw| value::text(raw)?.parse());
         let all_protocols = self.require("protocols.all", value::switch);
+        let console_url = self.get("console.url", |raw| value::text(raw)?.parse());
+        let is_console_anonymous = self.require("console.anonymous", value::switch);
         let tls = self.tls();
         let listen = self.listen(node);
         let limits = self.limits();
@@ -128,10 +130,13 @@ impl Validator<'_> {
             public_url,
             cup_keys: self.path("protocols.cup_keys"),
             limits: limits?,
+            console_url,
+            is_console_anonymous: is_console_anonymous?,
             log_level: log_level?,
             log_format: if log_format?.as_str() == "json" { LogFormat::Json } else { LogFormat::Text },
         };
         self.check_plaintext(&config);
+        self.check_console(&config);
         self.check_raft(&config);
         Some(config)
     }
@@ -152,9 +157,15 @@ impl Validator<'_> {
         let (device, admin, peer) =
             (address("listen.device", 7_400), address("listen.admin", 7_500), address("listen.peer", 7_600));
         let status = self.get("listen.status", value::socket_address);
-        let listen = Listen { device: device?, admin: admin?, peer: peer?, status };
+        let console = self.get("listen.console", value::socket_address);
+        let listen = Listen { device: device?, admin: admin?, peer: peer?, status, console };
         let mut taken = vec![("listen.device", listen.device)];
-        let others = [("listen.admin", Some(listen.admin)), ("listen.peer", Some(listen.peer)), ("listen.status", status)];
+        let others = [
+            ("listen.admin", Some(listen.admin)),
+            ("listen.peer", Some(listen.peer)),
+            ("listen.status", status),
+            ("listen.console", console),
+        ];
         for (key, address) in others.into_iter().filter_map(|(key, address)| Some((key, address?))) {
             for (other, others) in &taken {
                 if address == *others && address.port() != 0 {
@@ -204,6 +215,7 @@ impl Validator<'_> {
             admin: self.tls_files("admin", Some("client_ca")),
             peer: self.tls_files("peer", Some("ca")),
             status: self.tls_files("status", None),
+            console: self.tls_files("console", None),
         }
     }
 
@@ -305,16 +317,27 @@ impl Validator<'_> {
         if config.insecure {
             return;
         }
-        let Listen { device, admin, peer, status } = config.listen;
+        let Listen { device, admin, peer, status, console } = config.listen;
         for (key, address, is_plain) in [
             ("listen.device", Some(device), config.tls.device.is_none()),
             ("listen.admin", Some(admin), config.tls.admin.is_none()),
             ("listen.peer", Some(peer), config.tls.peer.is_none()),
             ("listen.status", status, config.tls.status.is_none()),
+            ("listen.console", console, config.tls.console.is_none()),
         ] {
             if let Some(address) = address.filter(|address| is_plain && !address.ip().is_loopback()) {
                 self.problem(key, format!("{address} is not loopback: it needs TLS, or `insecure = true`"));
             }
+        }
+    }
+
+    fn check_console(&mut self, config: &Config) {
+        if config.tls.console.is_some() && config.listen.console.is_none() {
+            self.problem("tls.console.cert", "needs listen.console");
+        }
+        let is_local = config.listen.console.is_some_and(|address| address.ip().is_loopback()) && config.console_url.is_none();
+        if config.is_console_anonymous && !is_local {
+            self.problem("console.anonymous", "needs a loopback address in listen.console, and no console.url");
         }
     }
 

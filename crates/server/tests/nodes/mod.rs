@@ -198,3 +198,47 @@ pub fn gated_policy(release: &str, gate: types::Gate) -> types::document::Spec {
         ..types::Policy::default()
     })
 }
+
+/// Nodes that form one cluster.
+pub struct Cluster {
+    pub nodes: Vec<Node>,
+    pub clients: Vec<Clients>,
+    _dirs: Vec<tempfile::TempDir>,
+}
+
+impl Cluster {
+    pub async fn start(count: u64, more: &[(&str, &str)]) -> Self {
+        let dirs: Vec<_> = (0..count).map(|_| tempfile::tempdir().unwrap()).collect();
+        let ports: Vec<u16> = (0..count).map(|_| free_port()).collect();
+        let peers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        let peers = peers.join(",");
+        let mut nodes = Vec::new();
+        for ((id, dir), port) in (1..).zip(&dirs).zip(&ports) {
+            let more = [&[("cluster.bootstrap", peers.as_str())], more].concat();
+            nodes.push(start(config(id, dir.path(), *port, &more)).await);
+        }
+        let mut clients = Vec::new();
+        for node in &nodes {
+            ready(node).await;
+            clients.push(Clients::to(node).await);
+        }
+        Self { nodes, clients, _dirs: dirs }
+    }
+
+    pub async fn leader(&self) -> usize {
+        let mut leader = None;
+        until("a leader", || {
+            leader = self.nodes.iter().position(|node| node.services().replica.consensus.leadership().borrow().is_local);
+            leader.is_some()
+        })
+        .await;
+        leader.unwrap()
+    }
+
+    pub async fn stop(self) {
+        drop(self.clients);
+        for node in self.nodes {
+            node.shutdown().await;
+        }
+    }
+}

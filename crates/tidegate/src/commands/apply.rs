@@ -3,15 +3,15 @@
 use tidegate_client::{Client, Consistency, Effect, Run, Written};
 use tidegate_manifest::print::{self as manifest_print, Value};
 use tidegate_model::ObjectRef;
-use tidegate_planning::plural;
+use tidegate_planning::{diff, plural};
 
 use crate::cli::{Apply, Diff, Output};
 use crate::commands::compare;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::manifests::Manifests;
 use crate::output::{map, note, number, print, text};
-use crate::{diff, lookup};
 
 /// Applies all documents as one log entry, or previews that.
 pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcome {
@@ -69,7 +69,7 @@ async fn show_changes(client: &Client, output: Output, arguments: &Diff) -> Outc
         changes.push((outcome, fields));
     }
     if output == Output::Table {
-        changes.iter().for_each(|(outcome, fields)| diff::show(&outcome.object, outcome.effect, fields));
+        changes.iter().for_each(|(outcome, fields)| show_diff(&outcome.object, outcome.effect, fields));
     } else if !compare::is_requested(&arguments.fleet) {
         let list = changes.iter().map(|(outcome, fields)| {
             let (object, fields) = (&outcome.object, Value::List(fields.iter().map(diff::Field::to_value).collect()));
@@ -137,4 +137,15 @@ fn row(object: &ObjectRef, effect: Effect, version: u64) -> Value {
         ("effect", text(name(effect))),
         ("version", number(version)),
     ])
+}
+
+/// Prints an object with its added (`+`), removed (`-`) and changed (`~`) fields.
+fn show_diff(reference: &ObjectRef, effect: Effect, fields: &[diff::Field]) {
+    let suffix = match effect {
+        Effect::Created => " (new)",
+        Effect::Deleted => " (deleted)",
+        Effect::Changed | Effect::Unchanged => "",
+    };
+    println!("{reference}{suffix}");
+    fields.iter().for_each(|field| println!("  {field}"));
 }

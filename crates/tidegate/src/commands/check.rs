@@ -5,6 +5,7 @@ use tidegate_controller::is_quota_hold;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Timestamp};
+use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
 use crate::cli::{Check, Output};
@@ -107,8 +108,9 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     if known.runs.is_empty() && known.attributes.is_empty() {
         return;
     }
-    // hawkBit devices report their version as an attribute.
-    request.version = known.attributes.get("version").filter(|_| known.runs.is_empty()).cloned();
+    let last = comparison::last_check(product.as_str(), known.clone());
+    (request.release, request.version, request.attributes, request.tags) =
+        (last.release, last.version, last.attributes, last.tags);
     let runs = match (known.runs.as_str(), &request.version) {
         ("", None) => "unknown release (set the installed version with --version)",
         ("", Some(version)) => version,
@@ -116,10 +118,6 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     };
     let attributes: Vec<String> = known.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
     note(format!("last report of {key}: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
-    request.release = Some(known.runs).filter(|runs| !runs.is_empty());
-    // The cluster assigns the cohort.
-    request.attributes = known.attributes.into_iter().filter(|(name, _)| name != "cohort").collect();
-    request.tags = known.tags;
 }
 
 fn request(product: &ProductId, arguments: &Check) -> Outcome<device::CheckRequest> {

@@ -40,6 +40,10 @@ pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outc
             let leader = client.cluster_transfer_leader(*to).await?;
             note(format!("node {leader} is now the leader"));
         }
+        Cluster::Drain { node, undo } => {
+            client.cluster_drain(*node, *undo).await?;
+            note(format!("node {node} is {}", if *undo { "back in service" } else { "drained" }));
+        }
         Cluster::Status => status(client, output).await?,
         Cluster::Settings { changes } => settings(client, output, changes).await?,
         Cluster::Webhooks => webhooks(client, output).await?,

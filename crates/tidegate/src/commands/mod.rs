@@ -11,6 +11,7 @@ pub mod check;
 pub mod cluster;
 pub mod compare;
 pub mod deltas;
+pub mod demo;
 pub mod deploy;
 pub mod device;
 pub mod doctor;

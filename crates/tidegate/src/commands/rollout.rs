@@ -142,13 +142,9 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
     execute(client, output, &transition, &on.request).await
 }
 
-async fn revert_target(client: &Client, Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
+async fn revert_target(client: &Client, withdrawn @ Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
     let (catalog, _) = lookup::catalog(client, product).await?;
-    let is_recalled = |release: &Release| graph::is_recalled(&catalog, release);
-    let releases = catalog.releases().values().map(|stored| &stored.body);
-    let releases: Vec<Release> =
-        releases.map(|release| Release { disabled: release.disabled || is_recalled(release), ..release.clone() }).collect();
-    graph::revert_target(&releases, release).cloned().ok_or_else(|| {
+    graph::revert_to(&catalog, withdrawn).ok_or_else(|| {
         Failure::Refused(format!(
             "NOT_FOUND: no release before {release} can still be offered; nothing was changed. Omit --revert to only withdraw it"
         ))

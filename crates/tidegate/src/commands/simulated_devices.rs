@@ -1,12 +1,11 @@
 //! `device simulate`: simulated devices that check a live cluster, install its offers and report the results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidegate_client::device::v1::{CheckRequest, CheckResponse, InstallEvent, InstallEventKind};
-use tidegate_client::{Client, Consistency, DeviceFilter, Error};
+use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Digest, Object, ObjectRef, Ppm, ProductId, ReleaseId, RolloutState, Salt};
+use tidegate_model::{Digest, Object, ObjectRef, Ppm, ReleaseId, RolloutState, Salt};
 use tidegate_simulator::{Group, Mix};
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -15,41 +14,15 @@ use crate::cli::device::SimulatedDevices;
 use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
+use crate::simulated_fleet::{Behaviour, Device, Fault, TICK, listeners, tick};
 use crate::time::duration;
-use crate::{confirm, connect, names, stdio};
+use crate::{confirm, names, stdio};
 
 /// At most this many registered devices are simulated.
 const DEVICES_MAX: usize = 100_000;
-/// Events per report request.
-const EVENTS_MAX: usize = 500;
-/// Resolution of the simulation.
-const TICK: Duration = Duration::from_millis(50);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Error code of simulated failures.
 const CODE: &str = "SIMULATED";
-
-struct Device {
-    key: String,
-    /// Sent with each check.
-    attributes: BTreeMap<String, String>,
-    tags: BTreeSet<String>,
-    runs: Option<String>,
-    /// Whether its installations fail.
-    is_failing: bool,
-    has_failed: bool,
-    next_check_at: Instant,
-    installs: Option<(String, Instant)>,
-    reports: u64,
-}
-
-/// Settings shared by all devices.
-struct Behaviour {
-    product: ProductId,
-    ask_every: Duration,
-    install_in: Duration,
-    /// Makes event IDs unique across runs.
-    run: String,
-}
 
 /// Simulates devices until the `--until` rollout stops or `--for` expires.
 pub async fn simulate(global: &Global, client: &Client, output: Output, arguments: &SimulatedDevices) -> Outcome {
@@ -65,10 +38,7 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     };
     let deadline = Instant::now() + time("--for", &arguments.duration)?;
     let mut devices = devices(client, &behaviour, arguments).await?;
-    let addresses =
-        client.cluster_status().await?.members.into_iter().map(|member| connect::endpoint_of(global, &member.device_addr));
-    let endpoints = arguments.device_endpoint.clone().unwrap_or_else(|| addresses.collect());
-    let listeners = connect::client(&Global { endpoint: endpoints, token_file: None, ..global.clone() })?;
+    let listeners = listeners(global, client, arguments.device_endpoint.clone()).await?;
 
     let (mut ticks, mut printed_at, began_at) = (tokio::time::interval(TICK), Instant::now(), Instant::now());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -114,18 +84,8 @@ async fn devices(client: &Client, behaviour: &Behaviour, arguments: &SimulatedDe
     let device = |key: String, known: &Group, reported: Group| {
         let share = failing.iter().filter(|failing| failing.matches(known)).map(|failing| failing.share).max();
         let (is_failing, phase) = draw(salt, &key, share.unwrap_or(Ppm::NOBODY));
-        Device {
-            is_failing,
-            // Spread the first checks over the interval.
-            next_check_at: Instant::now() + behaviour.ask_every.mul_f64(phase),
-            key,
-            attributes: reported.attributes,
-            tags: reported.tags,
-            runs: arguments.on.clone(),
-            has_failed: false,
-            installs: None,
-            reports: 0,
-        }
+        let fault = is_failing.then_some(Fault { release: None, code: CODE, message: "" });
+        Device::new(key, reported, arguments.on.clone(), fault, behaviour.ask_every.mul_f64(phase))
     };
     if let Some(count) = arguments.devices {
         let mix = Mix { attributes: values(&arguments.values)?, tags: tags(&arguments.tags)? };
@@ -159,68 +119,6 @@ fn draw(salt: Salt, key: &str, failing: Ppm) -> (bool, f64) {
 
 fn first_half(digest: Digest) -> [u8; 16] {
     *digest.0.first_chunk().expect("a digest has 32 bytes")
-}
-
-/// Finishes due installations, sends due checks and reports the resulting events.
-async fn tick(client: &Client, behaviour: &Behaviour, devices: &mut [Device]) -> Outcome {
-    let now = Instant::now();
-    let mut events = Vec::new();
-    for device in devices.iter_mut() {
-        if let Some((release, _)) = device.installs.take_if(|(_, done_at)| *done_at <= now) {
-            let kind = if device.is_failing { InstallEventKind::Failed } else { InstallEventKind::Succeeded };
-            events.push(device.event(behaviour, &release, kind));
-            device.has_failed = device.is_failing;
-            if !device.is_failing {
-                device.runs = Some(release);
-            }
-        }
-        if device.next_check_at > now || device.installs.is_some() {
-            continue;
-        }
-        device.next_check_at = now + behaviour.ask_every;
-        let response = match client.check_as_device(&device.check_request(behaviour)).await {
-            Ok(response) => response,
-            Err(refused @ Error::Refused(_)) => return Err(refused.into()),
-            Err(_) => continue, // Retried at its next check.
-        };
-        if let CheckResponse { eligible: true, target_release: Some(release), .. } = response
-            && device.runs.as_ref() != Some(&release)
-        {
-            events.push(device.event(behaviour, &release, InstallEventKind::Installing));
-            device.installs = Some((release, now + behaviour.install_in));
-        }
-    }
-    for batch in events.chunks(EVENTS_MAX) {
-        client.report_as_device(batch.to_vec()).await?;
-    }
-    Ok(())
-}
-
-impl Device {
-    fn check_request(&self, behaviour: &Behaviour) -> CheckRequest {
-        CheckRequest {
-            product: behaviour.product.to_string(),
-            device: Some(self.key.clone()),
-            release: self.runs.clone(),
-            attributes: self.attributes.clone(),
-            tags: self.tags.iter().cloned().collect(),
-            ..CheckRequest::default()
-        }
-    }
-
-    fn event(&mut self, behaviour: &Behaviour, release: &str, kind: InstallEventKind) -> InstallEvent {
-        self.reports += 1;
-        let is_failure = kind == InstallEventKind::Failed;
-        InstallEvent {
-            event_id: format!("{}/{}/{}", behaviour.run, self.key, self.reports),
-            product: behaviour.product.to_string(),
-            device: self.key.clone(),
-            release: Some(release.to_owned()),
-            kind: kind.into(),
-            code: if is_failure { CODE.to_owned() } else { String::new() },
-            ..InstallEvent::default()
-        }
-    }
 }
 
 fn summary(devices: &[Device], release: Option<&ReleaseId>) -> String {

@@ -115,12 +115,13 @@ fn write_config(path: &Path, home: &Path, id: u16, count: u16, ports: Ports) -> 
     let text = format!(
         "# Written by `tidegate dev`.\nnode.id = {id}\nnode.data_dir = {data:?}\ncluster.name = \"dev\"\n\
          cluster.bootstrap = [{peers}]\nlisten.device = \"{device}\"\nlisten.admin = \"{admin}\"\nlisten.peer = \"{peer}\"\n\
-         protocols.all = true\n",
+         listen.console = \"{console}\"\nconsole.anonymous = true\nprotocols.all = true\n",
         data = home.join("data"),
         peers = peers.join(", "),
         device = ports.device(id),
         admin = ports.admin(id),
         peer = ports.peer(id),
+        console = ports.console(id),
     );
     fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }

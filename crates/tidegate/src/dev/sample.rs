@@ -33,6 +33,8 @@ pub async fn load(client: &Client) -> Outcome<bool> {
 /// Prints example commands.
 pub fn suggest(binary: &str, has_sample: bool, device: &str) {
     println!("\nTry (in another terminal, in this directory):");
+    println!("  # fill the console with a simulated fleet, a good rollout and a bad one");
+    println!("  {binary} demo");
     if has_sample {
         println!("  # a phone on 1.0.0 checks for an update: it must install 1.5.0 first");
         println!(

@@ -2,11 +2,8 @@
 
 use std::fmt;
 
-use tidegate_client::Effect;
-use tidegate_manifest::print::Value;
-use tidegate_model::ObjectRef;
-
-use crate::output::{map, text};
+use tidegate_manifest::print::{Value, view};
+use tidegate_model::Object;
 
 /// Write-only fields: they are never stored, so there is nothing to compare.
 const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];
@@ -15,16 +12,20 @@ const KEPT_IF_OMITTED: [&str; 6] = ["from", "starts_at", "disabled", "version_id
 
 /// A field that differs. It is `None` where the manifest omits it.
 pub struct Field {
-    name: String,
-    before: Option<Value>,
-    after: Option<Value>,
+    /// Its name.
+    pub name: String,
+    /// The stored value.
+    pub before: Option<Value>,
+    /// The wanted value.
+    pub after: Option<Value>,
 }
 
 impl Field {
     /// For JSON and YAML output.
     pub fn to_value(&self) -> Value {
         let [before, after] = [&self.before, &self.after].map(|value| value.clone().unwrap_or(Value::Null));
-        map([("field", text(&self.name)), ("before", before), ("after", after)])
+        let fields = [("field", Value::text(&self.name)), ("before", before), ("after", after)];
+        Value::Map(fields.map(|(name, value)| (name.to_owned(), value)).into())
     }
 }
 
@@ -39,17 +40,6 @@ impl fmt::Display for Field {
     }
 }
 
-/// Prints an object with its added (`+`), removed (`-`) and changed (`~`) fields.
-pub fn show(reference: &ObjectRef, effect: Effect, fields: &[Field]) {
-    let suffix = match effect {
-        Effect::Created => " (new)",
-        Effect::Deleted => " (deleted)",
-        Effect::Changed | Effect::Unchanged => "",
-    };
-    println!("{reference}{suffix}");
-    fields.iter().for_each(|field| println!("  {field}"));
-}
-
 /// The fields that applying `wanted` changes.
 pub fn fields(current: Option<&Value>, wanted: &Value) -> Vec<Field> {
     let (current, wanted) = (current.map_or(&[][..], entries), entries(wanted));
@@ -58,6 +48,25 @@ pub fn fields(current: Option<&Value>, wanted: &Value) -> Vec<Field> {
     let names = wanted.iter().chain(omitted).map(|(name, _)| name).filter(|name| !WRITE_ONLY.contains(&name.as_str()));
     let fields = names.map(|name| Field { name: name.clone(), before: find(current, name), after: find(wanted, name) });
     fields.filter(|field| field.before != field.after).collect()
+}
+
+/// The fields that differ between two revisions of an object, with those of its status.
+pub fn between(before: Option<&Object>, after: Option<&Object>) -> Vec<Field> {
+    let mut fields: Vec<Field> = Vec::new();
+    for (object, is_after) in [(before, false), (after, true)] {
+        let Some(view) = object.map(view) else { continue };
+        let (status, own): (Vec<_>, Vec<_>) = entries(&view).iter().partition(|(name, _)| name == "status");
+        let status = status.iter().flat_map(|(_, status)| entries(status)).map(|(name, value)| (format!("status.{name}"), value));
+        for (name, value) in own.iter().map(|(name, value)| (name.clone(), value)).chain(status) {
+            let index = fields.iter().position(|field| field.name == name).unwrap_or_else(|| {
+                fields.push(Field { name, before: None, after: None });
+                fields.len() - 1
+            });
+            *if is_after { &mut fields[index].after } else { &mut fields[index].before } = Some(value.clone());
+        }
+    }
+    fields.retain(|field| field.before != field.after);
+    fields
 }
 
 fn entries(manifest: &Value) -> &[(String, Value)] {

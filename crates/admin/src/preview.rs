@@ -1,0 +1,163 @@
+//! Two-step writes: show what a command would do to objects and devices, then execute exactly that.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use prost::Message as _;
+use tidegate_check::CheckRequest;
+use tidegate_controller::scans::{Cursor, Inputs, Scan};
+use tidegate_controller::{KnownDevice, known_device};
+use tidegate_eligibility::{Snapshot, compile};
+use tidegate_model::{Command, DeviceKey, Digest, ObjectRef, Operation, OperationStatus, ProductId, RequestId, Timestamp};
+use tidegate_planning::comparison::FleetComparison;
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{DryRun, RequestError, Result};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::fields::id;
+use crate::known_devices::last_check;
+use crate::scans::{Demand, Scanned};
+
+/// A previewed command.
+pub struct Confirmation {
+    /// The command, with its own compare-and-set conditions.
+    pub command: Command,
+    /// The idempotency key, chosen at the preview.
+    pub request_id: String,
+    /// The other objects that the preview depended on, with their revisions; 0 for those that did not exist.
+    pub revisions: Vec<(ObjectRef, u64)>,
+    /// For the audit log.
+    pub reason: String,
+}
+
+impl Confirmation {
+    /// How the action of an audit record begins if it only gives the reason for the record with the same request id.
+    pub const REASON_PREFIX: &str = "reason: ";
+}
+
+impl Admin {
+    /// What a command would do now.
+    pub async fn preview(&self, caller: &Caller, command: Command) -> Result<DryRun> {
+        let (node, write) = self.prepare(caller, "", command)?;
+        node.replica.dry_run(write).await
+    }
+
+    /// Compares what the known devices of the affected products are offered before and after a previewed command.
+    pub async fn impact(
+        &self,
+        caller: &Caller,
+        command: &Command,
+        run: &DryRun,
+        demand: Demand,
+    ) -> Result<Scanned<FleetComparison>> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let product_of =
+            |object: ObjectRef| run.after.product_named(&object).or_else(|| run.before.catalog().product_named(&object));
+        let products: BTreeSet<ProductId> = run.changes.iter().filter_map(|change| product_of(change.reference())).collect();
+        let (health, run) = (node.events.evidence(), run.clone());
+        let rows = products.iter().map(|product| health.usage(product).devices).sum();
+        let key = format!("impact {}", Digest::of("command", &types::Command::from(command).encode_to_vec()));
+        node.scans.get(key, (demand, rows), async move { Ok(ImpactScan(Cursor::new(products), Impact::of(&run))) }).await
+    }
+
+    /// Like [`Self::impact`], for a command that concerns only these devices.
+    pub fn impact_on(
+        &self,
+        caller: &Caller,
+        run: &DryRun,
+        devices: &[(ProductId, DeviceKey)],
+    ) -> Result<Scanned<FleetComparison>> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (catalog, now, mut impact) = (run.before.catalog(), node.replica.decision_time(), Impact::of(run));
+        let health = node.events.evidence();
+        for (product, key) in devices {
+            let device = catalog.products().get(product).and_then(|stored| known_device(catalog, &health, &stored.body, key));
+            device.into_iter().for_each(|device| impact.add(product, device, now));
+        }
+        Ok(Scanned { value: Arc::new(impact.counts), percent: None, as_of: now })
+    }
+
+    /// Executes a previewed command, unless what the preview showed has changed. A retry returns the first result.
+    pub async fn confirm(&self, caller: &Caller, confirmation: Confirmation) -> Result<types::Outcome> {
+        let Confirmation { mut command, request_id, revisions, reason } = confirmation;
+        let node = self.authorize(caller, Action::Execute(&command))?;
+        node.replica.read_linearizable().await?;
+        let state = node.replica.published_with_requests().await?.state;
+        let is_retry = state.requests().get(&caller.principal, &id("request_id", &request_id, RequestId::new)?).is_some();
+        let has_changed =
+            |(object, revision): &&(ObjectRef, u64)| state.catalog().get(object).map_or(0, |now| now.version()) != *revision;
+        if let Some((object, _)) = revisions.iter().find(has_changed).filter(|_| !is_retry) {
+            let (code, message) = ("CONFLICT".to_owned(), format!("{object} has changed"));
+            return Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })));
+        }
+        drop(state);
+        let has_reason = set_reason(&mut command, &reason);
+        let outcome = self.execute(caller, &request_id, command).await?;
+        if !has_reason && !is_retry {
+            self.record_reason(caller, &request_id, &reason).await?;
+        }
+        Ok(outcome)
+    }
+
+    /// Records the reason for an action that has no field for it, as an audit record of its own.
+    pub async fn record_reason(&self, caller: &Caller, request_id: &str, reason: &str) -> Result<()> {
+        let replica = &self.authorize(caller, Action::WriteCatalog)?.replica;
+        let operation = Operation {
+            proposed_at: replica.now(),
+            principal: caller.principal.clone(),
+            request_id: id("request_id", request_id, RequestId::new)?,
+            action: format!("{}{reason}", Confirmation::REASON_PREFIX),
+            status: OperationStatus::Done,
+        };
+        replica.audit_result(operation, None).await;
+        Ok(())
+    }
+}
+
+/// Returns whether the command has a field for the reason.
+fn set_reason(command: &mut Command, reason: &str) -> bool {
+    match command {
+        Command::Transition(transition) => {
+            transition.reason = Some(reason.to_owned());
+            true
+        }
+        Command::Batch(commands) => commands.iter_mut().any(|command| set_reason(command, reason)),
+        Command::Apply(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => false,
+    }
+}
+
+struct Impact {
+    before: Snapshot,
+    after: Snapshot,
+    /// Holds and stages begin at this log time, which may be ahead of the decision time.
+    applied_at: Timestamp,
+    counts: FleetComparison,
+}
+
+impl Impact {
+    fn of(run: &DryRun) -> Self {
+        let after = compile(&run.before, &run.after, &run.changes, run.before.stamp());
+        Self { before: run.before.clone(), after, applied_at: run.at, counts: FleetComparison::default() }
+    }
+
+    fn add(&mut self, product: &ProductId, device: KnownDevice, now: Timestamp) {
+        if let Ok(check) = CheckRequest::try_from(last_check(product, device)) {
+            self.counts.add(&self.before, &self.after, &check, now.max(self.applied_at));
+        }
+    }
+}
+
+struct ImpactScan(Cursor, Impact);
+
+impl Scan for ImpactScan {
+    type Output = FleetComparison;
+
+    fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
+        self.0.next_devices(inputs, |product, device| self.1.add(product, device, inputs.now))
+    }
+
+    fn output(&self) -> FleetComparison {
+        self.1.counts.clone()
+    }
+}

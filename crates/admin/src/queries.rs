@@ -1,0 +1,158 @@
+//! Fleet queries for pages: searches, timelines, and the story of one device.
+
+use std::collections::BTreeMap;
+use std::future::ready;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::{self, BoxStream};
+use tidegate_controller::KnownDevice;
+use tidegate_controller::scans::{Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan};
+use tidegate_model::{DeviceKey, ProductId, ReleaseId};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1::{CheckRequest, CheckResponse, InstallEventKind};
+use tidegate_replica::{RequestError, Result};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::known_devices::last_check;
+use crate::scans::{Demand, Scanned, Stepper};
+use crate::view::View;
+
+impl Admin {
+    /// The size of each fleet, and the rollouts whose devices fail or fall silent.
+    pub async fn overview(&self, caller: &Caller, view: &View) -> Result<Scanned<Overview>> {
+        let key = format!("overview {}", view.catalog.products().len());
+        self.authorize(caller, Action::ReadFleet)?.scans.get(key, (Demand::Refresh, 0), ready(Ok(OverviewScan::default()))).await
+    }
+
+    /// The attempts at a release, over time and by model.
+    pub async fn timeline(&self, caller: &Caller, view: &View, release: &ReleaseId, demand: Demand) -> Result<Scanned<Timeline>> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let rows = view.health.outcomes(release).values().map(|outcomes| outcomes.attempted).sum();
+        node.scans.get(format!("timeline {release}"), (demand, rows), ready(Ok(TimelineScan::new(release.clone())))).await
+    }
+
+    /// Counts the devices that match, and lists the first ones.
+    pub async fn search_devices(
+        &self,
+        caller: &Caller,
+        view: &View,
+        query: Query,
+        (sort, is_descending): (SortBy, bool),
+        demand: Demand,
+    ) -> Result<Scanned<Found>> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (products, stepper) = (products(view, &query), node.scans.stepper.clone());
+        let rows = products.iter().map(|product| view.health.usage(product).devices).sum();
+        let key = format!("search {query:?} {sort:?} {is_descending}");
+        node.scans
+            .get(
+                key,
+                (demand, rows),
+                async move { Ok(Search::new(matcher(&stepper, query, products).await?, sort, is_descending)) },
+            )
+            .await
+    }
+
+    /// Streams all devices that match, by product and key.
+    pub async fn export_devices(
+        &self,
+        caller: &Caller,
+        view: &View,
+        query: Query,
+    ) -> Result<BoxStream<'static, Result<Vec<(Hit, KnownDevice)>>>> {
+        let (stepper, products) = (self.authorize(caller, Action::ReadFleet)?.scans.stepper.clone(), products(view, &query));
+        stepper.events.require_loaded()?;
+        let first = Some((matcher(&stepper, query, products).await?, stepper));
+        let next = |state: Option<(Matcher, Stepper)>| async move {
+            let Some((mut matcher, stepper)) = state else { return Ok(None) };
+            let step = stepper.step(move |inputs| {
+                let mut rows = Vec::new();
+                (matcher.next_matches(inputs, |hit, device| rows.push((hit, device))).map(|_| matcher), rows)
+            });
+            let ((matcher, rows), _) = step.await?;
+            Ok(Some((rows, matcher.zip(Some(stepper)))))
+        };
+        Ok(stream::try_unfold(first, next).boxed())
+    }
+
+    /// What a device would be offered if it repeated its last check, with the trace. It is decided even on a stale state.
+    pub async fn explain_device(
+        &self,
+        caller: &Caller,
+        view: &View,
+        product: &ProductId,
+        device: KnownDevice,
+    ) -> Result<CheckResponse> {
+        let check = Some(CheckRequest { explain: true, ..last_check(product, device) });
+        let request = admin::CheckForUpdateRequest { check, at_ms: Some(view.now.as_millis()) };
+        Ok(self.check_for_update(caller, request).await?.decision.unwrap_or_default())
+    }
+
+    /// The newest `count` archived events of a device, oldest first.
+    pub async fn device_events(
+        &self,
+        caller: &Caller,
+        product: &ProductId,
+        key: &DeviceKey,
+        count: usize,
+    ) -> Result<Vec<admin::RecordedEvent>> {
+        let stepper = self.authorize(caller, Action::ReadFleet)?.scans.stepper.clone();
+        let filter =
+            admin::EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..Default::default() };
+        let mut newest = Vec::new();
+        read_archive(&stepper, &filter, |events| {
+            newest.extend(events);
+            newest.drain(..newest.len().saturating_sub(count));
+        })
+        .await?;
+        Ok(newest)
+    }
+}
+
+fn products(view: &View, query: &Query) -> Vec<ProductId> {
+    query.product.clone().map_or_else(|| view.catalog.products().keys().cloned().collect(), |product| vec![product])
+}
+
+/// Only a search for failures pays for reading their codes from the archive.
+async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> Result<Matcher> {
+    let mut errors: BTreeMap<_, (u64, String)> = BTreeMap::new();
+    let kinds: &[_] =
+        if query.is_for_failures() { &[InstallEventKind::Failed, InstallEventKind::RolledBackLocally] } else { &[] };
+    for kind in kinds {
+        let product = query.product.as_ref().map(ProductId::to_string);
+        read_archive(stepper, &admin::EventFilter { product, kind: (*kind).into(), ..Default::default() }, |events| {
+            for (position, event) in events.into_iter().filter_map(|recorded| Some((recorded.position, recorded.event?))) {
+                let (Ok(product), Ok(key)) = (ProductId::new(&event.product), DeviceKey::new(&event.device)) else { continue };
+                let last = errors.entry((product, key)).or_default();
+                if last.0 < position && !event.code.is_empty() {
+                    *last = (position, event.code);
+                }
+            }
+        })
+        .await?;
+    }
+    Ok(Matcher::new(query, products, errors.into_iter().map(|(device, (_, code))| (device, code)).collect()))
+}
+
+/// Visits the matching events that the archive has now, in pages. One device's events are indexed; other reads take turns with scans.
+async fn read_archive(
+    stepper: &Stepper,
+    filter: &admin::EventFilter,
+    mut visit: impl FnMut(Vec<admin::RecordedEvent>),
+) -> Result<()> {
+    let (newest, mut after) = (stepper.events.newest_position()?, stepper.events.archive.before_oldest());
+    while after < newest {
+        let _turn = if filter.device.is_none() { Some(stepper.turn.lock().await) } else { None };
+        after = match stepper.events.events_after(Some(after), filter, usize::MAX).await {
+            Ok(page) => {
+                visit(page.events);
+                page.next
+            }
+            Err(RequestError::EventsCompacted { oldest, .. }) => oldest - 1,
+            Err(error) => return Err(error),
+        }
+        .max(after + 1);
+    }
+    Ok(())
+}

@@ -1,0 +1,63 @@
+//! A consistent read of everything that a page shows. Without a majority, it is the last known state.
+
+use std::time::Duration;
+
+use tidegate_controller::{Health, RolloutView, has_counters};
+use tidegate_model::{Catalog, ReleaseId, Timestamp};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::Result;
+use tokio::time::timeout;
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::limits::VIEW_TIMEOUT;
+use crate::scans::Demand;
+
+/// The objects and the evidence, as one node has them.
+pub struct View {
+    /// The objects.
+    pub catalog: Catalog,
+    /// The evidence. It is incomplete while `fleet_error` is set.
+    pub health: Health,
+    /// Why the fleet state cannot be used.
+    pub fleet_error: Option<String>,
+    /// The time of the read.
+    pub now: Timestamp,
+    /// When the state was last known to be current, if it may no longer be.
+    pub stale_since: Option<Timestamp>,
+}
+
+impl Admin {
+    /// Reads the state. For a user it contains all acknowledged writes, unless it is marked as stale.
+    pub async fn view(&self, caller: &Caller, demand: Demand) -> Result<View> {
+        self.authorize(caller, Action::ReadFleet)?;
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let is_current = node.replica.is_fresh()
+            && (demand == Demand::Refresh || matches!(timeout(VIEW_TIMEOUT, node.replica.read_linearizable()).await, Ok(Ok(_))));
+        let published = node.replica.published()?;
+        let now = node.display_time(&published);
+        let before = |age: Duration| Timestamp::from_millis(now.as_millis() - i64::try_from(age.as_millis()).unwrap_or_default());
+        Ok(View {
+            catalog: published.state.catalog().clone(),
+            health: node.events.evidence(),
+            fleet_error: node.events.unavailable_reason(),
+            now,
+            stale_since: (!is_current).then(|| node.replica.staleness().map_or(published.state.log_time(), before)),
+        })
+    }
+
+    /// The leader's gate verdicts for a rollout, if it has them without reading the fleet.
+    pub async fn gate_progress(
+        &self,
+        caller: &Caller,
+        view: &View,
+        release: &ReleaseId,
+    ) -> Result<Option<admin::RolloutProgress>> {
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let stored = view.catalog.releases().get(release).filter(|_| view.stale_since.is_none());
+        if !stored.is_some_and(|stored| has_counters(&RolloutView::of(&view.catalog, stored))) {
+            return Ok(None);
+        }
+        Ok(timeout(VIEW_TIMEOUT, node.events.progress(release)).await.ok().flatten())
+    }
+}

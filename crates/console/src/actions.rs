@@ -1,0 +1,134 @@
+//! Everything that changes the cluster.
+//!
+//! An action declares its fields and returns a [`Plan`]. The page shows a dry run of it, and carries the exact command in a `Ticket`.
+//! Submitting the page executes that ticket, unless a field was edited: then the user gets a new preview. Only [`pause()`] skips this.
+
+mod create;
+mod devices;
+mod manifest;
+mod nodes;
+mod pause;
+mod plan;
+mod preview;
+mod rollout;
+mod ticket;
+mod upload;
+
+use askama::Template;
+use http::StatusCode;
+use tidegate_admin::Action;
+use tidegate_admin::limits::REASON_CHARS_MAX;
+use tidegate_replica::{RequestError, Result};
+
+pub use self::pause::pause;
+use self::plan::{Dialog, Plan};
+use self::preview::Preview;
+pub use self::preview::impact_fragment;
+use self::ticket::Ticket;
+pub use self::upload::read_upload;
+use crate::context::Context;
+use crate::response::{Page, Reply, status_of};
+use crate::text;
+use crate::widgets::Form;
+
+#[derive(Template)]
+#[template(path = "action.html")]
+struct ActionPage<'a> {
+    cx: &'a Context<'a>,
+    dialog: Dialog<'a>,
+    preview: Option<Preview>,
+    /// The ticket of an attempt whose outcome is unknown. Retrying it cannot repeat the action.
+    retry: Option<&'a str>,
+    reason: Form<'a>,
+    errors: Vec<String>,
+    status: StatusCode,
+}
+
+type Planner = fn(&Context<'_>, &mut Dialog<'_>) -> Result<Option<Plan>>;
+
+pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply> {
+    let (planner, section): (Planner, _) = match name {
+        "publish" | "resume" | "advance" | "complete" | "approve" | "withdraw" | "discard" | "disable" | "enable" | "promote" => {
+            (rollout::transition, "/rollouts")
+        }
+        "recall" => (rollout::recall, "/releases"),
+        "create" => (create::release, "/releases"),
+        "hold" => (devices::hold, "/devices"),
+        "unhold" => (devices::unhold, "/devices"),
+        "move" => (devices::move_to_cohort, "/devices"),
+        "override" => (devices::override_bundle, "/devices"),
+        "clear" => (devices::clear, "/devices"),
+        "delete" => (devices::delete_rule, "/devices"),
+        "edit" => (manifest::edit, "/edit"),
+        "transfer" | "drain" | "undrain" => (nodes::plan, "/cluster"),
+        _ => return Err(RequestError::NotFound("this action".to_owned(), None)),
+    };
+    cx.admin.permit(cx.caller, if section == "/cluster" { Action::ManageCluster } else { Action::WriteCatalog })?;
+    let dialog = Dialog {
+        name,
+        is_submitted: is_post,
+        title: text::capitalized(name),
+        state: String::new(),
+        back: section.to_owned(),
+        form: Form::new(cx.params),
+    };
+    let mut page = ActionPage {
+        cx,
+        dialog,
+        preview: None,
+        retry: None,
+        reason: Form::new(cx.params),
+        errors: Vec::new(),
+        status: StatusCode::OK,
+    };
+    let reason = page.reason.text("reason", "Reason", "", "Recorded in the audit log.");
+    if let Some(ticket) = Ticket::read(cx.params).filter(|ticket| is_post && ticket.matches(cx.params)) {
+        let is_valid = (1..=REASON_CHARS_MAX).contains(&reason.chars().count());
+        let invalid = RequestError::field("reason", "", format!("must have 1 to {REASON_CHARS_MAX} characters"));
+        match if is_valid { ticket.execute(cx, name, &reason).await } else { Err(invalid) } {
+            Ok(reply) => return Ok(reply),
+            Err(error) if error.code() == "CONFLICT" => {
+                page.status = StatusCode::CONFLICT;
+                page.errors
+                    .push(format!("Nothing was done, because the state changed after your preview: {error}. Review it again."));
+            }
+            Err(error) => page.fail(&error),
+        }
+        page.retry = (page.status == StatusCode::SERVICE_UNAVAILABLE).then(|| cx.params.get("ticket"));
+    }
+    let previewed = match planner(cx, &mut page.dialog) {
+        _ if page.retry.is_some() => Ok(None),
+        Ok(Some(plan)) => Preview::of(cx, &page.dialog, plan).await.map(Some),
+        other => other.map(|_| None),
+    };
+    match previewed {
+        Ok(preview) => page.preview = preview,
+        Err(error) => page.fail(&error),
+    }
+    let command = page.preview.as_ref().map_or(plan::usage(name), |preview| &preview.plan.command_line);
+    Ok(Reply::Page(Page { status: page.status, is_live: false, ..Page::new(&page.dialog.title, section, &page, command) }))
+}
+
+impl ActionPage<'_> {
+    /// Shows an error at its field, or else above the form.
+    fn fail(&mut self, error: &RequestError) {
+        self.status = status_of(error);
+        let fields = match error {
+            RequestError::Invalid(fields) => fields.clone(),
+            RequestError::Rejected(rejection) if self.dialog.name == "edit" && !rejection.fields.is_empty() => {
+                manifest::locate(self.cx, &rejection.fields)
+            }
+            _ => return self.errors.push(format!("{}: {error}", error.code())), // It concerns no field.
+        };
+        for field in fields {
+            let message = if field.value.is_empty() {
+                text::capitalized(&field.rule)
+            } else {
+                format!("“{}” {}", field.value, field.rule)
+            };
+            if !self.dialog.form.reject(&field.field, &message) && !self.reason.reject(&field.field, &message) {
+                self.errors.push(message);
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! What an action asks for, and what it intends.
+
+use tidegate_manifest::print;
+use tidegate_model::{Command, DeviceKey, Document, ObjectRef, ProductId, Span, Spec};
+use tidegate_replica::{RequestError, Result};
+
+use crate::context::Context;
+use crate::widgets::Form;
+
+/// The page of an action. It is shown even if planning fails, so declare all fields before validating any.
+pub struct Dialog<'a> {
+    pub name: &'a str,
+    pub is_submitted: bool,
+    pub title: String,
+    /// The current state of the subject.
+    pub state: String,
+    /// Where Cancel leads.
+    pub back: String,
+    pub form: Form<'a>,
+}
+
+#[derive(Default)]
+pub struct Plan {
+    /// `None` for an operation on a node.
+    pub command: Option<Command>,
+    /// The label of the button.
+    pub verb: &'static str,
+    pub is_permanent: bool,
+    /// The effect in words.
+    pub effects: Vec<String>,
+    pub command_line: String,
+    /// Objects that the effect depends on, besides those that it changes.
+    pub depends_on: Vec<ObjectRef>,
+    /// The only devices that it can affect; empty if it can affect any.
+    pub devices: Vec<(ProductId, DeviceKey)>,
+    /// Where success leads, if not where Cancel does.
+    pub next: Option<String>,
+}
+
+impl Plan {
+    /// Applies specs, each on condition that its object is as the user sees it.
+    pub fn apply(cx: &Context<'_>, verb: &'static str, specs: Vec<Spec>) -> Self {
+        let documents: Vec<Document> =
+            specs.into_iter().map(|spec| pinned(cx, Document { spec, expected_version: None })).collect();
+        let yaml = print::to_yaml(&documents.iter().map(print::document).collect::<Vec<_>>());
+        Self {
+            command: Some(Command::Apply(documents)),
+            verb,
+            command_line: format!("tidegate apply -f - <<'EOF'\n{yaml}EOF"),
+            ..Self::default()
+        }
+    }
+}
+
+/// The document with the current revision as its precondition, unless it has one.
+pub fn pinned(cx: &Context<'_>, document: Document) -> Document {
+    let stored = cx.view.catalog.get(&document.spec.reference(cx.caller.principal()));
+    Document { expected_version: document.expected_version.or(Some(stored.map_or(0, |object| object.version()))), ..document }
+}
+
+/// An optional duration.
+pub fn duration(field: &str, text: &str) -> Result<Option<Span>> {
+    let span = tidegate_manifest::span(text).filter(|span| *span > Span::ZERO);
+    if span.is_none() && !text.is_empty() {
+        Err(RequestError::field(field, text, "must be a duration, e.g. 90m, 24h or 7d"))
+    } else {
+        Ok(span)
+    }
+}
+
+/// The equivalent command of an action that has no plan yet.
+pub fn usage(name: &str) -> &'static str {
+    match name {
+        "create" => "tidegate release create VERSION --product PRODUCT --file FILE",
+        "edit" | "hold" | "move" | "override" => "tidegate diff -f manifest.yaml\ntidegate apply -f manifest.yaml",
+        _ => "",
+    }
+}

@@ -1,0 +1,157 @@
+//! The transitions of a rollout, and the recall of its bundle.
+
+use tidegate_model::{
+    Bundle, BundleState, CohortId, Command, GraphPlacement, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Spec, Stored,
+    Transition, Verb, VersionText,
+};
+use tidegate_planning::graph;
+use tidegate_planning::release::Target;
+use tidegate_replica::{RequestError, Result};
+
+use super::plan::{Dialog, Plan};
+use crate::context::Context;
+use crate::pages::summary;
+use crate::params::invalid;
+use crate::text::{self, flag, switch};
+use crate::widgets::choices;
+
+/// A verb with the label of its button, its effect in words, and its flags.
+type Step = (Verb, &'static str, String, String);
+
+pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
+    let Stored { version, body: release, .. } = subject(cx, dialog)?;
+    let simple = |verb, label, effect: &str| (verb, label, effect.to_owned(), String::new());
+    let (verb, label, effect, flags) = match dialog.name {
+        "publish" => publish(cx, dialog, release)?,
+        "withdraw" => withdraw(cx, dialog, release)?,
+        "promote" => promote(cx, dialog, release)?,
+        "resume" if release.rollout.gate_failed => {
+            let effect = "You acknowledge the failures so far. The stage starts its bake again, and only new failures stop it.";
+            (Verb::Resume { acknowledge: true }, "Acknowledge and resume", effect.to_owned(), switch("acknowledge", true))
+        }
+        "resume" => simple(Verb::Resume { acknowledge: false }, "Resume", "The rollout continues where it was paused."),
+        "advance" => {
+            let domain = dialog.form.hidden("domain").first().map(|domain| (*domain).to_owned());
+            let what = domain.as_ref().map_or_else(|| "The current stage".to_owned(), |domain| format!("Domain {domain}"));
+            let flags = flag("domain", domain.as_deref().unwrap_or_default());
+            (Verb::Advance { domain }, "Advance", format!("{what} passes now, without waiting for its gate."), flags)
+        }
+        "complete" => simple(
+            Verb::Complete,
+            "Complete",
+            "All devices of the cohort are offered it. The remaining stages are skipped, and no gate stops it any more.",
+        ),
+        "approve" => simple(
+            Verb::Approve { by: None, device: None },
+            "Approve",
+            "You approve the current stage. With enough approvals and a passed gate, the next stage opens automatically.",
+        ),
+        "discard" => simple(Verb::Discard, "Discard", "The draft is deleted. Its bundle stays."),
+        "disable" => {
+            simple(Verb::Disable, "Disable", "No device is offered it until you enable it. Devices that run it keep it.")
+        }
+        _ => simple(Verb::Enable, "Enable", "It is offered again, as far as its rollout allows."),
+    };
+    let id = &release.id;
+    Ok(Some(Plan {
+        verb: label,
+        is_permanent: matches!(verb, Verb::Withdraw { .. } | Verb::Discard | Verb::Complete),
+        effects: vec![effect],
+        command_line: format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name),
+        depends_on: vec![ObjectRef::Policy(id.clone())],
+        next: match &verb {
+            Verb::Promote { to, .. } => {
+                Some(crate::params::link(&format!("/releases/{}", release.product), &[("cohort", to.as_str())]))
+            }
+            verb => (*verb == Verb::Discard).then(|| format!("/releases/{}", release.product)),
+        },
+        // Some transitions are legal only with a reason. The user's replaces this one.
+        command: Some(Command::Transition(Transition {
+            release: id.clone(),
+            expected_version: Some(*version),
+            reason: Some("(your reason)".to_owned()),
+            verb,
+        })),
+        ..Plan::default()
+    }))
+}
+
+pub fn recall(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
+    let id = &subject(cx, dialog)?.body.bundle;
+    let bundle = cx.view.catalog.bundles().get(id).ok_or_else(|| RequestError::not_found(&ObjectRef::Bundle(id.clone())))?;
+    let running = cx.releases().filter(|stored| stored.body.bundle == *id).map(|stored| cx.running(&stored.body)).sum();
+    Ok(Some(Plan {
+        is_permanent: true,
+        effects: vec![format!(
+            "Bundle {id} is never offered or served again, in any cohort. It stays on {}.",
+            text::count(running, "device")
+        )],
+        command_line: format!("tidegate bundle recall {id}"),
+        ..Plan::apply(cx, "Recall", vec![Spec::Bundle(Bundle { state: BundleState::Recalled, ..bundle.body.clone() })])
+    }))
+}
+
+/// What publishing a version as the latest release involves: the release that it must supersede, in words.
+pub fn supersedes(cx: &Context<'_>, target: &Target, version: Option<&VersionText>) -> Result<Option<String>> {
+    let latest = graph::constrained_latest(&cx.view.catalog, target, cx.view.now);
+    if let Some((version, higher)) =
+        version.and_then(|version| Some((version, graph::higher(&cx.view.catalog, target, version, latest)?)))
+    {
+        let rule = format!(
+            "is below {}, which devices would then never get. Use a higher version, or withdraw that release first",
+            higher.id
+        );
+        return Err(RequestError::field("version", version.as_str(), rule));
+    }
+    Ok(latest
+        .map(|Release { id, .. }| format!("{id} has not reached all devices, so it is superseded: it is withdrawn permanently.")))
+}
+
+fn subject<'a>(cx: &Context<'a>, dialog: &mut Dialog<'_>) -> Result<&'a Stored<Release>> {
+    dialog.form.hidden("release");
+    let stored = cx.release(cx.params.get("release"))?;
+    dialog.title = format!("{} {}", dialog.title, stored.body.id);
+    (dialog.state, dialog.back) = (summary::sentence(cx, &stored.body, None), summary::rollout_link(&stored.body.id));
+    Ok(stored)
+}
+
+fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
+    let target =
+        Target::existing(cx.product(release.product.as_str())?, Some(release.cohort.clone())).expect("a cohort is given");
+    let is_latest = release.place == GraphPlacement::Latest;
+    let insert_unphased = !is_latest && dialog.form.checkbox("insert", "Insert it before a later release, without stages");
+    let superseded =
+        if insert_unphased { None } else { supersedes(cx, &target, release.version.as_ref().filter(|_| is_latest))? };
+    let supersede = superseded.is_some();
+    let flags = switch("supersede", supersede) + &switch("insert-unphased", insert_unphased);
+    let label = if supersede { "Supersede and publish" } else { "Publish" };
+    Ok((
+        Verb::Publish { supersede, insert_unphased },
+        label,
+        superseded.unwrap_or_else(|| "The rollout starts.".to_owned()),
+        flags,
+    ))
+}
+
+fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
+    let previous = release.rollout.revert_to.clone().or_else(|| graph::revert_to(&cx.view.catalog, release));
+    let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
+    let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
+    let to = dialog.form.select("revert_to", "Devices that installed it", &options);
+    let revert_to = (!to.is_empty()).then(|| ReleaseId::new(&to)).transpose().map_err(invalid("revert_to"))?;
+    let (running, open_barrier) = (text::count(cx.running(release), "device"), release.rollout.open_barrier);
+    let (label, effect) = match release.rollout.state {
+        _ if to.is_empty() => ("Withdraw", format!("It is never offered again. It stays on {running}.")),
+        RolloutState::RolledBack => ("Revert", format!("It runs on {running}, to be reverted to {to}.")),
+        _ => ("Withdraw and revert", format!("It is never offered again. It runs on {running}, to be reverted to {to}.")), // Not withdrawn yet.
+    };
+    let flags = flag("revert-to", &to) + &switch("open-barrier", open_barrier);
+    Ok((Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier }, label, effect, flags))
+}
+
+fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
+    let others = cx.cohorts(&release.product).into_iter().filter(|cohort| *cohort != release.cohort.as_str());
+    let to = CohortId::new(&dialog.form.select("to", "To cohort", &choices(None, others))).map_err(invalid("to"))?;
+    let (effect, flags) = (format!("Cohort {to} gets a release of the same bundle."), flag("to", to.as_str()));
+    Ok((Verb::Promote { to, new_id: None, keep_version: false }, "Promote", effect, flags))
+}

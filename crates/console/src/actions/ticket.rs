@@ -1,0 +1,115 @@
+//! A previewed action as a hidden form field, so that any node can execute it, and a retry takes effect once.
+//!
+//! It is not signed. A user who edits it gains nothing, because the operation authorizes the command.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use prost::Message;
+use tidegate_admin::Confirmation;
+use tidegate_model::{Command, Digest, Document, Spec};
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{RequestError, Result, codec};
+
+use super::nodes;
+use crate::context::Context;
+use crate::params::Params;
+use crate::response::Reply;
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Ticket {
+    #[prost(message, optional, tag = "1")]
+    pub command: Option<types::Command>,
+    #[prost(string, tag = "2")]
+    pub request_id: String,
+    /// The objects that the preview depended on.
+    #[prost(message, repeated, tag = "3")]
+    pub revisions: Vec<types::ObjectOutcome>,
+    /// The [`fingerprint`] of the previewed fields.
+    #[prost(string, tag = "4")]
+    pub fields: String,
+    #[prost(string, tag = "5")]
+    pub next: String,
+    #[prost(string, tag = "6")]
+    pub title: String,
+    /// The leader at the preview of an operation on a node.
+    #[prost(uint64, optional, tag = "7")]
+    pub leader: Option<u64>,
+}
+
+impl Ticket {
+    pub fn read(params: &Params) -> Option<Self> {
+        decode(params.optional("ticket")?)
+    }
+
+    /// Whether the submitted fields are those that were previewed.
+    pub fn matches(&self, params: &Params) -> bool {
+        self.fields == fingerprint(params)
+    }
+
+    /// A session must not be able to create a token, which would outlive it.
+    pub fn command(&self) -> Result<Command> {
+        fn is_offered(command: &Command) -> bool {
+            match command {
+                Command::Apply(_) | Command::Transition(_) | Command::Delete(_) => true,
+                Command::Batch(commands) => commands.iter().all(is_offered),
+                Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => false,
+            }
+        }
+        let command = self.command.clone().map(codec::command_in).transpose()?;
+        command.filter(is_offered).ok_or_else(|| RequestError::field("ticket", "", "the console does not execute this command"))
+    }
+
+    pub async fn execute(self, cx: &Context<'_>, action: &str, reason: &str) -> Result<Reply> {
+        if self.command.is_none() {
+            nodes::execute(cx, action, self.leader).await?;
+            cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
+        } else {
+            let mut command = self.command()?;
+            if let ("hold", Command::Apply(documents)) = (action, &mut command) {
+                for Document { spec, .. } in documents {
+                    let Spec::Hold(hold) = spec else { continue };
+                    hold.reason = reason.to_owned();
+                }
+            }
+            let revisions = self.revisions.into_iter().map(|seen| Ok((codec::reference_in(seen.object)?, seen.version)));
+            let revisions = revisions.collect::<Result<_>>()?;
+            cx.admin
+                .confirm(cx.caller, Confirmation { command, request_id: self.request_id, revisions, reason: reason.to_owned() })
+                .await?;
+        }
+        Ok(Reply::Redirect { to: self.next, notice: format!("Done: {}.", self.title), session: None })
+    }
+}
+
+/// A digest of the fields that determine an action.
+pub fn fingerprint(params: &Params) -> String {
+    let is_option =
+        |(name, value): &&(String, String)| !value.is_empty() && !["csrf", "ticket", "reason"].contains(&name.as_str());
+    let mut fields: Vec<_> = params.0.iter().filter(is_option).collect();
+    fields.sort();
+    Digest::of("form", form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish().as_bytes()).to_string()
+}
+
+pub fn encode(message: &impl Message) -> String {
+    URL_SAFE_NO_PAD.encode(message.encode_to_vec())
+}
+
+pub fn decode<M: Message + Default>(text: &str) -> Option<M> {
+    M::decode(&URL_SAFE_NO_PAD.decode(text).ok()?[..]).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use tidegate_model::{Principal, TokenChange};
+
+    use super::*;
+
+    #[test]
+    fn a_ticket_cannot_change_tokens() {
+        let token = Command::Token(TokenChange { name: Principal::new("ops").expect("it is valid"), grant: None });
+        let is_accepted = |command: Command| Ticket { command: Some((&command).into()), ..Ticket::default() }.command().is_ok();
+        assert!(
+            !is_accepted(token.clone()) && !is_accepted(Command::Batch(vec![token])) && is_accepted(Command::Apply(Vec::new()))
+        );
+    }
+}

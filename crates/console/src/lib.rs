@@ -1,0 +1,21 @@
+//! The web console: server-rendered pages over the operations of `tidegate-admin`.
+//!
+//! It makes no rollout decisions and stores nothing, so any node can serve any request. Start with `routes`: a request passes the
+//! `guards`, and becomes one of the `pages` or `actions`. All markup is in `templates/`, which escape every value.
+
+mod actions;
+mod context;
+mod csv;
+mod guards;
+mod limits;
+mod listen;
+mod options;
+mod pages;
+mod params;
+mod response;
+mod routes;
+mod sign_in;
+mod text;
+mod widgets;
+
+pub use options::{Console, Options, Origin};

@@ -1,0 +1,12 @@
+//! The pages that only read. Their time does not grow with the fleet: they use counters, lookups and background scans.
+
+pub mod audit;
+pub mod cluster;
+pub mod device;
+pub mod devices;
+pub mod home;
+pub mod releases;
+pub mod rollout;
+pub mod rollouts;
+pub mod search;
+pub mod summary;

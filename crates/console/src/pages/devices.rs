@@ -1,0 +1,189 @@
+//! The device search, and its CSV export.
+
+use askama::Template;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use http::StatusCode;
+use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
+use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
+use tidegate_model::pairs;
+use tidegate_replica::{RequestError, Result};
+
+use super::summary::{device_link, release_cell};
+use crate::context::Context;
+use crate::csv;
+use crate::params::{invalid, link};
+use crate::response::{Page, Reply, download};
+use crate::text::{self, flag};
+use crate::widgets::{Badge, Cell, Form, Freshness, Table, Tone, choices};
+
+#[derive(Template)]
+#[template(path = "devices.html")]
+struct Devices<'a> {
+    filter: Form<'a>,
+    total: String,
+    counts: Vec<(Badge, String)>,
+    freshness: Freshness,
+    table: Table,
+    export: String,
+    /// The search box also leads here, with part of a release's name.
+    rollouts: Option<String>,
+    may_write: bool,
+}
+
+pub async fn page(cx: &Context<'_>) -> Result<Page> {
+    let mut filter = Form::new(cx.params);
+    let (query, part) = (query(cx, &mut filter), cx.params.get("q"));
+    let empty = "No device matches. A device appears after its first update check, or when it is registered.";
+    let mut page = Devices {
+        filter,
+        total: "No search".to_owned(),
+        counts: Vec::new(),
+        freshness: Freshness::default(),
+        table: Table::new("Devices", &["Device", "State", "Runs", "Last seen", "Attributes and tags"], empty),
+        export: cx.params.link("/devices.csv", &[("page", ""), ("sort", "")]),
+        rollouts: (!part.is_empty() && cx.releases().any(|stored| stored.body.id.as_str().contains(part)))
+            .then(|| link("/rollouts", &[("q", part)])),
+        may_write: cx.may_write(),
+    };
+    let status = match query {
+        Ok(query) => page.search(cx, query).await.map(|()| StatusCode::OK)?,
+        Err(RequestError::Invalid(fields)) => {
+            for field in fields {
+                page.filter.reject(&field.field, &text::sentence(&field.rule));
+            }
+            page.table.empty = "Correct the filter, and search again.".to_owned();
+            StatusCode::BAD_REQUEST
+        }
+        Err(error) => return Err(error),
+    };
+    Ok(Page { status, is_live: status.is_success(), ..Page::new("Devices", "/devices", &page, command(cx)) })
+}
+
+impl Devices<'_> {
+    async fn search(&mut self, cx: &Context<'_>, query: Query) -> Result<()> {
+        let (sort, is_descending) =
+            self.table.sort(cx, &[("Device", "key"), ("State", "status"), ("Runs", "release"), ("Last seen", "seen")], "key");
+        let order = (SortBy::parse(sort).unwrap_or(SortBy::Key), is_descending);
+        let scanned = cx.admin.search_devices(cx.caller, cx.view, query, order, cx.demand).await?;
+        let (found, total) = (&scanned.value, scanned.value.by_status.values().sum());
+        (self.total, self.freshness) = (text::count(total, "device"), Freshness::of(&scanned, cx.view.now));
+        for (status, count) in &found.by_status {
+            let badge = Badge::new(tone(*status), format!("{} {}", text::number(*count), status.as_str()));
+            self.counts.push((badge, cx.params.link(cx.path, &[("state", status.as_str()), ("page", "")])));
+        }
+        let rows = self.table.page(cx, found.hits.len());
+        found.hits[rows].iter().for_each(|hit| self.add(cx, hit));
+        if total > found.hits.len() as u64 {
+            self.table.footer += " For the other devices, narrow the search or download the CSV.";
+        } else if scanned.percent.is_some() {
+            self.table.empty = "No match so far.".to_owned();
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, cx: &Context<'_>, Hit { key, product, status, error }: &Hit) {
+        let find = |product| known_device(&cx.view.catalog, &cx.view.health, product, key);
+        let Some(device) = cx.product(product.as_str()).ok().and_then(find) else { return };
+        let (name, cohort) = (format!("{product}/{key}"), device.cohort.as_ref().map_or("no cohort", |id| id.as_str()));
+        let mut facts: String = attributes(&device).chain(device.tags.iter().cloned()).collect::<Vec<_>>().join(", ");
+        if let Some((end, _)) = facts.char_indices().nth(120) {
+            facts.replace_range(end.., "…");
+        }
+        let cells = [
+            Cell::text(key)
+                .link(device_link(product, key))
+                .note(format!("{product} / {cohort}"))
+                .selecting(self.may_write.then(|| name.clone())),
+            Cell::badge(&Badge::new(tone(*status), text::capitalized(status.as_str()))).note(error),
+            device.runs.as_ref().map_or_else(|| Cell::text("Unknown"), release_cell),
+            Cell::short(device.seen_at.map_or_else(|| "Never".to_owned(), |at| cx.ago(at))),
+            Cell::default().note(facts),
+        ];
+        self.table.row(name, cells);
+    }
+}
+
+/// All matches. The last error is filled in for a search for failures.
+pub async fn export(cx: &Context<'_>) -> Result<Reply> {
+    let query = query(cx, &mut Form::new(cx.params))?;
+    let names = ["product", "device", "cohort", "release", "state", "last_seen", "attributes", "tags", "last_error"];
+    let columns = names.len() - usize::from(!query.is_for_failures());
+    let parts = cx.admin.export_devices(cx.caller, cx.view, query).await?.map_ok(move |rows| {
+        let mut out = String::new();
+        for (hit, device) in rows {
+            let fields = [
+                hit.product.as_str(),
+                hit.key.as_str(),
+                device.cohort.as_ref().map_or("", |id| id.as_str()),
+                device.runs.as_ref().map_or("", |id| id.as_str()),
+                hit.status.as_str(),
+                &device.seen_at.map(|at| at.to_string()).unwrap_or_default(),
+                &attributes(&device).collect::<Vec<_>>().join(", "),
+                &Vec::from_iter(device.tags.iter().cloned()).join(", "),
+                &hit.error,
+            ];
+            csv::record(&mut out, &fields[..columns]);
+        }
+        out
+    });
+    Ok(download("devices.csv", stream::iter([Ok(csv::header(&names[..columns]))]).chain(parts).boxed()))
+}
+
+fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
+    let given = |value: String| Some(value).filter(|value| !value.is_empty());
+    let text = form.text("q", "Key or any value", "", "");
+    let product =
+        given(form.select("product", "Product", &choices(Some("All"), cx.view.catalog.products().keys().map(|id| id.as_str()))));
+    let state = given(form.select("state", "State", &choices(Some("All"), DeviceStatus::ALL.map(DeviceStatus::as_str))));
+    let version = given(form.text("version", "Version or release", "", ""));
+    let pairs = given(form.text("where", "Attributes (name=value)", "", ""));
+    let mut filter =
+        DeviceFilter { tags: given(form.text("tag", "Tag", "", "")).into_iter().collect(), ..DeviceFilter::default() };
+    let error = given(form.text("error", "Last error code", "", ""));
+    for pair in pairs.map(|text| pairs::parse(&text)).transpose().map_err(invalid("where"))?.unwrap_or_default() {
+        if filter.attributes.insert(pair.name.clone(), pair.value).is_some() {
+            return Err(RequestError::field("where", "", format!("must name {} once", pair.name)));
+        }
+    }
+    let product =
+        product.map(|id| cx.product(&id).map_err(|_| RequestError::field("product", id, "must be an existing product")));
+    let status = state
+        .map(|state| DeviceStatus::parse(&state).ok_or_else(|| RequestError::field("state", state, "must be a listed state")));
+    Ok(Query {
+        product: product.transpose()?.map(|product| product.id.clone()),
+        text,
+        filter,
+        version,
+        status: status.transpose()?,
+        error,
+    })
+}
+
+fn command(cx: &Context<'_>) -> String {
+    let runs = cx.params.optional("version").filter(|id| cx.release(id).is_ok());
+    let product = cx.params.optional("product").unwrap_or(if cx.view.catalog.products().len() > 1 { "PRODUCT" } else { "" });
+    let flags = [
+        ("product", product),
+        ("where", cx.params.get("where")),
+        ("tag", cx.params.get("tag")),
+        ("runs", runs.unwrap_or_default()),
+    ];
+    let has_more =
+        ["q", "state", "error"].iter().any(|name| cx.params.optional(name).is_some()) || cx.params.optional("version") != runs;
+    let note = if has_more { "\n# The other filters exist only in the console." } else { "" };
+    format!("tidegate device list --known{}{note}", flags.map(|(name, value)| flag(name, value)).concat())
+}
+
+fn attributes(device: &KnownDevice) -> impl Iterator<Item = String> {
+    device.attributes.iter().map(|(name, value)| format!("{name}={value}"))
+}
+
+fn tone(status: DeviceStatus) -> Tone {
+    match status {
+        DeviceStatus::Failed => Tone::Bad,
+        DeviceStatus::Held | DeviceStatus::Silent => Tone::Warn,
+        DeviceStatus::Updating => Tone::Info,
+        DeviceStatus::Healthy => Tone::Good,
+        DeviceStatus::Decommissioned => Tone::Neutral,
+    }
+}

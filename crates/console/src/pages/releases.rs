@@ -1,0 +1,165 @@
+//! The products, and the release graph of one cohort.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use tidegate_machine::lifecycle::Action;
+use tidegate_model::{Release, RolloutState};
+use tidegate_replica::{RequestError, Result};
+
+use super::rollouts::{List, new_release_button};
+use super::summary::{self, release_cell};
+use crate::context::Context;
+use crate::limits::SUMMARY_ROWS;
+use crate::params::link;
+use crate::response::Page;
+use crate::text;
+use crate::widgets::{Bar, Button, Cell, Form, Node, Table, Tone, layout};
+
+/// So many of the newest releases are never folded.
+const UNFOLDED: usize = 5;
+
+#[derive(Template)]
+#[template(path = "releases.html")]
+struct Releases<'a> {
+    product: &'a str,
+    cohort: &'a str,
+    cohorts: Vec<(&'a str, String)>,
+    buttons: Vec<Button>,
+    graph: Table,
+    drafts: Table,
+    versions: Table,
+}
+
+pub fn products(cx: &Context<'_>) -> Page {
+    let mut filter = Form::new(cx.params);
+    let part = filter.text("q", "Product name contains", "", "");
+    let mut table = Table::new(
+        "Products",
+        &["Product", "Most devices run", "Share", "Devices"],
+        "No product matches. The first release creates one.",
+    );
+    let mut found: Vec<_> = cx.view.catalog.products().keys().filter(|id| id.as_str().contains(&part)).collect();
+    let (sort, is_descending) = table.sort(cx, &[("Product", "product"), ("Devices", "devices")], "product");
+    if sort == "devices" {
+        found.sort_by_cached_key(|id| cx.view.health.usage(id).devices);
+    }
+    if is_descending {
+        found.reverse();
+    }
+    for id in &found[table.page(cx, found.len())] {
+        let total = cx.view.health.usage(id).devices;
+        let (runs, devices) = cx
+            .view
+            .health
+            .current_versions(id)
+            .filter(|(runs, _)| runs.is_some())
+            .max_by_key(|count| count.1)
+            .unwrap_or_default();
+        let share = Cell::bar(&Bar::new(&[(Tone::Info, devices)], total)).note(text::percent(devices, total));
+        table.row(
+            id,
+            [
+                Cell::text(id).link(format!("/releases/{id}")),
+                runs.map(release_cell).unwrap_or_default(),
+                share,
+                Cell::number(total),
+            ],
+        );
+    }
+    Page::new(
+        "Releases",
+        "/releases",
+        &List { title: "Releases by product", buttons: new_release_button(cx), filter, table },
+        "tidegate get product",
+    )
+}
+
+pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
+    let product = cx.product(id)?;
+    let cohorts = cx.cohorts(&product.id);
+    let default = product.default_cohort.as_ref().map(|id| id.as_str()).or(cohorts.first().copied());
+    let cohort = cx.params.optional("cohort").or(default).unwrap_or_default();
+    if !cohort.is_empty() && !cohorts.contains(&cohort) {
+        return Err(RequestError::NotFound(format!("cohort {id}/{cohort}"), None));
+    }
+    let mut own: Vec<_> =
+        cx.releases().filter(|stored| stored.body.product == product.id && stored.body.cohort.as_str() == cohort).collect();
+    own.sort_by_key(|stored| stored.created);
+    let (linked, unlinked): (Vec<_>, Vec<_>) = own.into_iter().map(|stored| &stored.body).partition(|release| release.linked);
+    let mut drafts = Table::new("Drafts", &["Release", "State", "Actions"], "");
+    for release in unlinked.iter().rev().take(SUMMARY_ROWS) {
+        let buttons = [(Action::Publish, "Publish"), (Action::Discard, "Discard")]
+            .map(|(action, label)| summary::button(cx, release, action, label));
+        drafts.row(
+            &release.id,
+            [
+                release_cell(&release.id),
+                Cell::text(summary::sentence(cx, release, None)),
+                Cell::buttons(buttons.into_iter().flatten()),
+            ],
+        );
+    }
+    drafts.mention_rest(unlinked.len());
+    let buttons = vec![
+        Button::link("Edit product", "", link("/edit", &[("kind", "product"), ("id", id)])),
+        Button::link("Edit cohort", "", link("/edit", &[("kind", "cohort"), ("id", &format!("{id}/{cohort}"))])),
+        Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary(),
+    ];
+    let page = Releases {
+        product: id,
+        cohort,
+        buttons: if cx.may_write() { buttons } else { Vec::new() },
+        graph: graph(cx, &linked, cohorts.len() > 1),
+        cohorts: cohorts.into_iter().map(|name| (name, link(cx.path, &[("cohort", name)]))).collect(),
+        drafts,
+        versions: summary::versions(cx, &product.id, SUMMARY_ROWS),
+    };
+    Ok(Page::new(id, "/releases", &page, format!("tidegate get release --product {id}\ntidegate device versions --product {id}")))
+}
+
+/// A run of old releases that no device runs or must install becomes one row.
+fn graph(cx: &Context<'_>, releases: &[&Release], has_other_cohort: bool) -> Table {
+    let mut table = Table::new(
+        "Release graph",
+        &["Graph", "Release", "State", "Devices", "Published", "Actions"],
+        "This cohort has no published release.",
+    );
+    let indexes: BTreeMap<_, _> = releases.iter().enumerate().map(|(index, release)| (&release.id, index)).collect();
+    let successors: Vec<_> = releases.iter().map(|release| indexes.get(release.next.as_ref()?).copied()).collect();
+    let counts: BTreeMap<_, _> =
+        releases.iter().take(1).flat_map(|release| cx.view.health.current_versions(&release.product)).collect();
+    let devices = |release: &Release| counts.get(&Some(&release.id)).copied().unwrap_or_default();
+    let (total, folds) = (releases.iter().map(|release| devices(release)).sum(), cx.params.optional("all").is_none());
+    let row = |(position, (index, node)): (usize, (usize, Node))| {
+        let release = releases[index];
+        let is_plain = devices(release) == 0 && !release.required && release.rollout.state != RolloutState::Paused;
+        (release, node, folds && position >= UNFOLDED && is_plain && node.up == Some(node.lane) && node.predecessors == 1)
+    };
+    let rows: Vec<_> = layout(&successors).into_iter().enumerate().map(row).collect();
+    let groups: Vec<_> = rows.chunk_by(|a, b| a.2 && b.2).collect();
+    for group in &groups[table.page(cx, groups.len())] {
+        let (release, node, _) = group[0];
+        if let [_, .., (oldest, ..)] = group {
+            let label =
+                Cell::text(format!("{} releases without devices", group.len())).link(cx.params.link(cx.path, &[("all", "on")]));
+            let cells = [Cell::widget("graph", &node), label.note(format!("{} to {}", oldest.id, release.id))];
+            table.row(&release.id, cells.into_iter().chain(std::iter::repeat_with(Cell::default)).take(6).collect::<Vec<_>>());
+            continue;
+        }
+        let next = release.next.as_ref().map_or_else(|| "Latest".to_owned(), |next| format!("Updates to {next}"));
+        let marks = [(release.required, ", required"), (release.dead_end, ", dead end")]
+            .map(|(is_set, mark)| if is_set { mark } else { "" });
+        let badge = summary::badge(cx, release);
+        let cells = [
+            Cell::widget("graph", &Node { tone: Some(badge.tone), ..node }),
+            release_cell(&release.id).note(next + &marks.concat()),
+            Cell::badge(&badge),
+            Cell::bar(&Bar::new(&[(badge.tone, devices(release))], total)).note(text::count(devices(release), "device")),
+            Cell::short(release.rollout.activated_at.map(|at| cx.ago(at)).unwrap_or_default()),
+            Cell::buttons(summary::release_buttons(cx, release, has_other_cohort)),
+        ];
+        table.row(&release.id, cells);
+    }
+    table
+}

@@ -1,0 +1,144 @@
+//! One rollout: its state, stages, gates and failures.
+
+mod failures;
+mod stages;
+
+use askama::Template;
+use tidegate_controller::OutcomeCounts;
+use tidegate_controller::scans::Timeline;
+use tidegate_machine::lifecycle::Action;
+use tidegate_model::{Policy, Release, RolloutState, StageState};
+use tidegate_planning::reach::Reach;
+use tidegate_planning::{RolloutView, Size, diagnosis};
+use tidegate_proto::admin::v1::RolloutProgress;
+use tidegate_replica::Result;
+
+use super::summary;
+use crate::context::Context;
+use crate::params::link;
+use crate::response::Page;
+use crate::text;
+use crate::widgets::{Badge, Button, Cell, Freshness, Table, TimelineChart};
+
+#[derive(Template)]
+#[template(path = "rollout.html")]
+struct RolloutPage<'a> {
+    release: &'a Release,
+    badge: Badge,
+    sentence: String,
+    buttons: Vec<Button>,
+    figures: Vec<(&'static str, String)>,
+    stages: Table,
+    cells: Table,
+    findings: Vec<String>,
+    chart: Option<TimelineChart>,
+    freshness: Freshness,
+    failures: Vec<(&'static str, Table)>,
+    files: Table,
+    more: Vec<Button>,
+}
+
+pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
+    let (release, now) = (&cx.release(id)?.body, cx.view.now);
+    let (progress, scanned) = tokio::join!(
+        cx.admin.gate_progress(cx.caller, cx.view, &release.id),
+        cx.admin.timeline(cx.caller, cx.view, &release.id, cx.demand)
+    );
+    // The layout says why device data is missing.
+    let (progress, scanned) = (progress?, scanned.ok());
+    let (progress, timeline) = (progress.as_ref(), scanned.as_ref().map(|scanned| scanned.value.clone()).unwrap_or_default());
+    let view =
+        RolloutView { known_devices: progress.map(|progress| progress.known), ..RolloutView::of(&cx.view.catalog, release, now) };
+    let policy = view.policy();
+    let until = scanned.as_ref().map(|scanned| scanned.as_of).filter(|_| release.rollout.state == RolloutState::Active);
+    let mut more = vec![Button::link("History", id, link("/audit", &[("q", id)]))];
+    if cx.may_write() {
+        let edit = |label, kind| Button::link(label, id, link("/edit", &[("kind", kind), ("id", id)]));
+        more.push(edit("Edit release", "release"));
+        more.extend(view.policy.and(summary::button(cx, release, Action::EditPolicy, "")).map(|_| edit("Edit policy", "policy")));
+    }
+    more.extend(summary::release_buttons(cx, release, cx.cohorts(&release.product).len() > 1));
+    let page = RolloutPage {
+        release,
+        badge: summary::badge(cx, release),
+        sentence: summary::sentence(cx, release, progress),
+        buttons: buttons(cx, release, &policy),
+        figures: figures(cx, release, &timeline),
+        stages: stages::stages(cx, release, &policy, progress),
+        cells: stages::cells(cx, release, progress),
+        findings: progress.map(|progress| findings(&view, progress)).unwrap_or_default(),
+        chart: TimelineChart::of(&timeline, &policy.stages, until, now),
+        freshness: scanned.map(|scanned| Freshness::of(&scanned, now)).unwrap_or_default(),
+        failures: failures::tables(release, &timeline),
+        files: files(cx, release),
+        more,
+    };
+    Ok(Page::new(id, "/rollouts", &page, format!("tidegate rollout status {id}\ntidegate rollout outcomes {id} --by model")))
+}
+
+/// The most likely action comes first.
+fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> {
+    let rollout = &release.rollout;
+    let gate = policy.stages.get(rollout.stage_index as usize).and_then(|stage| stage.gate.as_ref());
+    let is_withdrawn = rollout.state == RolloutState::RolledBack;
+    let offers = [
+        (Action::Enable, "Enable", release.disabled && !is_withdrawn),
+        (Action::Pause, "Pause", true),
+        (Action::Publish, "Publish", true),
+        (Action::Withdraw, "Withdraw", rollout.gate_failed && !is_withdrawn),
+        (Action::Resume, "Resume", true),
+        (Action::Approve, "Approve", gate.is_some_and(|gate| gate.approvals as usize > rollout.approvals.len())),
+        (Action::Advance, "Advance", rollout.stage_state != StageState::Passed && rollout.all_cells_passed()),
+        (Action::Complete, "Complete", true),
+        (Action::Withdraw, "Withdraw", !rollout.gate_failed && !is_withdrawn),
+        (Action::Withdraw, "Revert devices", is_withdrawn && rollout.revert_to.is_none()),
+        (Action::Discard, "Discard", true),
+    ];
+    let buttons =
+        offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
+    buttons
+        .enumerate()
+        .map(|(index, button)| if index == 0 && !rollout.was_completed { button.primary() } else { button })
+        .collect()
+}
+
+fn figures(cx: &Context<'_>, release: &Release, timeline: &Timeline) -> Vec<(&'static str, String)> {
+    let sum =
+        |count: fn(&OutcomeCounts) -> u64| timeline.outcomes.iter().flat_map(|outcomes| &outcomes.counts).map(count).sum::<u64>();
+    // The totals are always current, while the timeline of a large fleet is not.
+    let totals = cx.view.health.outcomes(&release.id);
+    let failed = totals.values().map(|counts| counts.failed).sum::<u64>().max(sum(|counts| counts.failed + counts.rolled_back));
+    let figures = [
+        ("Run it now", cx.running(release)),
+        ("Failed", failed),
+        ("Installing", sum(|counts| counts.downloading + counts.installing)),
+        ("Offered, not started", sum(|counts| counts.offered)),
+        ("Silent", sum(|counts| counts.silent)),
+    ];
+    figures.map(|(label, count)| (label, text::number(count))).into()
+}
+
+fn findings(view: &RolloutView<'_>, progress: &RolloutProgress) -> Vec<String> {
+    let reach = Reach::of(view).filter(|_| view.release.rollout.state == RolloutState::Active).map(|reach| reach.summary);
+    let crashes = (progress.crashes + progress.restarts > 0).then(|| {
+        format!("{} and {}", text::count(progress.crashes, "crash"), text::count(progress.restarts, "unplanned restart"))
+    });
+    let lines =
+        reach.into_iter().chain(progress.waits.iter().cloned()).chain(crashes).chain(diagnosis::discards_summary(progress));
+    lines.map(|line| text::sentence(&line)).collect()
+}
+
+fn files(cx: &Context<'_>, release: &Release) -> Table {
+    let mut table = Table::new("Files", &["File", "Platform", "Size"], "Its bundle has no files.");
+    for file in cx.view.catalog.bundles().get(&release.bundle).iter().flat_map(|stored| &stored.body.artifacts) {
+        table.row(
+            &file.name,
+            [
+                Cell::text(&file.name).note(format!("SHA-256 {}", file.sha256)),
+                Cell::text(file.target()),
+                Cell::short(Size(file.size)),
+            ],
+        );
+    }
+    table
+}

@@ -1,0 +1,27 @@
+//! The search box: leads to the one thing that has this name, or else to a list.
+
+use tidegate_model::DeviceKey;
+
+use super::summary::{device_link, rollout_link};
+use crate::context::Context;
+use crate::params::link;
+use crate::response::Reply;
+
+pub fn redirect(cx: &Context<'_>) -> Reply {
+    let (text, catalog) = (cx.params.get("q"), &cx.view.catalog);
+    let links = |key: DeviceKey| {
+        let products = catalog.products().keys().filter(|product| {
+            cx.view.health.last_sighting(product, &key).is_some()
+                || catalog.devices().contains_key(&((*product).clone(), key.clone()))
+        });
+        products.take(2).map(|product| device_link(product, &key)).collect()
+    };
+    let devices: Vec<String> = DeviceKey::new(text).map(links).unwrap_or_default();
+    let to = match (devices.as_slice(), cx.release(text), cx.product(text)) {
+        ([device], ..) => device.clone(),
+        ([], Ok(stored), _) => rollout_link(&stored.body.id),
+        ([], _, Ok(product)) => format!("/releases/{}", product.id),
+        _ => link("/devices", &[(if text.contains('=') && devices.is_empty() { "where" } else { "q" }, text)]),
+    };
+    Reply::Redirect { to, notice: String::new(), session: None }
+}

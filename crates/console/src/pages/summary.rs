@@ -1,0 +1,170 @@
+//! How rollouts, devices and fleets appear on several pages.
+
+use std::cmp::Reverse;
+
+use tidegate_eligibility::Reason;
+use tidegate_machine::lifecycle::{self, Action, Step};
+use tidegate_machine::{SubStatus, sub_status};
+use tidegate_model::{DeviceKey, ProductId, Release, ReleaseId, RolloutState, StageState};
+use tidegate_planning::headline::headline;
+use tidegate_planning::{RolloutView, graph};
+use tidegate_proto::admin::v1::RolloutProgress;
+
+use crate::context::Context;
+use crate::params::link;
+use crate::text;
+use crate::widgets::{Badge, Bar, Button, Cell, Table, Tone};
+
+pub const ROLLOUT_COLUMNS: [&str; 6] = ["Release", "State", "Stage", "Devices", "Published", "Actions"];
+
+pub fn rollout_link(id: &ReleaseId) -> String {
+    format!("/rollouts/{id}")
+}
+
+pub fn device_link(product: &ProductId, key: &DeviceKey) -> String {
+    link("/device", &[("product", product.as_str()), ("key", key.as_str())])
+}
+
+pub fn release_cell(id: &ReleaseId) -> Cell {
+    Cell::text(id).link(rollout_link(id))
+}
+
+/// A reason code in words.
+pub fn meaning(code: &str) -> String {
+    text::capitalized(Reason::parse(code).map_or(code, |reason| reason.meaning()))
+}
+
+/// The state in a word or two. The tones `Bad` and `Warn` mean that it needs attention.
+pub fn state(cx: &Context<'_>, release: &Release) -> (Tone, &'static str) {
+    let rollout = &release.rollout;
+    match rollout.state {
+        RolloutState::RolledBack => (Tone::Neutral, "Withdrawn"),
+        _ if release.disabled => (Tone::Neutral, "Disabled"),
+        RolloutState::Draft if rollout.flag.is_some() => (Tone::Warn, "Blocked"),
+        RolloutState::Draft => (Tone::Neutral, "Draft"),
+        RolloutState::Completed => (Tone::Good, "Completed"),
+        RolloutState::Paused if rollout.gate_failed => (Tone::Bad, "Stopped"),
+        RolloutState::Paused => (Tone::Warn, "Paused"),
+        RolloutState::Active if rollout.held().is_some() => (Tone::Warn, "Held"),
+        RolloutState::Active if rollout.frozen_since.is_some() => (Tone::Warn, "Suspended"),
+        RolloutState::Active if rollout.stage_state == StageState::Passed => (Tone::Good, "Passed"),
+        RolloutState::Active => match sub_status(release, cx.view.now) {
+            Some(SubStatus::AwaitingApproval) => (Tone::Warn, "Needs approval"),
+            Some(SubStatus::Inconclusive) => (Tone::Warn, "Too few reports"),
+            Some(SubStatus::WaitingTrigger) => (Tone::Info, "Scheduled"),
+            Some(SubStatus::WaitingDomain) => (Tone::Info, "Waiting"),
+            Some(SubStatus::Baking) => (Tone::Info, "Baking"),
+            Some(SubStatus::Running) | None => (Tone::Info, "Rolling out"),
+        },
+    }
+}
+
+pub fn badge(cx: &Context<'_>, release: &Release) -> Badge {
+    let (tone, label) =
+        if graph::is_recalled(&cx.view.catalog, release) { (Tone::Neutral, "Recalled") } else { state(cx, release) };
+    Badge::new(tone, label)
+}
+
+pub fn sentence(cx: &Context<'_>, release: &Release, progress: Option<&RolloutProgress>) -> String {
+    if release.rollout.state != RolloutState::RolledBack && graph::is_recalled(&cx.view.catalog, release) {
+        return "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.".to_owned();
+    }
+    headline(&RolloutView::of(&cx.view.catalog, release, cx.view.now), progress, &|at| cx.when(at))
+}
+
+/// A button for a transition, if the caller's role and the lifecycle allow it.
+pub fn button(cx: &Context<'_>, release: &Release, action: Action, label: &'static str) -> Option<Button> {
+    let id = release.id.as_str();
+    (cx.may_write() && lifecycle::step(release.rollout.state, action) != Step::No).then(|| match action {
+        Action::Pause => Button::pause(id),
+        _ => Button::link(label, id, link(&format!("/actions/{}", action.as_str()), &[("release", id)])), // All others have a preview.
+    })
+}
+
+/// Promote, disable or enable, and recall.
+pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<Button> {
+    if !cx.may_write() || graph::is_recalled(&cx.view.catalog, release) {
+        return Vec::new();
+    }
+    let (id, is_withdrawn) = (release.id.as_str(), release.rollout.state == RolloutState::RolledBack);
+    let buttons = [
+        button(cx, release, Action::Promote, "Promote").filter(|_| has_other_cohort),
+        button(cx, release, Action::Enable, "Enable").filter(|_| release.disabled),
+        button(cx, release, Action::Disable, "Disable").filter(|_| !release.disabled && !is_withdrawn),
+        Some(Button::link("Recall", id, link("/actions/recall", &[("release", id)]))),
+    ];
+    buttons.into_iter().flatten().collect()
+}
+
+/// A bar of succeeded, failed and installing devices, with the numbers.
+pub fn outcomes_cell([succeeded, failed, running]: [u64; 3], whole: u64) -> Cell {
+    let parts =
+        [(succeeded, "succeeded"), (failed, "failed"), (running, "installing")].into_iter().filter(|(count, _)| *count > 0);
+    let words: Vec<String> = parts.map(|(count, word)| format!("{} {word}", text::number(count))).collect();
+    let bar = Bar::new(&[(Tone::Good, succeeded), (Tone::Bad, failed), (Tone::Info, running)], whole);
+    Cell::bar(&bar).note(if words.is_empty() { "No reports".to_owned() } else { words.join(", ") })
+}
+
+/// Adds a row of [`ROLLOUT_COLUMNS`].
+pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
+    let (view, rollout) = (RolloutView::of(&cx.view.catalog, release, cx.view.now), &release.rollout);
+    let policy = view.policy();
+    let stage =
+        policy.stages.get(view.stage_index()).filter(|_| matches!(rollout.state, RolloutState::Active | RolloutState::Paused));
+    let stage = stage.map(|stage| {
+        let share = match release.share(&stage.exposure, cx.view.now) {
+            _ if stage.exposure.needs_roster() => format!("{} admitted", text::count(rollout.admitted.len() as u64, "device")),
+            Some(share) => format!("{share}% admitted"),
+            None => String::new(),
+        };
+        Cell::text(format!("{} ({}/{})", stage.name, view.stage_index() + 1, policy.stages.len())).note(share)
+    });
+    let outcomes = cx.view.health.outcomes(&release.id);
+    let totals =
+        outcomes.values().fold([0; 3], |[a, b, c], counts| [a + counts.succeeded, b + counts.failed, c + counts.running]);
+    table.row(
+        &release.id,
+        [
+            release_cell(&release.id).note(format!("{} / {}", release.product, release.cohort)),
+            Cell::badge(&badge(cx, release)),
+            stage.unwrap_or_default(),
+            outcomes_cell(totals, cx.view.health.usage(&release.product).devices),
+            Cell::short(rollout.activated_at.map(|at| cx.ago(at)).unwrap_or_default()),
+            Cell::buttons(button(cx, release, Action::Pause, "Pause")),
+        ],
+    );
+}
+
+/// A bar for each of the `rows` releases that most devices of a product run.
+pub fn versions(cx: &Context<'_>, product: &ProductId, rows: usize) -> Table {
+    let mut table =
+        Table::new(format!("Versions of {product}"), &["Version", "Share", "Devices"], "No device has checked in yet.");
+    let mut counts: Vec<_> = cx.view.health.current_versions(product).collect();
+    counts.sort_by_key(|(_, devices)| Reverse(*devices));
+    let total = counts.iter().map(|(_, devices)| devices).sum();
+    for (runs, devices) in counts.iter().take(rows) {
+        let (name, tone) = match runs.and_then(|id| cx.view.catalog.releases().get(id)) {
+            None => (Cell::text("Unknown"), Tone::Neutral),
+            Some(stored) => {
+                let (release, badge) = (&stored.body, badge(cx, &stored.body));
+                let name = Cell::text(release.version.as_ref().map_or(release.id.as_str(), |version| version.as_str()));
+                let devices = link("/devices", &[("product", product.as_str()), ("version", release.id.as_str())]);
+                (name.link(devices).note(format!("{}, {}", release.cohort, badge.label.to_lowercase())), badge.tone)
+            }
+        };
+        let bar = Cell::bar(&Bar::new(&[(tone, *devices)], total));
+        table.row(runs.map_or("", ReleaseId::as_str), [name, bar, Cell::number(*devices).note(text::percent(*devices, total))]);
+    }
+    table.mention_rest(counts.len());
+    table
+}
+
+/// Sorts only as far as the first `count` items need.
+pub fn sort_first<T, K: Ord>(items: &mut [T], count: usize, key: impl Fn(&T) -> K) -> &[T] {
+    let count = count.min(items.len());
+    if count < items.len() {
+        items.select_nth_unstable_by_key(count, &key);
+    }
+    items[..count].sort_by_key(key);
+    &items[..count]
+}

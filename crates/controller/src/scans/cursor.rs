@@ -1,0 +1,59 @@
+//! A position among the known devices of several products.
+
+use std::collections::VecDeque;
+
+use tidegate_eligibility::Membership;
+use tidegate_model::{CohortId, DeviceKey, Product, ProductId};
+
+use super::Inputs;
+use crate::fleet::{Known, Loaded};
+use crate::known_devices::{DeviceFilter, KnownDevice, to_known_device};
+use crate::limits::QUERY_STEP_ROWS;
+
+/// Visits devices by product and key.
+pub struct Cursor {
+    products: VecDeque<ProductId>,
+    last: Option<DeviceKey>,
+}
+
+impl Cursor {
+    /// Starts before the first device of these products.
+    pub fn new(products: impl IntoIterator<Item = ProductId>) -> Self {
+        Self { products: products.into_iter().collect(), last: None }
+    }
+
+    /// Visits the next devices, like [`Scan::step`](super::Scan::step).
+    pub fn next_devices(&mut self, inputs: Inputs<'_>, mut visit: impl FnMut(&ProductId, KnownDevice)) -> Option<u64> {
+        self.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
+            visit(&product.id, to_known_device(known, cohort))
+        })
+    }
+
+    pub(super) fn advance(
+        &mut self,
+        Inputs { catalog, health, .. }: Inputs<'_>,
+        filter: &DeviceFilter,
+        mut visit: impl FnMut(&Product, &Known<'_>, Option<&CohortId>),
+    ) -> Option<u64> {
+        let mut rows = 0;
+        loop {
+            let (id, last) = (self.products.pop_front()?, self.last.take());
+            let Some(product) = catalog.products().get(&id).map(|stored| &stored.body) else { continue };
+            let membership = Membership::of(catalog, product);
+            let devices = Loaded::search(catalog, health, &product.id, filter.terms(), last.clone());
+            for device in devices.skip_while(|device| Some(&device.key) == last.as_ref()) {
+                let known = device.known();
+                let cohort = membership.cohort(known.record, &known);
+                if filter.admits(&known, cohort) {
+                    visit(product, &known, cohort);
+                }
+                rows += 1;
+                if rows == QUERY_STEP_ROWS {
+                    self.products.push_front(id);
+                    self.last = Some(device.key);
+                    return Some(rows as u64);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The condition of a device in one word.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use tidegate_model::{
+    Catalog, DeviceKey, DeviceState, Hold, HoldKind, HoldScope, Product, ProductId, ReleaseId, Timestamp, named_enum,
+};
+
+use super::Inputs;
+use crate::fleet::Known;
+use crate::health::Health;
+use crate::health::index::min_key;
+use crate::silence::silent_after;
+
+named_enum! {
+    /// The first of these that applies to a device.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum DeviceStatus {
+        /// Its record says so.
+        Decommissioned = "decommissioned",
+        /// Its last installation failed.
+        Failed = "failed",
+        /// An operator's hold names it.
+        Held = "held",
+        /// It has not been seen for a day, or for the product's active window if that is shorter.
+        Silent = "silent",
+        /// It has begun an installation.
+        Updating = "updating",
+        /// None of the above.
+        Healthy = "healthy",
+    }
+}
+
+/// The few devices of a product whose status is not in their own row.
+pub(super) struct Exceptions {
+    pub(super) product: ProductId,
+    failures: BTreeMap<DeviceKey, (Timestamp, ReleaseId)>,
+    held: BTreeSet<DeviceKey>,
+}
+
+impl Exceptions {
+    pub(super) fn of(Inputs { catalog, health, now }: Inputs<'_>, product: &ProductId) -> Self {
+        let mut failures: BTreeMap<DeviceKey, (Timestamp, ReleaseId)> = BTreeMap::new();
+        for release in releases_with_failures(catalog, health, product) {
+            let own = health.failed_trials.range((release.clone(), min_key())..).take_while(|((of, _), _)| of == release);
+            for ((_, key), (_, at)) in own {
+                if failures.get(key).is_none_or(|(last, _)| last < at) {
+                    failures.insert(key.clone(), (*at, release.clone()));
+                }
+            }
+        }
+        let holds = operator_holds(catalog).filter(|hold| hold.product == *product && hold.kind != HoldKind::Window);
+        let key = |hold: &Hold| if let HoldScope::Device(key) = &hold.scope { Some(key.clone()) } else { None };
+        Self { product: product.clone(), failures, held: holds.filter(|hold| hold.is_in_force(now)).filter_map(key).collect() }
+    }
+
+    pub(super) fn status(&self, Inputs { health, now, .. }: Inputs<'_>, product: &Product, known: &Known<'_>) -> DeviceStatus {
+        let is_unresolved = |(at, release): &(Timestamp, ReleaseId)| {
+            let runs = known.seen.and_then(|seen| seen.runs.as_ref());
+            let successes = [Some(release), runs].into_iter().flatten();
+            successes.filter_map(|release| health.trial(release, known.key)?.healthy_since()).all(|since| since < *at)
+        };
+        match known.seen {
+            _ if known.record.is_some_and(|record| record.state == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
+            _ if self.failures.get(known.key).is_some_and(is_unresolved) => DeviceStatus::Failed,
+            _ if self.held.contains(known.key) => DeviceStatus::Held,
+            None => DeviceStatus::Silent,
+            Some(seen) if seen.at.plus(silent_after(product)) <= now => DeviceStatus::Silent,
+            Some(seen) => {
+                let is_current = |release| seen.offered.as_ref().is_none_or(|offered| offered == release);
+                let mut open = seen.open_attempts.iter().filter(|open| seen.runs.as_ref() != Some(&open.release));
+                if open.any(|open| is_current(&open.release)) { DeviceStatus::Updating } else { DeviceStatus::Healthy }
+            }
+        }
+    }
+}
+
+/// The releases at which a device has failures that were not cleared.
+#[must_use]
+pub fn failed_releases(catalog: &Catalog, health: &Health, product: &ProductId, device: &DeviceKey) -> Vec<ReleaseId> {
+    let releases = releases_with_failures(catalog, health, product).cloned();
+    releases.filter(|release| health.failed_trials.contains_key(&(release.clone(), device.clone()))).collect()
+}
+
+/// Seeks from one release to the next, without reading the devices between.
+fn releases_with_failures<'a>(
+    catalog: &'a Catalog,
+    health: &'a Health,
+    product: &'a ProductId,
+) -> impl Iterator<Item = &'a ReleaseId> {
+    let before =
+        |((release, _), _): &(&(ReleaseId, DeviceKey), _)| health.failed_trials.range(..(release.clone(), min_key())).next_back();
+    let releases = std::iter::successors(health.failed_trials.iter().next_back(), before).map(|((release, _), _)| release);
+    releases.filter(move |release| catalog.releases().get(*release).is_some_and(|stored| stored.body.product == *product))
+}
+
+/// All holds except the per-device ones that follow failures ([`tidegate_model::memory_id`]), of which there may be a million.
+pub fn operator_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
+    let range = |from, to| catalog.holds().range::<_, str>((from, to)).map(|(_, stored)| &stored.body);
+    range(Bound::Unbounded, Bound::Excluded("memory-0")).chain(range(Bound::Included("memory-g"), Bound::Unbounded))
+}

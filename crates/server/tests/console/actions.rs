@@ -1,0 +1,141 @@
+//! Previews, preconditions and effects of actions.
+
+use super::browser::Browser;
+use super::{apply, outcome, start, start_rollout};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_action_needs_a_reason_and_the_state_and_options_of_its_preview() {
+    let (cluster, mut browser) = start_rollout().await;
+    cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
+    let (action, reason) = ("/actions/withdraw", ("reason", "it crashes"));
+    let preview = browser
+        .wait_for("/actions/withdraw?release=r1", "for 3 of 3 known devices")
+        .await
+        .expect(200, &["Offered r0", "--revert-to r0"]);
+    browser.submit(&preview, action, &[]).await.expect(400, &["Must have 1 to"]);
+    browser
+        .submit(&preview, action, &[reason, ("revert_to", "")])
+        .await
+        .expect(200, &["for 2 of 3 known devices", "it crashes", "!Done: "]);
+
+    browser.submit(&preview, "/pause", &[("release", "r1")]).await.expect(200, &["Paused r1"]);
+    browser.submit(&preview, "/pause", &[("release", "r1")]).await.expect(200, &["already stopped"]);
+    let again = browser.submit(&preview, action, &[reason]).await.expect(409, &["changed after your preview", "it crashes"]);
+    browser.submit(&again, action, &[]).await.expect(200, &["Withdrawn with the reason “it crashes”"]);
+    assert_eq!(cluster.clients[0].check("r1").await.reason, "OFFER_REVERT");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_release_goes_through_its_whole_lifecycle() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    let preview = browser.get("/actions/publish?release=r1").await.expect(200, &["all devices in cohort stable at once"]);
+    let stages = "[{name: a, gate: {approvals: 2, bake: 1h, allow_empty: true}}, {name: b}]";
+    apply(
+        &mut browser,
+        &format!("{{kind: policy, release: r1, stages: {stages}}}\n---\n{{kind: cohort, id: beta, product: os}}"),
+    )
+    .await;
+    browser.submit(&preview, "/actions/publish", &[("reason", "go")]).await.expect(409, &["policy r1 has changed"]);
+    let page = browser.act("/actions/publish?release=r1", &[]).await;
+    browser.submit(&page, "/pause", &[("release", "r1")]).await;
+    for (action, result) in
+        [("resume", "stage 1 of 2"), ("approve", "1 of 2 approvals"), ("advance", "stage 2 of 2"), ("complete", "Completed; ")]
+    {
+        browser.act(&format!("/actions/{action}?release=r1"), &[&format!("tidegate rollout {action} r1")]).await;
+        browser.wait_for("/rollouts/r1", result).await;
+    }
+    browser.submit(&page, "/pause", &[("release", "r1")]).await.expect(200, &["disabled instead"]);
+    assert_eq!(cluster.clients[0].check("r0").await.reason, "DISABLED");
+    for (action, reason) in
+        [("enable", "OFFER_LATEST"), ("promote", "OFFER_LATEST"), ("disable", "DISABLED"), ("recall", "RECALLED")]
+    {
+        browser.act(&format!("/actions/{action}?release=r1"), &[]).await;
+        assert_eq!(cluster.clients[0].check("r0").await.reason, reason);
+    }
+    browser.get("/releases/os?cohort=beta").await.expect(200, &["Recalled"]);
+    browser.get("/audit?q=recall").await.expect(200, &["recall bundle b1", ">ticket 17<"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn devices_are_held_overridden_cleared_and_moved() {
+    let (cluster, mut browser) = start_rollout().await;
+    let (client, page) = (&cluster.clients[0], "/device?product=os&key=d1");
+    browser.get("/actions/hold").await.expect(400, &["Select at least one"]);
+    browser.act("/actions/hold?device=os/d1&device=os/d2", &["for 2 of 2 known devices"]).await.expect(200, &["2 held"]);
+    browser.get(page).await.expect(200, &["It is not offered", "Held by anonymous: ticket 17"]);
+    assert_eq!(client.check("r0").await.reason, "HOLD_REPAIR");
+    browser.act("/actions/unhold?device=os/d1", &["Offered r1"]).await.expect(200, &["It is offered r1"]);
+
+    let overridden = browser.act("/actions/override?device=os/d1&bundle=b0", &["for 1 of 1 known device"]).await;
+    assert_eq!(client.check("r0").await.reason, "UP_TO_DATE_OVERRIDE");
+    browser.act(overridden.links().iter().find(|link| link.starts_with("/actions/delete")).unwrap(), &["for 1 of 3"]).await;
+
+    client.report(vec![outcome("d1", "E_BOOT")]).await.unwrap();
+    browser.wait_for(page, "Clear failures").await;
+    browser.act("/actions/clear?device=os/d1", &["may try r1 again"]).await.expect(200, &["!>Clear failures<"]);
+
+    apply(&mut browser, "{kind: cohort, id: beta, product: os}").await;
+    browser.act("/actions/move?device=os/d3&cohort=beta", &["registers devices"]).await.expect(200, &["in cohort beta", "tag-b"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rejected_release_keeps_its_upload() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    let (action, form) = ("/actions/create", browser.get("/actions/create").await);
+    browser.upload(&form, &[("version", "2.0.0")], "empty.bin", "").await.expect(400, &["empty.bin: must not be empty", "2.0.0"]);
+    let form = browser
+        .upload(&form, &[("version", "two"), ("stages", "all=100")], "dir/os.bin", "abc")
+        .await
+        .expect(400, &["Platform of os.bin"]);
+    browser.submit(&form, action, &[("version", "0.9.0")]).await.expect(400, &["is below r0"]);
+    let preview = browser
+        .submit(&form, action, &[("version", "2.0.0")])
+        .await
+        .expect(200, &["--file os.bin --stages all=100 --bake 15m --publish"]);
+    browser.submit(&preview, action, &[("reason", "go")]).await.expect(200, &["stage 1 of 1 (all)"]);
+    let file = cluster.clients[0].check("r0").await.artifacts.remove(0);
+    assert_eq!(Browser::new(cluster.nodes[0].device_addr()).get(file.url()).await.body, "abc");
+    browser.submit(&form, action, &[("version", "2.0.0")]).await.expect(400, &["already exists"]);
+    browser.act("/actions/discard?release=r1", &[]).await.expect(200, &["!/rollouts/r1"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_edit_shows_its_errors_and_diff_and_overwrites_no_later_change() {
+    let (cluster, mut browser) = start_rollout().await;
+    let loaded = browser.get("/edit?kind=product&id=os").await;
+    browser.submit(&loaded, "/edit", &[]).await.expect(200, &["equal the stored objects"]);
+    browser
+        .submit(&loaded, "/edit", &[("manifest", "kind: product\r\nid: os\r\ncolour: red")])
+        .await
+        .expect(400, &["Line 3", "colour: red</textarea>"]);
+    let closed = [("manifest", "\n{kind: product, id: os, default_cohort: stable}")];
+    let preview = browser.submit(&loaded, "/edit", &closed).await.expect(200, &["<del>- allow_unregistered: true", "for 3 of 3"]);
+    let audit = browser.submit(&preview, "/edit", &[("reason", "close it")]).await;
+    browser
+        .get(audit.links().iter().find(|link| link.starts_with("/audit/")).unwrap())
+        .await
+        .expect(200, &["close it", "<del>- allow_unregistered"]);
+    browser.submit(&loaded, "/edit", &[]).await.expect(409, &["allow_unregistered: true"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_drained_node_fails_its_probe_but_serves_and_the_last_one_is_refused() {
+    let (cluster, mut browser) = start(3, &[]).await;
+    browser.act("/actions/transfer?node=2", &[]).await;
+    browser.wait_for("/cluster", "Node 2 (leader)").await;
+    browser.act("/actions/drain?node=2", &[]).await.expect(200, &["Drained", "!Node 2 (leader)"]);
+    let mut probe = Browser::new(cluster.nodes[1].device_addr());
+    probe.get("/readyz").await.expect(503, &["drained"]);
+    assert_eq!(cluster.clients[1].check("r0").await.reason, "UP_TO_DATE");
+    browser.act("/actions/drain?node=3", &[]).await;
+    let last = browser.get("/actions/drain?node=1").await;
+    browser.submit(&last, "/actions/drain", &[("reason", "all")]).await.expect(409, &["no other voter"]);
+    browser.act("/actions/undrain?node=2", &[]).await;
+    probe.get("/readyz").await.expect(200, &[]);
+    cluster.stop().await;
+}

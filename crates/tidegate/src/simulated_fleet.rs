@@ -1,0 +1,128 @@
+//! Simulated devices that use the device API of a live cluster.
+
+use std::time::Duration;
+
+use tidegate_client::device::v1::{CheckRequest, CheckResponse, InstallEvent, InstallEventKind};
+use tidegate_client::{Client, Error};
+use tidegate_model::ProductId;
+use tidegate_simulator::Group;
+use tokio::time::Instant;
+
+use crate::cli::Global;
+use crate::connect;
+use crate::exit::Outcome;
+
+/// Resolution of the simulation.
+pub const TICK: Duration = Duration::from_millis(50);
+/// Events per report request.
+const EVENTS_MAX: usize = 500;
+
+pub struct Device {
+    key: String,
+    /// Sent with each check.
+    facts: Group,
+    pub runs: Option<String>,
+    fault: Option<Fault>,
+    pub has_failed: bool,
+    next_check_at: Instant,
+    installs: Option<(String, Instant)>,
+    reports: u64,
+}
+
+/// How a device fails.
+pub struct Fault {
+    /// The release that it cannot install; `None` for all.
+    pub release: Option<String>,
+    pub code: &'static str,
+    pub message: &'static str,
+}
+
+/// Settings shared by all devices.
+pub struct Behaviour {
+    pub product: ProductId,
+    pub ask_every: Duration,
+    pub install_in: Duration,
+    /// Makes event IDs unique across runs.
+    pub run: String,
+}
+
+/// A client for `endpoints`, or else for the device listeners of all members.
+pub async fn listeners(global: &Global, client: &Client, endpoints: Option<Vec<String>>) -> Outcome<Client> {
+    let addresses =
+        client.cluster_status().await?.members.into_iter().map(|member| connect::endpoint_of(global, &member.device_addr));
+    connect::client(&Global { endpoint: endpoints.unwrap_or_else(|| addresses.collect()), token_file: None, ..global.clone() })
+}
+
+/// Finishes due installations, sends due checks and reports the resulting events.
+pub async fn tick(client: &Client, behaviour: &Behaviour, devices: &mut [Device]) -> Outcome {
+    let now = Instant::now();
+    let mut events = Vec::new();
+    for device in devices.iter_mut() {
+        if let Some((release, _)) = device.installs.take_if(|(_, done_at)| *done_at <= now) {
+            events.push(device.finish(behaviour, release));
+        }
+        if device.next_check_at > now || device.installs.is_some() {
+            continue;
+        }
+        device.next_check_at = now + behaviour.ask_every;
+        let response = match client.check_as_device(&device.check_request(behaviour)).await {
+            Ok(response) => response,
+            Err(refused @ Error::Refused(_)) => return Err(refused.into()),
+            Err(_) => continue, // Retried at its next check.
+        };
+        if let CheckResponse { eligible: true, target_release: Some(release), .. } = response
+            && device.runs.as_ref() != Some(&release)
+        {
+            events.push(device.event(behaviour, &release, InstallEventKind::Installing));
+            device.installs = Some((release, now + behaviour.install_in));
+        }
+    }
+    for batch in events.chunks(EVENTS_MAX) {
+        client.report_as_device(batch.to_vec()).await?;
+    }
+    Ok(())
+}
+
+impl Device {
+    /// A device whose first check comes after `delay`.
+    pub fn new(key: String, facts: Group, runs: Option<String>, fault: Option<Fault>, delay: Duration) -> Self {
+        Self { key, facts, runs, fault, has_failed: false, next_check_at: Instant::now() + delay, installs: None, reports: 0 }
+    }
+
+    fn check_request(&self, behaviour: &Behaviour) -> CheckRequest {
+        CheckRequest {
+            product: behaviour.product.to_string(),
+            device: Some(self.key.clone()),
+            release: self.runs.clone(),
+            attributes: self.facts.attributes.clone(),
+            tags: self.facts.tags.iter().cloned().collect(),
+            ..CheckRequest::default()
+        }
+    }
+
+    fn finish(&mut self, behaviour: &Behaviour, release: String) -> InstallEvent {
+        let mut event = self.event(behaviour, &release, InstallEventKind::Succeeded);
+        let fault = self.fault.as_ref().filter(|fault| fault.release.as_ref().is_none_or(|bad| *bad == release));
+        self.has_failed = fault.is_some();
+        match fault {
+            Some(fault) => {
+                (event.kind, event.code, event.message) =
+                    (InstallEventKind::Failed.into(), fault.code.to_owned(), fault.message.to_owned())
+            }
+            None => self.runs = Some(release),
+        }
+        event
+    }
+
+    fn event(&mut self, behaviour: &Behaviour, release: &str, kind: InstallEventKind) -> InstallEvent {
+        self.reports += 1;
+        InstallEvent {
+            event_id: format!("{}/{}/{}", behaviour.run, self.key, self.reports),
+            product: behaviour.product.to_string(),
+            device: self.key.clone(),
+            release: Some(release.to_owned()),
+            kind: kind.into(),
+            ..InstallEvent::default()
+        }
+    }
+}

@@ -1,7 +1,7 @@
 //! `fleet`: measures the built-in policy against its safety targets. `tidegate-simulator` runs each rollout with the production
 //! evidence store, controller and state machine. With `--live`, [`live`] measures a real cluster instead.
 
-mod live;
+pub mod live;
 
 use std::path::PathBuf;
 use std::time::Instant;

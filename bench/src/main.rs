@@ -51,6 +51,8 @@ enum Bench {
     Verdict(verdict::Arguments),
     /// Measure file downloads against nginx, uploads against the disk, and checks during downloads.
     Payloads(payloads::Arguments),
+    /// Measure the web console's pages on a large fleet and a tenth of it, and what open pages cost update checks.
+    Console(fleet::live::console::Arguments),
     /// Draw the charts in `docs/charts` from `bench/results`.
     Charts,
     /// Run microbenchmarks of decisions, snapshot compilation and memory.
@@ -69,6 +71,7 @@ async fn main() -> anyhow::Result<()> {
         Bench::Fleet(arguments) => fleet::run(&arguments).await,
         Bench::Verdict(arguments) => verdict::run(&arguments).await,
         Bench::Payloads(arguments) => payloads::run(&arguments).await,
+        Bench::Console(arguments) => fleet::live::console::run(&arguments).await,
         Bench::Charts => charts::run(),
         Bench::Micro(arguments) => tidegate_micro::command(&arguments),
         Bench::ServeFixed(arguments) => peers::hyper::serve(&arguments).await,

@@ -3,6 +3,7 @@
 //! Start with [`measure`]. [`load`] sends the requests of a [`Fleet`] to the [`Nodes`], [`timings`] times single operations, and
 //! [`targets`] judges the resulting [`Run`]s.
 
+pub mod console;
 mod devices;
 mod load;
 mod nodes;
@@ -71,7 +72,7 @@ pub async fn run(sizes: &[u64], options: &Options, file: Option<&Path>) -> anyho
         // Fails now, and not after an hour, if the file cannot be written.
         report.write(&run)?;
         eprintln!("{}: starting three nodes", run.fleet);
-        let mut nodes = Nodes::start(binary).await;
+        let mut nodes = Nodes::start(binary, "").await;
         let result = tokio::select! {
             result = measure(&mut nodes, options, &mut run, &report) => Some(result),
             _ = interrupt.recv() => None,

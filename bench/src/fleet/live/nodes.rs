@@ -45,8 +45,8 @@ pub struct Footprint {
 }
 
 impl Nodes {
-    pub async fn start(binary: &'static Path) -> Self {
-        Self { cluster: Cluster::start_direct_build(3, "", Build::Other(binary)).await, binary }
+    pub async fn start(binary: &'static Path, settings: &str) -> Self {
+        Self { cluster: Cluster::start_direct_build(3, settings, Build::Other(binary)).await, binary }
     }
 
     /// Creates the products, and waits until the event log works on every node.

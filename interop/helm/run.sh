@@ -52,12 +52,14 @@ for n in 0 1 2; do start_pod $n; done
 wait_until_ready
 expect "default values form a cluster, and a volume of chart 0.1.0 keeps its id" '^ *2 +voter .*fleet-1' in_pod 0 cluster status
 expect "default values keep /metrics on the device port" '^tidegate_ready ' get 0 7400/metrics
+! grep -qi console rendered.yaml || fail "default values enable the console"
 for n in 0 1 2; do stop pod-$n KILL; done
 rm -r claims
 
 cat > values.yaml << END
 tlsSecret: fleet-tls
 statusListener: true
+console: {enabled: true, url: "https://tidegate.example"}
 clusterName: 20261225
 storage: {size: 10737418240}
 resources: {limits: {memory: 4294967296}}
@@ -84,6 +86,8 @@ for path in / /v1/status /metrics; do
   quietly get 0 "7700$path"
   expect "$path is on the status port only" '^404$' get 0 "7400$path" --no-fail -o /dev/null -w '%{http_code}'
 done
+
+expect "the console asks for a token under its public name" 'API token' get 0 7800/ --no-fail -H 'Host: tidegate.example'
 
 spawn edge "$TIDEGATE_BIN" edge --upstream "$TIDEGATE_ENDPOINT" --listen-device 127.0.0.1:7411 --listen-admin 127.0.0.1:7511
 wait_for "the edge is ready" curl -sf http://127.0.0.1:7411/readyz

@@ -17,6 +17,11 @@ tlsSecret: ""
 # Serve the dashboard, /v1/status and /metrics on port 7700. If false, they are on the device port, where every device can read them.
 # Set it to true before you expose the device service. It is off by default so that existing scrape configurations keep working.
 statusListener: false
+console:
+  # Serve the web console on port 7800 of the service RELEASE-console.
+  enabled: false
+  # Its address behind an ingress, e.g. https://tidegate.example. Leave it empty for `kubectl port-forward`.
+  url: ""
 resources:
   requests: {cpu: 250m, memory: 256Mi}
 # Additional node settings, as environment variables: TIDEGATE_LOG_LEVEL: debug

@@ -25,6 +25,19 @@ spec:
   selector: {app.kubernetes.io/name: tidegate, app.kubernetes.io/instance: {{ $name }}}
   ports:
     - {name: device, port: 7400}
+{{- if (.Values.console).enabled }}
+---
+# It includes pods that are not ready, because the console is needed most when there is no majority.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-console
+spec:
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: tidegate, app.kubernetes.io/instance: {{ $name }}}
+  ports:
+    - {name: console, port: 7800}
+{{- end }}
 ---
 # Never two nodes at once.
 apiVersion: policy/v1

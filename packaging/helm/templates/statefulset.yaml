@@ -59,6 +59,13 @@ spec:
             {{- $listeners = append $listeners "STATUS" }}
             - {name: TIDEGATE_LISTEN_STATUS, value: "0.0.0.0:7700"}
             {{- end }}
+            {{- if (.Values.console).enabled }}
+            {{- $listeners = append $listeners "CONSOLE" }}
+            - {name: TIDEGATE_LISTEN_CONSOLE, value: "0.0.0.0:7800"}
+            {{- with .Values.console.url }}
+            - {name: TIDEGATE_CONSOLE_URL, value: {{ . | quote }}}
+            {{- end }}
+            {{- end }}
             {{- if .Values.tlsSecret }}
             {{- range $listener := $listeners }}
             - {name: TIDEGATE_TLS_{{ $listener }}_CERT, value: /tls/tls.crt}
@@ -80,6 +87,9 @@ spec:
             - {name: peer, containerPort: 7600}
             {{- if .Values.statusListener }}
             - {name: status, containerPort: 7700}
+            {{- end }}
+            {{- if (.Values.console).enabled }}
+            - {name: console, containerPort: 7800}
             {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: device, scheme: {{ if .Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}

@@ -58,7 +58,7 @@ device_url() { echo "https://127.0.0.$1:7400"; }
 is_ready() { curl -sf -m 2 --cacert "$work/ca.pem" "$(device_url "$1")/readyz"; }
 start_node() { spawn "node-$1" env -u TIDEGATE_BIN "$TIDEGATE_BIN" serve --config "$work/node-$1.toml"; }
 
-# start_cluster [SETTINGS]: nodes 127.0.0.1 to 127.0.0.3, with TLS on every listener and an admin token.
+# start_cluster [SETTINGS]: nodes 127.0.0.1 to 127.0.0.3, with TLS on every listener and an admin token. @N@ is the node's number.
 start_cluster() {
   local n key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365)
   quietly openssl req -x509 "${key[@]}" -subj /CN=fleet -keyout ca.key -out ca.pem
@@ -80,7 +80,7 @@ tls.status = {$identity}
 tls.device = {$identity}
 tls.admin = {$identity}
 tls.peer = {$identity, ca = "$work/ca.pem"}
-${1:-}
+$(sed "s/@N@/$n/g" <<< "${1:-}")
 END
     start_node $n
   done

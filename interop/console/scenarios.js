@@ -56,7 +56,7 @@ async function watchAndPause(page) {
 async function findDevice(page) {
   await search(page, "gateway-0001");
   await see(page, `It is not offered ${BAD}`);
-  await see(page, /Stopped automatically .* devices failed/);
+  await see(page, /Stopped automatically .* devices had failed/);
   pass("one search explains why a device is not updating");
   await page.goto(`/rollouts/${BAD}`);
   await inspect(page, "rollout-stopped");
@@ -142,7 +142,7 @@ async function revert(page) {
   await page.getByText("Done: ").or(button(page, "Retry")).waitFor();
   if (await button(page, "Retry").count()) await button(page, "Retry").press("Enter");
   await see(page, "Withdrawn with the reason “rev-b does not boot”");
-  await see(page, /^Run it now0$/);
+  await see(page, /^On this release0$/);
   assert.equal(stateOf(BAD), "ROLLED_BACK");
   pass("the bad rollout is reverted by keyboard, although the node that served its preview was killed");
   return node;
@@ -161,7 +161,7 @@ async function publish(page) {
   await see(page, "Offered demo-gateway-2.0.1");
   await inspect(page, "new-release");
   await confirm(page, "Create and publish");
-  await see(page, /Baking in stage 1 of 2 \(canary\); stage all opens in 15 min/);
+  await see(page, /Baking in stage 1 of 2 \(canary\); stage 2 \(all\) opens in 15 min/);
   await inspect(page, "rollout-baking");
   tidegate("bundle", "pull", "demo-gateway-2.0.1", "--to", "pulled.img");
   assert(fs.readFileSync("pulled.img").equals(fs.readFileSync("gateway.img")));

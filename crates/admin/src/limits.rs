@@ -52,11 +52,13 @@ pub const SCANS_MAX: usize = 256;
 pub const SCAN_IDLE_MAX: Duration = Duration::from_secs(45);
 /// A request waits for a new scan of up to this many rows, for at most [`VIEW_TIMEOUT`].
 pub const SCAN_SMALL_ROWS: u64 = 20_000;
+/// The result of such a scan is never reused for longer, even if a busy moment made it slow.
+pub const SCAN_SMALL_AGE_MAX: Duration = Duration::from_secs(10);
 /// How long a request waits for a larger scan. Then it gets a partial or an earlier result.
 pub const SCAN_WAIT: Duration = Duration::from_millis(40);
 /// A large scan is repeated for a user once its result is this many times older than it took.
 pub const SCAN_REUSE_FACTOR: u32 = 5;
-/// All scans for automatic refreshes together take at most one part in this many of one core.
+/// All large scans for automatic refreshes together take at most one part in this many of one core.
 pub const SCAN_REFRESH_FACTOR: u32 = 50;
 /// Characters of the reason for a confirmed action. A longer one is refused, because the audit log would cut it.
 pub const REASON_CHARS_MAX: usize = 240;

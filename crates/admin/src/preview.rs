@@ -142,7 +142,7 @@ impl Impact {
     }
 
     fn add(&mut self, product: &ProductId, device: KnownDevice, now: Timestamp) {
-        if let Ok(check) = CheckRequest::try_from(last_check(product, device)) {
+        if let Ok(check) = CheckRequest::try_from(last_check(self.before.catalog(), product, device, None)) {
             self.counts.add(&self.before, &self.after, &check, now.max(self.applied_at));
         }
     }

@@ -77,14 +77,16 @@ impl Admin {
     }
 
     /// What a device would be offered if it repeated its last check, with the trace. It is decided even on a stale state.
+    /// `version` applies if the device runs no known release.
     pub async fn explain_device(
         &self,
         caller: &Caller,
         view: &View,
         product: &ProductId,
         device: KnownDevice,
+        version: Option<&str>,
     ) -> Result<CheckResponse> {
-        let check = Some(CheckRequest { explain: true, ..last_check(product, device) });
+        let check = Some(CheckRequest { explain: true, ..last_check(&view.catalog, product, device, version) });
         let request = admin::CheckForUpdateRequest { check, at_ms: Some(view.now.as_millis()) };
         Ok(self.check_for_update(caller, request).await?.decision.unwrap_or_default())
     }
@@ -125,7 +127,9 @@ async fn matcher(stepper: &Stepper, query: Query, products: Vec<ProductId>) -> R
             for (position, event) in events.into_iter().filter_map(|recorded| Some((recorded.position, recorded.event?))) {
                 let (Ok(product), Ok(key)) = (ProductId::new(&event.product), DeviceKey::new(&event.device)) else { continue };
                 let last = errors.entry((product, key)).or_default();
-                if last.0 < position && !event.code.is_empty() {
+                let is_other =
+                    query.failed_on.as_ref().zip(event.release).is_some_and(|(wanted, named)| wanted.as_str() != named);
+                if last.0 < position && !is_other && !event.code.is_empty() {
                     *last = (position, event.code);
                 }
             }

@@ -14,7 +14,10 @@ use tidegate_replica::{Replica, Result};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::limits::{SCAN_IDLE_MAX, SCAN_REFRESH_FACTOR, SCAN_REUSE_FACTOR, SCAN_SMALL_ROWS, SCAN_WAIT, SCANS_MAX, VIEW_TIMEOUT};
+use crate::limits::{
+    SCAN_IDLE_MAX, SCAN_REFRESH_FACTOR, SCAN_REUSE_FACTOR, SCAN_SMALL_AGE_MAX, SCAN_SMALL_ROWS, SCAN_WAIT, SCANS_MAX,
+    VIEW_TIMEOUT,
+};
 
 /// Who wants a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,9 +61,10 @@ impl Entry {
     }
 
     fn is_due(&self, demand: Demand, rows: u64, watched: u32) -> bool {
-        let rest = |cost| match demand {
+        let rest = |cost: Duration| match demand {
             Demand::User if rows <= SCAN_SMALL_ROWS => Duration::ZERO,
             Demand::User => cost * SCAN_REUSE_FACTOR,
+            Demand::Refresh if rows <= SCAN_SMALL_ROWS => SCAN_SMALL_AGE_MAX.min(cost * SCAN_REFRESH_FACTOR * watched),
             Demand::Refresh => cost * SCAN_REFRESH_FACTOR * watched,
         };
         !self.is_running && self.finished.is_none_or(|(at, cost)| at.elapsed() >= rest(cost))

@@ -1,11 +1,13 @@
 //! A consistent read of everything that a page shows. Without a majority, it is the last known state.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use tidegate_controller::scans::{Inputs, Scan};
 use tidegate_controller::{Health, RolloutView, has_counters};
 use tidegate_model::{Catalog, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_replica::Result;
+use tidegate_replica::{RequestError, Result};
 use tokio::time::timeout;
 
 use crate::access::{Action, Admin};
@@ -55,9 +57,27 @@ impl Admin {
     ) -> Result<Option<admin::RolloutProgress>> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let stored = view.catalog.releases().get(release).filter(|_| view.stale_since.is_none());
-        if !stored.is_some_and(|stored| has_counters(&RolloutView::of(&view.catalog, stored))) {
-            return Ok(None);
-        }
-        Ok(timeout(VIEW_TIMEOUT, node.events.progress(release)).await.ok().flatten())
+        let Some(stored) = stored.filter(|stored| has_counters(&RolloutView::of(&view.catalog, stored))) else { return Ok(None) };
+        let rollout = &stored.body.rollout;
+        let key = format!("gates {release} {} {:?} {:?}", stored.version, rollout.stage_state, rollout.flag);
+        let (events, release) = (Arc::clone(&node.events), release.clone());
+        // Each request holds the leader's controller, so open pages share and pace them like scans.
+        let fetch = async move { events.progress(&release).await.map(Fetched).ok_or(RequestError::NoLeader) };
+        Ok(node.scans.get(key, (Demand::Refresh, 0), fetch).await.ok().and_then(|scanned| Arc::unwrap_or_clone(scanned.value)))
+    }
+}
+
+/// A scan with nothing left to read.
+struct Fetched(admin::RolloutProgress);
+
+impl Scan for Fetched {
+    type Output = Option<admin::RolloutProgress>;
+
+    fn step(&mut self, _: Inputs<'_>) -> Option<u64> {
+        None
+    }
+
+    fn output(&self) -> Self::Output {
+        Some(self.0.clone())
     }
 }

@@ -9,13 +9,15 @@ const parse = (html) => new DOMParser().parseFromString(html, "text/html");
 let pointerMovedAt = -Infinity;
 let updatedAt = new Date();
 let formMessage = "";
+let lastButton;
 
 function show(message) {
   const text = formMessage || message;
   if (find("#toast").textContent !== text) find("#toast").textContent = text;
 }
 
-function showForForm(message) {
+function showForForm(message, isError = false) {
+  find("#toast").classList.toggle("bad", isError);
   formMessage = message;
   show("");
 }
@@ -105,9 +107,9 @@ function focusResult() {
 }
 
 function finish(form, request, resend) {
-  form.removeAttribute("aria-busy");
   showForForm("");
   if (request.status === 204) return location.assign(request.getResponseHeader("Location"));
+  form.removeAttribute("aria-busy");
   const page = parse(request.responseText);
   if (find("#content", page) && !find("#error", page)) {
     find("#content").replaceWith(find("#content", page));
@@ -119,7 +121,7 @@ function finish(form, request, resend) {
   if (resend && (request.status === 0 || request.status === 502)) return resend();
   const isText = request.getResponseHeader("Content-Type")?.startsWith("text/plain");
   const lost = request.status === 413 ? "A proxy refused the upload as too large." : "The server did not respond. It is safe to try again.";
-  showForForm(find("#error", page)?.textContent ?? (isText ? request.responseText : lost));
+  showForForm(find("#error", page)?.textContent ?? (isText ? request.responseText : lost), true);
 }
 
 function send(form, data, retries) {
@@ -141,8 +143,9 @@ addEventListener("submit", (event) => {
   const form = event.target;
   if (form.method !== "post") return;
   event.preventDefault();
-  // A pause never waits for another one.
-  if (!form.hasAttribute("aria-busy") || form === find("#pause")) send(form, new FormData(form, event.submitter), 2);
+  // A double click counts once, but a pause never waits for that of another release.
+  if (!form.hasAttribute("aria-busy") || event.submitter !== lastButton) send(form, new FormData(form, event.submitter), 2);
+  lastButton = event.submitter;
 });
 
 // An edited option makes the preview obsolete.
@@ -151,9 +154,11 @@ addEventListener("input", ({ target }) => {
   find("#preview").hidden = true;
   find("#action [name=ticket]").value = "";
   find("#impact")?.remove();
+  find(".command")?.remove();
   Object.assign(find("#action button"), { textContent: "Preview", className: "primary" });
 });
 
+addEventListener("pageshow", () => find("[aria-busy]")?.removeAttribute("aria-busy"));
 addEventListener("pointermove", () => (pointerMovedAt = performance.now()));
 addEventListener("pointerdown", () => find("[aria-busy]") || showForForm(""));
 find("#live")?.removeAttribute("hidden");

@@ -118,6 +118,10 @@ impl ActionPage<'_> {
             RequestError::Rejected(rejection) if self.dialog.name == "edit" && !rejection.fields.is_empty() => {
                 manifest::locate(self.cx, &rejection.fields)
             }
+            _ if self.dialog.name == "edit" && error.code() == "CONFLICT" => {
+                let advice = "Load it again, or delete expected_version to preview your text against the current state";
+                return self.errors.push(format!("The object has changed since you loaded it: {error}. {advice}."));
+            }
             _ => return self.errors.push(format!("{}: {error}", error.code())), // It concerns no field.
         };
         for field in fields {

@@ -1,11 +1,14 @@
 //! What a page or action knows about its request.
 
+use std::sync::Arc;
+
 use tidegate_admin::{Action, Admin, Caller, Demand, View};
-use tidegate_model::{ObjectRef, Product, ProductId, Release, ReleaseId, Stored, Timestamp};
+use tidegate_model::{CohortId, ObjectRef, Product, ProductId, Release, ReleaseId, Stored, Timestamp};
 use tidegate_replica::{RequestError, Result};
 
 use crate::options::Console;
 use crate::params::{Params, invalid};
+use crate::release_index::ReleaseIndex;
 use crate::text;
 
 /// A request of a signed-in user, with the state that it sees.
@@ -39,6 +42,10 @@ impl<'a> Context<'a> {
         self.view.catalog.releases().values().map(AsRef::as_ref)
     }
 
+    pub fn index(&self) -> Arc<ReleaseIndex> {
+        self.console.index.get(&self.view.catalog, self.view.now)
+    }
+
     pub fn product(&self, id: &str) -> Result<&'a Product> {
         let id = ProductId::new(id).map_err(invalid("product"))?;
         let stored = self.view.catalog.products().get(&id);
@@ -46,7 +53,8 @@ impl<'a> Context<'a> {
     }
 
     pub fn cohorts(&self, product: &ProductId) -> Vec<&'a str> {
-        self.view.catalog.cohorts().keys().filter(|(of, _)| of == product).map(|(_, id)| id.as_str()).collect()
+        let from = self.view.catalog.cohorts().range((product.clone(), CohortId::new("0").expect("the smallest id"))..);
+        from.take_while(|((of, _), _)| of == product).map(|((_, id), _)| id.as_str()).collect()
     }
 
     /// The number of devices that run a release.

@@ -12,10 +12,12 @@ mod listen;
 mod options;
 mod pages;
 mod params;
+mod release_index;
 mod response;
 mod routes;
 mod sign_in;
 mod text;
+mod tone;
 mod widgets;
 
 pub use options::{Console, Options, Origin};

@@ -6,14 +6,22 @@ use std::sync::Arc;
 use tidegate_admin::Admin;
 use tidegate_platform::Platform;
 
+use crate::release_index::IndexCache;
+
 /// The console of one node.
 pub struct Console {
-    /// The operations.
-    pub admin: Arc<Admin>,
-    /// Randomness and tasks.
-    pub platform: Platform,
-    /// The settings.
-    pub options: Options,
+    pub(crate) admin: Arc<Admin>,
+    pub(crate) platform: Platform,
+    pub(crate) options: Options,
+    pub(crate) index: IndexCache,
+}
+
+impl Console {
+    /// A console over these operations.
+    #[must_use]
+    pub fn new(admin: Arc<Admin>, platform: Platform, options: Options) -> Self {
+        Self { admin, platform, options, index: IndexCache::default() }
+    }
 }
 
 /// The settings of the console.

@@ -7,7 +7,7 @@ use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, StatusCode};
 use hyper::body::Incoming;
-use tidegate_admin::{Caller, Demand};
+use tidegate_admin::{Action, Caller, Demand};
 use tidegate_replica::{RequestError, Result};
 
 use crate::context::Context;
@@ -134,6 +134,7 @@ impl Exchange<'_> {
         match (multer::parse_boundary(header(&self.head.headers, "content-type")), &self.caller) {
             (Ok(_), None) => return Ok(Some(self.signed_out())),
             (Ok(boundary), Some(caller)) => {
+                self.console.admin.permit(caller, Action::UploadFiles)?;
                 let form = multer::Multipart::new(body_parts(body), boundary);
                 actions::read_upload(&self.console.admin, caller, form, &mut self.params, &is_genuine).await?;
             }

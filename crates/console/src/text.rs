@@ -49,6 +49,17 @@ pub fn sentence(message: &str) -> String {
     format!("{}.", capitalized(message.trim_end_matches('.')))
 }
 
+/// A message that was written for the terminal, as a sentence with short times and without the path of its runbook page.
+pub fn message(line: &str, now: Timestamp) -> String {
+    let word = |word: &str| {
+        let time = word.trim_end_matches([':', ';', ',', '.']);
+        let at = time.ends_with('Z').then(|| tidegate_manifest::instant(time)).flatten();
+        at.map_or_else(|| word.to_owned(), |at| format!("{} UTC{}", clock(at, now), &word[time.len()..]))
+    };
+    let words: Vec<String> = line.split(' ').filter(|word| !word.starts_with("docs/runbook/")).map(word).collect();
+    sentence(words.join(" ").trim_end_matches([':', ';']))
+}
+
 pub fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
@@ -83,6 +94,10 @@ mod tests {
             ["<0.1%", ">99.9%", "12.5%", "0%"]
         );
         let at = Timestamp::from_secs;
+        assert_eq!(
+            message("away since 1970-01-01T00:12:00Z: refused; docs/runbook/x.md", at(0)),
+            "Away since 00:12 UTC: refused."
+        );
         assert_eq!([relative(at(720), at(0)), relative(at(0), at(5))], ["in 12 min", "5 s ago"]);
         assert_eq!([clock(at(720), at(0)), clock(at(720), at(86_400))], ["00:12", "1970-01-01 00:12"]);
     }

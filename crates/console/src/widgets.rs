@@ -19,6 +19,7 @@ pub use self::graph::{Node, layout};
 pub use self::table::{Cell, Table};
 pub use self::timeline::TimelineChart;
 use crate::text;
+pub use crate::tone::Tone;
 
 /// The output of a template, which others include without escaping. Nothing else can make one.
 #[derive(Clone, Default)]
@@ -45,22 +46,6 @@ impl HtmlSafe for Form<'_> {}
 impl HtmlSafe for Freshness {}
 impl HtmlSafe for Table {}
 impl HtmlSafe for TimelineChart {}
-
-/// A colour with a meaning, most urgent first. It always comes with a word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Tone {
-    Bad,
-    Warn,
-    Info,
-    Good,
-    Neutral,
-}
-
-impl fmt::Display for Tone {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(["bad", "warn", "info", "good", "neutral"][*self as usize])
-    }
-}
 
 #[derive(Clone, Template)]
 #[template(source = r#"<span class="badge {{ tone }}">{{ label }}</span>"#, ext = "html")]

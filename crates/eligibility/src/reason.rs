@@ -73,7 +73,7 @@ reasons! {
     NotAttested "NOT_ATTESTED" "the bundle lacks a required attestation",
     Disabled "DISABLED" "the release is disabled",
     NotPublished "NOT_PUBLISHED" "the release is a draft",
-    Paused "PAUSED" "the rollout is paused, or that of the release it is a copy of",
+    Paused "PAUSED" "the rollout, or one that it follows, is paused",
     Scheduled "SCHEDULED" "the release is published for a later time",
     DowngradeBlocked "DOWNGRADE_BLOCKED" "it would lower the device's version or security epoch",
     IncompatibleHardware "INCOMPATIBLE_HARDWARE" "it is not for this hardware",

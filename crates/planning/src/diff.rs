@@ -65,7 +65,7 @@ pub fn between(before: Option<&Object>, after: Option<&Object>) -> Vec<Field> {
             *if is_after { &mut fields[index].after } else { &mut fields[index].before } = Some(value.clone());
         }
     }
-    fields.retain(|field| field.before != field.after);
+    fields.retain(|field| field.before != field.after && field.name != "status.version");
     fields
 }
 

@@ -91,9 +91,8 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
     None
 }
 
-/// The release that the devices of a withdrawn `release` go back to by default. It is never a recalled one.
-pub fn revert_to(catalog: &Catalog, release: &Release) -> Option<ReleaseId> {
-    let releases = catalog.releases().values().map(|stored| &stored.body).filter(|other| other.product == release.product);
+/// Which of `releases` the devices of a withdrawn `release` go back to by default. It is never a recalled one.
+pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Release>, release: &Release) -> Option<ReleaseId> {
     let releases: Vec<Release> =
         releases.map(|other| Release { disabled: other.disabled || is_recalled(catalog, other), ..other.clone() }).collect();
     revert_target(&releases, &release.id).cloned()

@@ -43,7 +43,9 @@ fn cause(rollout: &Rollout) -> Option<String> {
     let counts = rollout.evidence.stage;
     let cause = match rollout.reason.as_str() {
         "" => return None,
-        "GATE_FAILED" if counts.failed > 0 => &format!("{} of {} failed", counts.failed, plural(counts.attempted, "device")),
+        "GATE_FAILED" if counts.failed > 0 => {
+            &format!("{} of {} had failed or timed out", counts.failed, plural(counts.attempted, "device"))
+        }
         "GATE_FAILED" => "its gate failed",
         "NEW_PROBLEM" => "devices report a failure code that is new to the product",
         "MORE_CRASHES" => "its devices crash more than similar devices",
@@ -63,13 +65,13 @@ fn active(view: &RolloutView<'_>, progress: Option<&RolloutProgress>, when: &dyn
     let open_cells: Vec<(&String, &Cell)> = rollout.cells.iter().filter(|(_, cell)| cell.holds_token()).collect();
     let next = match policy.stages.get(index + 1) {
         _ if rollout.cells.values().any(|cell| cell.state == CellState::Closed) => "the next domain opens".to_owned(),
-        Some(next) => format!("stage {} opens", next.name),
+        Some(next) => format!("stage {} ({}) opens", index + 2, next.name),
         None if policy.auto_complete => "the rollout completes".to_owned(),
         None => "the last stage passes".to_owned(),
     };
     let held = progress.and_then(|progress| Some(progress.held.as_ref()?.message.clone()));
     if let Some(message) = held.or_else(|| Some(rollout.held()?.message)) {
-        return format!("Held in {place}, and continues automatically when this is resolved: {message}.");
+        return format!("Held in {place} until this is resolved: {message}.");
     }
     let bake = stage.gate.as_ref().map(|gate| gate.bake).unwrap_or_default();
     let domains = open_cells.iter().map(|(domain, _)| Some(domain.as_str())).chain([None]);
@@ -85,14 +87,20 @@ fn active(view: &RolloutView<'_>, progress: Option<&RolloutProgress>, when: &dyn
         _ if rollout.stage_state == StageState::Passed => "All stages have passed; it waits for you to complete it.".to_owned(),
         Some(SubStatus::AwaitingApproval) => {
             let (given, needed) = (rollout.approvals.len(), stage.gate.as_ref().map_or(0, |gate| gate.approvals));
-            format!("Waiting for approval in {place}, with {given} of {needed} given; {next} after the last one.")
+            format!("Waiting for approval in {place}, with {given} of {needed} given; {next} after the last approval.")
         }
         Some(SubStatus::WaitingDomain) => format!("Waiting in {place} for another rollout to leave a fault domain; then {next}."),
         Some(SubStatus::Inconclusive) => {
             format!("Waiting in {place} because too few devices have reported; {next} when enough have.")
         }
         Some(SubStatus::Baking) if stage.automatic_gate().is_some() => {
-            format!("Baking in {place}; {next} {} unless devices fail.", bake_end.map_or_else(|| "shortly".to_owned(), when))
+            format!(
+                "Baking in {place}; {next} {}, unless devices fail.",
+                bake_end.map_or_else(
+                    || "when its last devices have baked".to_owned(),
+                    |end| format!("{} at the earliest", when(end))
+                )
+            )
         }
         Some(SubStatus::Baking | SubStatus::Running) | None => {
             format!("Rolling out in {place}; {}.", next_step(view, stage, &next, when))
@@ -104,6 +112,11 @@ fn next_step(view: &RolloutView<'_>, stage: &Stage, next: &str, when: &dyn Fn(Ti
     match (view.next_change_at, stage.automatic_gate()) {
         (Some(at), _) => format!("more devices are admitted {}", when(at)),
         (None, Some(gate)) => format!("{next} once its devices have reported and stayed healthy for {}", gate.bake),
+        (None, None) if !view.release.rollout.all_cells_passed() => {
+            let open =
+                view.release.rollout.cells.iter().filter(|(_, cell)| cell.holds_token()).map(|(domain, _)| domain.as_str());
+            format!("{next} when you advance domain {}", open.collect::<Vec<_>>().join(" or "))
+        }
         (None, None) if view.stage_index() + 1 == view.policy().stages.len() => "it stays there until you complete it".to_owned(),
         (None, None) => format!("{next} when you advance it"),
     }
@@ -141,7 +154,7 @@ mod tests {
         };
         assert_eq!(
             sentence(RolloutState::Active, bake),
-            "Baking in stage 1 of 2 (canary); stage everybody opens in 11m unless devices fail."
+            "Baking in stage 1 of 2 (canary); stage 2 (everybody) opens in 11m at the earliest, unless devices fail."
         );
         let frozen = sentence(RolloutState::Active, |release| {
             bake(release);
@@ -158,7 +171,7 @@ mod tests {
         });
         assert_eq!(
             stopped,
-            "Stopped automatically because 4 of 10 devices failed; it stays paused until you withdraw or resume it."
+            "Stopped automatically because 4 of 10 devices had failed or timed out; it stays paused until you withdraw or resume it."
         );
         assert!(sentence(RolloutState::Completed, |release| release.disabled = true).starts_with("Disabled;"));
     }

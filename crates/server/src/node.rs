@@ -160,7 +160,7 @@ impl Node {
 
     fn serve_console(&self, config: &Config, bound: Bound) {
         let (admin, platform) = (Arc::clone(&self.services.admin), self.services.replica.platform.clone());
-        let console = Console { admin, platform, options: console_options(config, bound.address) };
+        let console = Console::new(admin, platform, console_options(config, bound.address));
         self.shell.serve("console", console.serve(bound.listener, self.shell.stopping()));
     }
 

@@ -30,7 +30,12 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         "",
         "For example canary=1,pilot=10,all=100. Leave it empty for the cohort's default policy, or else a growing canary.",
     );
-    let bake = form.text("bake", "Bake time", "", "How long the devices of each stage must stay healthy. The default is 15m.");
+    let bake = form.text(
+        "bake",
+        "Bake time",
+        "",
+        "How long the devices of each stage must stay healthy, and how long an installation may take. The default is 15m.",
+    );
     let publishes =
         form.select("then", "After creating it", &[("publish", "Publish it"), ("draft", "Keep it as a draft")]) == "publish";
     if !dialog.is_submitted {

@@ -63,7 +63,10 @@ pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
 
 /// Deletes a hold or override, which may apply to other devices too.
 pub fn delete_rule(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
-    selection(dialog, "")?;
+    dialog.back = "/".to_owned();
+    if cx.params.optional("device").is_some() {
+        selection(dialog, "")?;
+    }
     let [kind, id] = ["kind", "id"].map(|name| dialog.form.hidden(name).concat());
     let object =
         ObjectRef::parse(if kind == "hold" { ObjectKind::Hold } else { ObjectKind::Override }, &id).map_err(invalid("id"))?;
@@ -114,6 +117,7 @@ pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Opti
     );
     let span = dialog.form.text("for", "Duration", "7d", DURATION_HINT);
     let allow_downgrade = dialog.form.checkbox("downgrade", "Allow a lower version");
+    let force = dialog.form.checkbox("force", "Ignore earlier failures, maintenance windows, opt-outs and missing consent");
     if bundle.is_empty() {
         return Ok(None);
     }
@@ -131,14 +135,12 @@ pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Opti
             bundle: bundle.clone(),
             starts_at: None,
             ends_at,
-            force: false,
+            force,
             allow_downgrade,
         })
     };
     let plan = Plan::apply(cx, "Override", devices.iter().map(spec).collect());
-    let effects = vec![format!(
-        "The device is offered {bundle} regardless of stages and pauses, and nothing else until the override ends."
-    )];
+    let effects = vec![format!("Until the override ends, the device can get only {bundle}, regardless of stages and pauses.")];
     Ok(Some(Plan { effects, devices, ..plan }))
 }
 

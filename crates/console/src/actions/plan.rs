@@ -23,6 +23,8 @@ pub struct Dialog<'a> {
 pub struct Plan {
     /// `None` for an operation on a node.
     pub command: Option<Command>,
+    /// The command followed by the automatic step that it allows. If set, devices are counted for this one.
+    pub consequence: Option<Command>,
     /// The label of the button.
     pub verb: &'static str,
     pub is_permanent: bool,

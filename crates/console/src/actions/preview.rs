@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use askama::Template;
 use http::StatusCode;
 use tidegate_admin::Scanned;
+use tidegate_eligibility::Reason;
 use tidegate_model::{CatalogChange, Command, Object, RolloutState};
 use tidegate_planning::RolloutView;
 use tidegate_planning::comparison::{Decision, FleetComparison};
@@ -60,39 +61,65 @@ impl Preview {
                 let version = run.before.catalog().get(&object).map_or(0, |object| object.version());
                 ticket.revisions.push(types::ObjectOutcome { object: Some((&object).into()), version, effect: 0 });
             }
-            preview.describe(cx, &command, &run).await;
+            let mut counted = (command, run.clone());
+            // If the later step cannot be tried yet, the action itself is still possible.
+            if let Some(consequence) = preview.plan.consequence.take()
+                && let Ok(later) = cx.admin.preview(cx.caller, consequence.clone()).await
+            {
+                (ticket.consequence, counted) = (Some((&consequence).into()), (consequence, later));
+            }
+            preview.describe(&run, ticket.consequence.is_some());
+            preview.count(cx, &counted.0, &counted.1).await;
         } else {
             ticket.leader = cx.admin.get_status(cx.caller, GetStatusRequest {}).await?.leader;
         }
         Ok(Self { ticket: ticket::encode(&ticket), ..preview })
     }
 
-    async fn describe(&mut self, cx: &Context<'_>, command: &Command, run: &DryRun) {
+    async fn count(&mut self, cx: &Context<'_>, command: &Command, run: &DryRun) {
         let scanned = match self.plan.devices.as_slice() {
+            [] if run.changes.is_empty() => return,
             [] => cx.admin.impact(cx.caller, command, run, cx.demand).await,
             devices => cx.admin.impact_on(cx.caller, run, devices),
         };
-        (self.impact, self.changed) = (impact(cx, scanned), run.changes.len());
+        let mut moves = scanned.iter().flat_map(|scanned| scanned.value.moves.keys());
+        if moves.any(|(before, after)| before != after && after.1 == Reason::OverrideUnavailable.as_str()) {
+            let warning = "a device cannot take the override's bundle, and gets no update while it lasts. A lower version must be allowed explicitly.";
+            self.warnings.push(warning.to_owned());
+        }
+        self.impact = impact(cx, scanned);
+    }
+
+    fn describe(&mut self, run: &DryRun, counts_consequence: bool) {
+        self.changed = run.changes.len();
         let warnings = run.outcome.warnings.iter().filter(|warning| warning.code != "NOTHING_TO_CLEAR");
         self.warnings = warnings.map(|warning| warning.message.clone()).collect();
         for name in run.changes.iter().take(PAGE_ROWS).map(CatalogChange::reference) {
             let (before, after) = (run.before.catalog().get(&name), run.after.get(&name));
             self.diffs.push(Diff::of(&name, before.as_ref(), after.as_ref()));
-            // The controller fills a roster afterwards, so the comparison does not show its devices.
-            let Some(Object::Release(stored)) = after else { continue };
-            let is_rolling_out =
-                stored.body.rollout.state == RolloutState::Active && stored.body.next.is_none() && !stored.body.disabled;
-            let reach = Reach::of(&RolloutView::of(&run.after, &stored.body, run.at)).filter(|_| is_rolling_out);
-            self.plan
-                .effects
-                .extend(reach.map(|reach| format!("In stage {}, {} will be {}.", reach.stage, stored.body.id, reach.audience())));
+            if let Some(Object::Release(stored)) = after.filter(|_| !counts_consequence) {
+                self.plan.effects.extend(reach(&RolloutView::of(&run.after, &stored.body, run.at)));
+            }
         }
     }
 }
 
+/// Whom a running rollout admits. The controller fills rosters and opens domains afterwards, so no comparison shows their devices.
+fn reach(view: &RolloutView<'_>) -> Option<String> {
+    let (release, policy) = (view.release, view.policy());
+    let reach = Reach::of(view)
+        .filter(|_| release.rollout.state == RolloutState::Active && release.next.is_none() && !release.disabled)?;
+    let stage = policy.stages.get(view.stage_index())?;
+    let is_partial = stage.exposure.needs_roster() || stage.domains.is_some();
+    let later =
+        if is_partial { " The count below leaves out the devices that the stage goes on to admit automatically." } else { "" };
+    Some(format!("In stage {}, {} will be {}.{later}", reach.stage, release.id, reach.audience()))
+}
+
 /// The device counts of a preview whose scan was still running.
 pub async fn impact_fragment(cx: &Context<'_>) -> Result<Reply> {
-    let command = Ticket::read(cx.params).unwrap_or_default().command()?;
+    let ticket = Ticket::read(cx.params).unwrap_or_default();
+    let command = Ticket { command: ticket.consequence.or(ticket.command), ..Ticket::default() }.command()?;
     let scanned =
         async { cx.admin.impact(cx.caller, &command, &cx.admin.preview(cx.caller, command.clone()).await?, cx.demand).await };
     Ok(Reply::Raw(plain(StatusCode::OK, HTML, impact(cx, scanned.await).to_string())))
@@ -118,7 +145,7 @@ fn impact(cx: &Context<'_>, scanned: Result<Scanned<FleetComparison>>) -> Html {
     moves.mention_rest(rows.len());
     let suffix = if scanned.percent.is_some() { " counted so far" } else { "" };
     let summary = format!(
-        "The offer changes at once for {} of {}{suffix}.",
+        "The offer changes for {} of {}{suffix}.",
         text::number(counts.changed()),
         text::count(counts.devices, "known device")
     );

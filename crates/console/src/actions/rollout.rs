@@ -1,8 +1,8 @@
 //! The transitions of a rollout, and the recall of its bundle.
 
 use tidegate_model::{
-    Bundle, BundleState, CohortId, Command, GraphPlacement, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Spec, Stored,
-    Transition, Verb, VersionText,
+    Bundle, BundleState, CellState, CohortId, Command, GraphPlacement, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Spec,
+    Stored, Transition, Verb, VersionScheme, VersionText,
 };
 use tidegate_planning::graph;
 use tidegate_planning::release::Target;
@@ -41,22 +41,29 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
             "Complete",
             "All devices of the cohort are offered it. The remaining stages are skipped, and no gate stops it any more.",
         ),
-        "approve" => simple(
-            Verb::Approve { by: None, device: None },
-            "Approve",
-            "You approve the current stage. With enough approvals and a passed gate, the next stage opens automatically.",
-        ),
+        "approve" if release.rollout.approvals.contains(cx.caller.principal()) => {
+            return Err(RequestError::field(
+                "release",
+                "",
+                "you have already approved this stage. Each approval needs another token.",
+            ));
+        }
+        "approve" => simple(Verb::Approve { by: None, device: None }, "Approve", "You approve the current stage."),
         "discard" => simple(Verb::Discard, "Discard", "The draft is deleted. Its bundle stays."),
         "disable" => {
             simple(Verb::Disable, "Disable", "No device is offered it until you enable it. Devices that run it keep it.")
         }
         _ => simple(Verb::Enable, "Enable", "It is offered again, as far as its rollout allows."),
     };
-    let id = &release.id;
+    let (id, (next_effect, next_verb)) = (&release.id, consequence(cx, release, &verb).unzip());
+    // Some transitions are legal only with a reason. The user's replaces this one.
+    let command = |verb, expected_version| {
+        Command::Transition(Transition { release: id.clone(), expected_version, reason: Some("(your reason)".to_owned()), verb })
+    };
     Ok(Some(Plan {
         verb: label,
         is_permanent: matches!(verb, Verb::Withdraw { .. } | Verb::Discard | Verb::Complete),
-        effects: vec![effect],
+        effects: [effect].into_iter().chain(next_effect).collect(),
         command_line: format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name),
         depends_on: vec![ObjectRef::Policy(id.clone())],
         next: match &verb {
@@ -65,13 +72,10 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
             }
             verb => (*verb == Verb::Discard).then(|| format!("/releases/{}", release.product)),
         },
-        // Some transitions are legal only with a reason. The user's replaces this one.
-        command: Some(Command::Transition(Transition {
-            release: id.clone(),
-            expected_version: Some(*version),
-            reason: Some("(your reason)".to_owned()),
-            verb,
-        })),
+        consequence: next_verb
+            .flatten()
+            .map(|next| Command::Batch(vec![command(verb.clone(), Some(*version)), command(next, None)])),
+        command: Some(command(verb, Some(*version))),
         ..Plan::default()
     }))
 }
@@ -107,6 +111,33 @@ pub fn supersedes(cx: &Context<'_>, target: &Target, version: Option<&VersionTex
         .map(|Release { id, .. }| format!("{id} has not reached all devices, so it is superseded: it is withdrawn permanently.")))
 }
 
+/// What the controller may do next because of a verb: in words, and as the transition that admits the same devices, if there is one.
+fn consequence(cx: &Context<'_>, release: &Release, verb: &Verb) -> Option<(String, Option<Verb>)> {
+    let (policy, rollout) = (graph::policy(&cx.view.catalog, &release.id), &release.rollout);
+    let (stage, next_stage) =
+        (policy.stages.get(rollout.stage_index as usize)?, policy.stages.get(rollout.stage_index as usize + 1));
+    if let Verb::Advance { domain: Some(passed) } = verb {
+        let others = || stage.domains.iter().flat_map(|domains| &domains.values).filter(|domain| *domain != passed);
+        let state = |domain: &String| rollout.cells.get(domain).map_or(CellState::Closed, |cell| cell.state);
+        let next = others().find(|domain| state(domain) == CellState::Closed)?;
+        // Advancing the last domain would open the next stage too.
+        let is_equivalent = next_stage.is_none() || others().filter(|domain| state(domain) != CellState::Passed).count() > 1;
+        return Some((
+            format!("Then domain {next} opens, as soon as it is free."),
+            is_equivalent.then(|| Verb::Advance { domain: Some(next.clone()) }),
+        ));
+    }
+    let needed = stage.gate.as_ref().filter(|_| matches!(verb, Verb::Approve { .. }))?.approvals as usize;
+    Some(match (needed.saturating_sub(rollout.approvals.len() + 1), next_stage) {
+        (0, Some(next)) => (
+            format!("Yours is the last approval: stage {} opens as soon as the gate passes.", next.name),
+            Some(Verb::Advance { domain: None }),
+        ),
+        (0, None) => ("Yours is the last approval.".to_owned(), None),
+        (more, _) => (format!("It then needs {}.", text::count(more as u64, "more approval")), None),
+    })
+}
+
 fn subject<'a>(cx: &Context<'a>, dialog: &mut Dialog<'_>) -> Result<&'a Stored<Release>> {
     dialog.form.hidden("release");
     let stored = cx.release(cx.params.get("release"))?;
@@ -134,7 +165,11 @@ fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let previous = release.rollout.revert_to.clone().or_else(|| graph::revert_to(&cx.view.catalog, release));
+    let previous = release
+        .rollout
+        .revert_to
+        .clone()
+        .or_else(|| graph::revert_to(&cx.view.catalog, cx.index().of_product(&release.product), release));
     let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
     let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
     let to = dialog.form.select("revert_to", "Devices that installed it", &options);
@@ -152,6 +187,10 @@ fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Res
 fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
     let others = cx.cohorts(&release.product).into_iter().filter(|cohort| *cohort != release.cohort.as_str());
     let to = CohortId::new(&dialog.form.select("to", "To cohort", &choices(None, others))).map_err(invalid("to"))?;
-    let (effect, flags) = (format!("Cohort {to} gets a release of the same bundle."), flag("to", to.as_str()));
-    Ok((Verb::Promote { to, new_id: None, keep_version: false }, "Promote", effect, flags))
+    let has_numbers = cx.product(release.product.as_str())?.version_scheme == VersionScheme::Integer;
+    let keep_version =
+        !has_numbers || dialog.form.checkbox("keep_version", "Keep its number, instead of taking the cohort's next one");
+    let effect = format!("Cohort {to} gets a draft of the same bundle, for you to publish.");
+    let flags = flag("to", to.as_str()) + &switch("keep-version", keep_version);
+    Ok((Verb::Promote { to, new_id: None, keep_version }, "Promote", effect, flags))
 }

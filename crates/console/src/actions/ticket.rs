@@ -34,6 +34,9 @@ pub struct Ticket {
     /// The leader at the preview of an operation on a node.
     #[prost(uint64, optional, tag = "7")]
     pub leader: Option<u64>,
+    /// What devices are counted for, if not `command`.
+    #[prost(message, optional, tag = "8")]
+    pub consequence: Option<types::Command>,
 }
 
 impl Ticket {

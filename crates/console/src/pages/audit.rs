@@ -42,7 +42,7 @@ struct Filter {
 impl Filter {
     fn read(form: &mut Form<'_>) -> Self {
         Self {
-            part: form.text("q", "Action, object or reason contains", "", "").to_lowercase(),
+            part: form.text("q", "Action, object or reason", "", "").to_lowercase(),
             principal: form.text("by", "Caller", "", ""),
             hides_controller: !form.select("manual", "Automatic steps", &[("", "Show"), ("on", "Hide")]).is_empty(),
         }

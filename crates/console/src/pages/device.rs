@@ -23,6 +23,8 @@ struct DevicePage<'a> {
     product: &'a ProductId,
     device: &'a KnownDevice,
     seen: String,
+    /// What the user says that it runs.
+    version: &'a str,
     badge: Badge,
     sentence: String,
     details: Vec<String>,
@@ -37,7 +39,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let key = DeviceKey::new(cx.params.all("key").next().unwrap_or_default()).map_err(invalid("key"))?;
     let (device, product) = (known_device(&cx.view.catalog, &cx.view.health, product, &key), &product.id);
     let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
-    let decision = cx.admin.explain_device(cx.caller, cx.view, product, device.clone()).await;
+    let decision = cx.admin.explain_device(cx.caller, cx.view, product, device.clone(), cx.params.optional("version")).await;
     let events = cx.admin.device_events(cx.caller, product, &key, PAGE_ROWS).await;
     let (badge, sentence) = match &decision {
         Ok(decision) => verdict(cx, decision),
@@ -51,6 +53,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
         product,
         device: &device,
         seen: device.seen_at.map_or_else(|| "Never".to_owned(), |at| cx.when(at)),
+        version: cx.params.get("version"),
         badge,
         sentence,
         details: details(cx, &device, &decision, events.as_deref().unwrap_or_default()),
@@ -76,7 +79,7 @@ fn refused(decision: &CheckResponse) -> Option<&TraceStep> {
 
 fn verdict(cx: &Context<'_>, decision: &CheckResponse) -> (Badge, String) {
     let reason = Reason::parse(&decision.reason);
-    let why = reason.map_or(decision.reason.as_str(), |reason| reason.meaning());
+    let why = reason.map_or(decision.reason.as_str(), |reason| reason.meaning()).replace("held: ", "it is held, ");
     if let Some(target) = decision.target_release.as_ref().or(decision.target_bundle.as_ref()).filter(|_| decision.eligible) {
         return (Badge::new(Tone::Info, "Update offered"), format!("It is offered {target} at its next check: {why}."));
     }
@@ -101,11 +104,16 @@ fn details(cx: &Context<'_>, device: &KnownDevice, decision: &CheckResponse, eve
     lines.extend(release.map(|stored| format!("{}: {}", stored.body.id, summary::sentence(cx, &stored.body, None))));
     let outcome =
         events.iter().rev().filter_map(|recorded| recorded.event.as_ref()).find(|event| tone(event.kind()) != Tone::Neutral);
-    lines.extend(
-        outcome
-            .filter(|event| tone(event.kind()) == Tone::Bad)
-            .map(|event| format!("Its last installation failed. {} {}", event.code, event.message)),
-    );
+    lines.extend(outcome.filter(|event| tone(event.kind()) == Tone::Bad).map(|event| {
+        ["Its last installation failed", &event.code, &event.message]
+            .into_iter()
+            .filter(|part| !part.is_empty())
+            .collect::<Vec<_>>()
+            .join(": ")
+    }));
+    if device.is_registered && device.runs.is_none() && events.is_empty() {
+        lines.push("It is registered, but has reported no release and no event. It may never have checked in.".to_owned());
+    }
     let silent_since = device.seen_at.filter(|at| cx.view.now.since(*at) > Span::from_days(1));
     lines.extend(silent_since.map(|at| format!("It was last seen {}. It gets nothing until it checks again.", cx.ago(at))));
     lines

@@ -5,7 +5,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::StatusCode;
 use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
 use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
-use tidegate_model::pairs;
+use tidegate_model::{ReleaseId, pairs};
 use tidegate_replica::{RequestError, Result};
 
 use super::summary::{device_link, release_cell};
@@ -33,13 +33,14 @@ struct Devices<'a> {
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let mut filter = Form::new(cx.params);
     let (query, part) = (query(cx, &mut filter), cx.params.get("q"));
-    let empty = "No device matches. A device appears after its first update check, or when it is registered.";
+    let empty = "No device matches. A device that is not listed has never checked in, names another product, or is refused as \
+                 UNKNOWN_DEVICE because its product only serves registered devices.";
     let mut page = Devices {
         filter,
         total: "No search".to_owned(),
         counts: Vec::new(),
         freshness: Freshness::default(),
-        table: Table::new("Devices", &["Device", "State", "Runs", "Last seen", "Attributes and tags"], empty),
+        table: Table::new("Devices", &["Device", "State", "Runs", "Last seen", "Attributes"], empty),
         export: cx.params.link("/devices.csv", &[("page", ""), ("sort", "")]),
         rollouts: (!part.is_empty() && cx.releases().any(|stored| stored.body.id.as_str().contains(part)))
             .then(|| link("/rollouts", &[("q", part)])),
@@ -73,6 +74,9 @@ impl Devices<'_> {
         }
         let rows = self.table.page(cx, found.hits.len());
         found.hits[rows].iter().for_each(|hit| self.add(cx, hit));
+        if total > 0 {
+            self.table.footer += " Last seen can lag by up to 7 hours.";
+        }
         if total > found.hits.len() as u64 {
             self.table.footer += " For the other devices, narrow the search or download the CSV.";
         } else if scanned.percent.is_some() {
@@ -140,6 +144,7 @@ fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
     let mut filter =
         DeviceFilter { tags: given(form.text("tag", "Tag", "", "")).into_iter().collect(), ..DeviceFilter::default() };
     let error = given(form.text("error", "Last error code", "", ""));
+    let failed_on = cx.params.optional("failed_on").map(|_| ReleaseId::new(&form.text("failed_on", "Failed to install", "", "")));
     for pair in pairs.map(|text| pairs::parse(&text)).transpose().map_err(invalid("where"))?.unwrap_or_default() {
         if filter.attributes.insert(pair.name.clone(), pair.value).is_some() {
             return Err(RequestError::field("where", "", format!("must name {} once", pair.name)));
@@ -156,22 +161,22 @@ fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
         version,
         status: status.transpose()?,
         error,
+        failed_on: failed_on.transpose().map_err(invalid("failed_on"))?,
     })
 }
 
+/// The command line lists one product at a time.
 fn command(cx: &Context<'_>) -> String {
     let runs = cx.params.optional("version").filter(|id| cx.release(id).is_ok());
-    let product = cx.params.optional("product").unwrap_or(if cx.view.catalog.products().len() > 1 { "PRODUCT" } else { "" });
-    let flags = [
-        ("product", product),
-        ("where", cx.params.get("where")),
-        ("tag", cx.params.get("tag")),
-        ("runs", runs.unwrap_or_default()),
-    ];
-    let has_more =
-        ["q", "state", "error"].iter().any(|name| cx.params.optional(name).is_some()) || cx.params.optional("version") != runs;
-    let note = if has_more { "\n# The other filters exist only in the console." } else { "" };
-    format!("tidegate device list --known{}{note}", flags.map(|(name, value)| flag(name, value)).concat())
+    let flags =
+        [flag("where", cx.params.get("where")), flag("tag", cx.params.get("tag")), flag("runs", runs.unwrap_or_default())]
+            .concat();
+    let first = || cx.view.catalog.products().keys().take(3).map(|id| id.as_str()).collect();
+    let products = cx.params.optional("product").map_or_else(first, |product| vec![product]);
+    let has_more = ["q", "state", "error", "failed_on"].iter().any(|name| cx.params.optional(name).is_some())
+        || cx.params.optional("version") != runs;
+    let lines = products.iter().map(|product| format!("tidegate device list --known{}{flags}", flag("product", product)));
+    lines.chain(has_more.then(|| "# The other filters exist only in the console.".to_owned())).collect::<Vec<_>>().join("\n")
 }
 
 fn attributes(device: &KnownDevice) -> impl Iterator<Item = String> {

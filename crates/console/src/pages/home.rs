@@ -1,18 +1,18 @@
 //! What needs attention, what is rolling out, and what the fleet runs.
 
-use std::cmp::Reverse;
-
 use askama::Template;
-use tidegate_controller::scans::{Overview, Trouble};
+use tidegate_controller::scans::{Overview, Trouble, operator_holds};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
 use tidegate_planning::diagnosis;
 use tidegate_proto::admin::v1::GetStatusRequest;
 use tidegate_replica::Result;
 
-use super::summary::{self, ROLLOUT_COLUMNS, sort_first};
+use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
 use crate::limits::SUMMARY_ROWS;
+use crate::params::link;
+use crate::release_index::state;
 use crate::response::Page;
 use crate::text;
 use crate::widgets::{Badge, Button, Table, Tone};
@@ -44,36 +44,25 @@ struct Item {
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     // The layout says why device data is missing.
     let overview = cx.admin.overview(cx.caller, cx.view).await.map(|scanned| scanned.value).unwrap_or_default();
-    let (mut urgent, mut active) = (Vec::new(), Vec::new());
-    for stored in cx.releases() {
-        let (tone, _) = summary::state(cx, &stored.body);
-        if tone <= Tone::Warn {
-            urgent.push((tone, Reverse(stored.created), &stored.body));
-        }
-        if stored.body.rollout.state == RolloutState::Active {
-            active.push((Reverse(stored.created), &stored.body));
-        }
-    }
-    for (id, _) in overview.troubles.iter().filter(|(_, trouble)| symptom(trouble).is_some()) {
-        let stored = cx.release(id.as_str()).ok().filter(|stored| stored.body.rollout.state == RolloutState::Active);
-        let unlisted = stored.filter(|stored| summary::state(cx, &stored.body).0 > Tone::Warn);
-        urgent.extend(unlisted.map(|stored| (Tone::Bad, Reverse(stored.created), &stored.body)));
-    }
+    let index = cx.index();
+    let troubled = overview.troubles.iter().filter(|(_, trouble)| symptom(trouble).is_some());
+    let troubled = troubled.filter_map(|(id, _)| Some(&cx.release(id.as_str()).ok()?.body));
+    // They come first, because nothing has stopped them yet.
+    let failing: Vec<_> = troubled.filter(|release| state(release, cx.view.now).0 == Tone::Info).collect();
+    let urgent = failing.len() + index.urgent.len();
+    let rows = if cx.params.optional("all").is_some() { urgent } else { SUMMARY_ROWS };
     let mut attention = cluster_items(cx).await?;
-    let rows = if cx.params.optional("all").is_some() { urgent.len() } else { SUMMARY_ROWS };
-    attention
-        .extend(sort_first(&mut urgent, rows, |item| (item.0, item.1)).iter().map(|item| rollout_item(cx, &overview, item.2)));
+    let listed = failing.into_iter().chain(index.urgent.iter().map(|stored| &stored.body)).take(rows);
+    attention.extend(listed.map(|release| rollout_item(cx, &overview, release)).chain(freeze_items(cx)));
 
     let mut rollouts = Table::new("Rollouts in progress", &ROLLOUT_COLUMNS, "No rollout is in progress.");
-    sort_first(&mut active, SUMMARY_ROWS, |item| item.0)
-        .iter()
-        .for_each(|(_, release)| summary::add_rollout(&mut rollouts, cx, release));
-    rollouts.mention_rest(active.len());
+    index.active.iter().take(SUMMARY_ROWS).for_each(|stored| summary::add_rollout(&mut rollouts, cx, &stored.body));
+    rollouts.mention_rest(index.active.len());
     let fleets =
         overview.products.iter().take(FLEETS).map(|(id, _)| (id, cx.view.health.usage(id).devices)).filter(|fleet| fleet.1 > 0);
     let home = Home {
         attention,
-        more: urgent.len().saturating_sub(rows),
+        more: urgent.saturating_sub(rows),
         rollouts,
         fleets: fleets
             .map(|(id, devices)| (id.as_str(), text::count(devices, "device"), summary::versions(cx, id, FLEET_VERSIONS)))
@@ -84,24 +73,35 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     Ok(Page::new("Home", "/", &home, "tidegate doctor\ntidegate rollout list"))
 }
 
-/// A label, and the numbers.
-fn symptom(&Trouble { succeeded, failed, silent }: &Trouble) -> Option<(&'static str, String)> {
-    let all = succeeded + failed + silent;
-    let symptoms = [("Failing", failed, "failed"), ("Silent devices", silent, "went silent after the offer")];
-    let (label, count, verb) = symptoms.into_iter().find(|(_, count, _)| count * TROUBLE_PART > all)?;
-    Some((label, format!("{} of {} {verb}.", text::number(count), text::count(all, "device"))))
+fn symptom(&Trouble { succeeded, failed, silent }: &Trouble) -> Option<&'static str> {
+    let symptoms = [("Failing", failed), ("Silent devices", silent)];
+    symptoms.into_iter().find(|(_, count)| count * TROUBLE_PART > succeeded + failed + silent).map(|(label, _)| label)
 }
 
 fn rollout_item(cx: &Context<'_>, overview: &Overview, release: &Release) -> Item {
     let (mut badge, mut text) = (summary::badge(cx, release), summary::sentence(cx, release, None));
     let trouble = overview.troubles.get(&release.id).filter(|_| release.rollout.state == RolloutState::Active);
-    if let Some((label, numbers)) = trouble.and_then(symptom) {
-        (badge, text) = (Badge::new(Tone::Bad, label), format!("{numbers} {text}"));
+    if let Some(label) = trouble.and_then(symptom) {
+        badge = Badge::new(Tone::Bad, label);
     }
+    let silent = trouble.map(|trouble| trouble.silent).filter(|silent| *silent > 0);
+    text.extend(silent.map(|silent| format!(" {} went silent after the offer.", text::count(silent, "device"))));
     let href = summary::rollout_link(&release.id);
     let open = Button::link("Open", release.id.as_str(), href.clone());
     let buttons = summary::button(cx, release, Action::Pause, "Pause").into_iter().chain([open]).collect();
     Item { badge, subject: release.id.to_string(), href, text, buttons }
+}
+
+/// Freezes without an end, such as those of a restore.
+fn freeze_items(cx: &Context<'_>) -> Vec<Item> {
+    let items = operator_holds(&cx.view.catalog).filter_map(|hold| {
+        let (text, id) = (text::sentence(&diagnosis::of_freeze(hold, cx.view.now)?.found), hold.id.as_str());
+        let remove =
+            cx.may_write().then(|| Button::link("Remove freeze", id, link("/actions/delete", &[("kind", "hold"), ("id", id)])));
+        let (subject, href) = (hold.product.to_string(), format!("/releases/{}", hold.product));
+        Some(Item { badge: Badge::new(Tone::Warn, "Frozen"), subject, href, text, buttons: Vec::from_iter(remove) })
+    });
+    items.take(SUMMARY_ROWS).collect()
 }
 
 async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
@@ -111,9 +111,10 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
         .map(|reason| format!("node {} is not ready: {reason}", status.node));
     let discards = status.discarded_reports.iter().take(SUMMARY_ROWS).map(|total| diagnosis::of_discards(total).found);
     let lines: Vec<String> =
-        diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| text::sentence(&line)).collect();
+        diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| text::message(&line, cx.view.now)).collect();
     let (subject, href) = (format!("Cluster {}", cx.console.options.cluster), "/cluster".to_owned());
     let buttons = vec![Button::link("Open", &subject, href.clone())];
-    let item = Item { badge: Badge::new(Tone::Warn, "Degraded"), subject, href, text: lines.join(" "), buttons };
+    let badge = if status.ready { Badge::new(Tone::Warn, "Degraded") } else { Badge::new(Tone::Bad, "Not serving") };
+    let item = Item { badge, subject, href, text: lines.join(" "), buttons };
     Ok(Vec::from_iter((!lines.is_empty()).then_some(item)))
 }

@@ -36,10 +36,11 @@ pub fn products(cx: &Context<'_>) -> Page {
     let part = filter.text("q", "Product name contains", "", "");
     let mut table = Table::new(
         "Products",
-        &["Product", "Most devices run", "Share", "Devices"],
+        &["Product", "Top release", "Share", "Devices"],
         "No product matches. The first release creates one.",
     );
-    let mut found: Vec<_> = cx.view.catalog.products().keys().filter(|id| id.as_str().contains(&part)).collect();
+    let mut found: Vec<_> =
+        cx.view.catalog.products().keys().filter(|id| part.is_empty() || id.as_str().contains(&part)).collect();
     let (sort, is_descending) = table.sort(cx, &[("Product", "product"), ("Devices", "devices")], "product");
     if sort == "devices" {
         found.sort_by_cached_key(|id| cx.view.health.usage(id).devices);
@@ -83,10 +84,9 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     if !cohort.is_empty() && !cohorts.contains(&cohort) {
         return Err(RequestError::NotFound(format!("cohort {id}/{cohort}"), None));
     }
-    let mut own: Vec<_> =
-        cx.releases().filter(|stored| stored.body.product == product.id && stored.body.cohort.as_str() == cohort).collect();
-    own.sort_by_key(|stored| stored.created);
-    let (linked, unlinked): (Vec<_>, Vec<_>) = own.into_iter().map(|stored| &stored.body).partition(|release| release.linked);
+    let index = cx.index();
+    let own = index.of_product(&product.id).filter(|release| release.cohort.as_str() == cohort);
+    let (linked, unlinked): (Vec<_>, Vec<_>) = own.partition(|release| release.linked);
     let mut drafts = Table::new("Drafts", &["Release", "State", "Actions"], "");
     for release in unlinked.iter().rev().take(SUMMARY_ROWS) {
         let buttons = [(Action::Publish, "Publish"), (Action::Discard, "Discard")]
@@ -147,7 +147,7 @@ fn graph(cx: &Context<'_>, releases: &[&Release], has_other_cohort: bool) -> Tab
             table.row(&release.id, cells.into_iter().chain(std::iter::repeat_with(Cell::default)).take(6).collect::<Vec<_>>());
             continue;
         }
-        let next = release.next.as_ref().map_or_else(|| "Latest".to_owned(), |next| format!("Updates to {next}"));
+        let next = release.next.as_ref().map_or_else(|| "Latest".to_owned(), |next| format!("Followed by {next}"));
         let marks = [(release.required, ", required"), (release.dead_end, ", dead end")]
             .map(|(is_set, mark)| if is_set { mark } else { "" });
         let badge = summary::badge(cx, release);

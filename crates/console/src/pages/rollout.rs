@@ -7,7 +7,8 @@ use askama::Template;
 use tidegate_controller::OutcomeCounts;
 use tidegate_controller::scans::Timeline;
 use tidegate_machine::lifecycle::Action;
-use tidegate_model::{Policy, Release, RolloutState, StageState};
+use tidegate_machine::stages::last_stage_has_passed;
+use tidegate_model::{Policy, Release, RolloutState};
 use tidegate_planning::reach::Reach;
 use tidegate_planning::{RolloutView, Size, diagnosis};
 use tidegate_proto::admin::v1::RolloutProgress;
@@ -88,7 +89,7 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
         (Action::Withdraw, "Withdraw", rollout.gate_failed && !is_withdrawn),
         (Action::Resume, "Resume", true),
         (Action::Approve, "Approve", gate.is_some_and(|gate| gate.approvals as usize > rollout.approvals.len())),
-        (Action::Advance, "Advance", rollout.stage_state != StageState::Passed && rollout.all_cells_passed()),
+        (Action::Advance, "Advance", !last_stage_has_passed(release, policy, cx.view.now) && rollout.all_cells_passed()),
         (Action::Complete, "Complete", true),
         (Action::Withdraw, "Withdraw", !rollout.gate_failed && !is_withdrawn),
         (Action::Withdraw, "Revert devices", is_withdrawn && rollout.revert_to.is_none()),
@@ -109,7 +110,7 @@ fn figures(cx: &Context<'_>, release: &Release, timeline: &Timeline) -> Vec<(&'s
     let totals = cx.view.health.outcomes(&release.id);
     let failed = totals.values().map(|counts| counts.failed).sum::<u64>().max(sum(|counts| counts.failed + counts.rolled_back));
     let figures = [
-        ("Run it now", cx.running(release)),
+        ("On this release", cx.running(release)),
         ("Failed", failed),
         ("Installing", sum(|counts| counts.downloading + counts.installing)),
         ("Offered, not started", sum(|counts| counts.offered)),
@@ -125,7 +126,7 @@ fn findings(view: &RolloutView<'_>, progress: &RolloutProgress) -> Vec<String> {
     });
     let lines =
         reach.into_iter().chain(progress.waits.iter().cloned()).chain(crashes).chain(diagnosis::discards_summary(progress));
-    lines.map(|line| text::sentence(&line)).collect()
+    lines.map(|line| text::message(&line, view.as_of)).collect()
 }
 
 fn files(cx: &Context<'_>, release: &Release) -> Table {

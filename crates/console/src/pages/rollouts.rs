@@ -1,12 +1,11 @@
 //! All rollouts.
 
-use std::cmp::Reverse;
-
 use askama::Template;
 use tidegate_model::{Release, RolloutState, Stored};
 
-use super::summary::{self, ROLLOUT_COLUMNS, sort_first};
+use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
+use crate::release_index;
 use crate::response::Page;
 use crate::text::flag;
 use crate::widgets::{Button, Form, Table, choices};
@@ -47,20 +46,17 @@ pub fn page(cx: &Context<'_>) -> Page {
     let mut table = Table::new("Rollouts", &ROLLOUT_COLUMNS, "No rollout matches.");
     let (sort, is_descending) =
         table.sort(cx, &[("Release", "release"), ("State", "state"), ("Published", "published")], "-published");
-    let rank = |release: &Release| match sort {
-        "release" => 0,
-        "state" => summary::state(cx, release).0 as i64,
-        _ => release.rollout.activated_at.map_or(i64::MAX, |at| at.as_millis()),
-    };
-    let mut found: Vec<_> =
-        cx.releases().filter(matches).enumerate().map(|(by_id, stored)| ((rank(&stored.body), by_id), &stored.body)).collect();
-    let rows = table.page(cx, found.len());
-    let first = if is_descending {
-        sort_first(&mut found, rows.end, |row| Reverse(row.0))
-    } else {
-        sort_first(&mut found, rows.end, |row| row.0)
-    };
-    first[rows].iter().for_each(|(_, release)| summary::add_rollout(&mut table, cx, release));
+    let index = cx.index();
+    let mut found: Vec<_> = index.newest.iter().rev().map(AsRef::as_ref).filter(matches).map(|stored| &stored.body).collect();
+    match sort {
+        "release" => found.sort_by_key(|release| &release.id),
+        "state" => found.sort_by_cached_key(|release| release_index::state(release, cx.view.now)),
+        _ => {}
+    }
+    if is_descending {
+        found.reverse();
+    }
+    found[table.page(cx, found.len())].iter().for_each(|release| summary::add_rollout(&mut table, cx, release));
     let list = List { title: "Rollouts", buttons: new_release_button(cx), filter, table };
     Page::new("Rollouts", "/rollouts", &list, format!("tidegate rollout list --all{}", flag("product", &product)))
 }

@@ -2,16 +2,17 @@
 
 use std::cmp::Reverse;
 
+use tidegate_controller::scans::operator_holds;
 use tidegate_eligibility::Reason;
 use tidegate_machine::lifecycle::{self, Action, Step};
-use tidegate_machine::{SubStatus, sub_status};
-use tidegate_model::{DeviceKey, ProductId, Release, ReleaseId, RolloutState, StageState};
+use tidegate_model::{CellState, DeviceKey, HoldKind, HoldScope, ProductId, Release, ReleaseId, RolloutState};
 use tidegate_planning::headline::headline;
 use tidegate_planning::{RolloutView, graph};
 use tidegate_proto::admin::v1::RolloutProgress;
 
 use crate::context::Context;
 use crate::params::link;
+use crate::release_index::state;
 use crate::text;
 use crate::widgets::{Badge, Bar, Button, Cell, Table, Tone};
 
@@ -34,34 +35,9 @@ pub fn meaning(code: &str) -> String {
     text::capitalized(Reason::parse(code).map_or(code, |reason| reason.meaning()))
 }
 
-/// The state in a word or two. The tones `Bad` and `Warn` mean that it needs attention.
-pub fn state(cx: &Context<'_>, release: &Release) -> (Tone, &'static str) {
-    let rollout = &release.rollout;
-    match rollout.state {
-        RolloutState::RolledBack => (Tone::Neutral, "Withdrawn"),
-        _ if release.disabled => (Tone::Neutral, "Disabled"),
-        RolloutState::Draft if rollout.flag.is_some() => (Tone::Warn, "Blocked"),
-        RolloutState::Draft => (Tone::Neutral, "Draft"),
-        RolloutState::Completed => (Tone::Good, "Completed"),
-        RolloutState::Paused if rollout.gate_failed => (Tone::Bad, "Stopped"),
-        RolloutState::Paused => (Tone::Warn, "Paused"),
-        RolloutState::Active if rollout.held().is_some() => (Tone::Warn, "Held"),
-        RolloutState::Active if rollout.frozen_since.is_some() => (Tone::Warn, "Suspended"),
-        RolloutState::Active if rollout.stage_state == StageState::Passed => (Tone::Good, "Passed"),
-        RolloutState::Active => match sub_status(release, cx.view.now) {
-            Some(SubStatus::AwaitingApproval) => (Tone::Warn, "Needs approval"),
-            Some(SubStatus::Inconclusive) => (Tone::Warn, "Too few reports"),
-            Some(SubStatus::WaitingTrigger) => (Tone::Info, "Scheduled"),
-            Some(SubStatus::WaitingDomain) => (Tone::Info, "Waiting"),
-            Some(SubStatus::Baking) => (Tone::Info, "Baking"),
-            Some(SubStatus::Running) | None => (Tone::Info, "Rolling out"),
-        },
-    }
-}
-
 pub fn badge(cx: &Context<'_>, release: &Release) -> Badge {
     let (tone, label) =
-        if graph::is_recalled(&cx.view.catalog, release) { (Tone::Neutral, "Recalled") } else { state(cx, release) };
+        if graph::is_recalled(&cx.view.catalog, release) { (Tone::Neutral, "Recalled") } else { state(release, cx.view.now) };
     Badge::new(tone, label)
 }
 
@@ -69,7 +45,24 @@ pub fn sentence(cx: &Context<'_>, release: &Release, progress: Option<&RolloutPr
     if release.rollout.state != RolloutState::RolledBack && graph::is_recalled(&cx.view.catalog, release) {
         return "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.".to_owned();
     }
-    headline(&RolloutView::of(&cx.view.catalog, release, cx.view.now), progress, &|at| cx.when(at))
+    let mut sentence = headline(&RolloutView::of(&cx.view.catalog, release, cx.view.now), progress, &|at| cx.when(at));
+    let outcomes = cx.view.health.outcomes(&release.id);
+    let (failed, tried) =
+        outcomes.values().fold((0, 0), |(failed, tried), counts| (failed + counts.failed, tried + counts.attempted));
+    if failed > 0 && release.rollout.state == RolloutState::Active {
+        sentence += &format!(" So far {} of {} failed.", text::number(failed), text::count(tried, "device"));
+    }
+    let freeze = operator_holds(&cx.view.catalog).find(|hold| {
+        let covers =
+            hold.scope == HoldScope::Product || matches!(&hold.scope, HoldScope::Cohort(cohort) if *cohort == release.cohort);
+        covers
+            && hold.kind == HoldKind::Freeze
+            && hold.product == release.product
+            && !hold.is_limited()
+            && hold.is_in_force(cx.view.now)
+    });
+    sentence.extend(freeze.map(|hold| format!(" For now, freeze {} blocks updates in its cohort.", hold.id)));
+    sentence
 }
 
 /// A button for a transition, if the caller's role and the lifecycle allow it.
@@ -113,6 +106,10 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
         policy.stages.get(view.stage_index()).filter(|_| matches!(rollout.state, RolloutState::Active | RolloutState::Paused));
     let stage = stage.map(|stage| {
         let share = match release.share(&stage.exposure, cx.view.now) {
+            _ if !rollout.cells.is_empty() => {
+                let open = rollout.cells.values().filter(|cell| cell.state != CellState::Closed).count();
+                format!("{open} of {} open", text::count(rollout.cells.len() as u64, "domain"))
+            }
             _ if stage.exposure.needs_roster() => format!("{} admitted", text::count(rollout.admitted.len() as u64, "device")),
             Some(share) => format!("{share}% admitted"),
             None => String::new(),
@@ -157,14 +154,4 @@ pub fn versions(cx: &Context<'_>, product: &ProductId, rows: usize) -> Table {
     }
     table.mention_rest(counts.len());
     table
-}
-
-/// Sorts only as far as the first `count` items need.
-pub fn sort_first<T, K: Ord>(items: &mut [T], count: usize, key: impl Fn(&T) -> K) -> &[T] {
-    let count = count.min(items.len());
-    if count < items.len() {
-        items.select_nth_unstable_by_key(count, &key);
-    }
-    items[..count].sort_by_key(key);
-    &items[..count]
 }

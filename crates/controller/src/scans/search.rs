@@ -25,13 +25,15 @@ pub struct Query {
     pub status: Option<DeviceStatus>,
     /// Part of the code of the failure that it has not recovered from.
     pub error: Option<String>,
+    /// A release whose last installation failed on it, whatever it has installed since. `error` then refers to that failure.
+    pub failed_on: Option<ReleaseId>,
 }
 
 impl Query {
     /// Whether only failed devices can match.
     #[must_use]
     pub fn is_for_failures(&self) -> bool {
-        self.error.is_some() || self.status == Some(DeviceStatus::Failed)
+        self.error.is_some() || self.failed_on.is_some() || self.status == Some(DeviceStatus::Failed)
     }
 }
 
@@ -99,10 +101,21 @@ impl Matcher {
             if !mentions(known, &query.text) || query.version.as_ref().is_some_and(|wanted| !runs(known, wanted)) {
                 return;
             }
+            let has_failed = |release: &ReleaseId| {
+                inputs.health.failed_trials.contains_key(&(release.clone(), known.key.clone()))
+                    && inputs.health.trial(release, known.key).is_some_and(|trial| trial.healthy_since().is_none())
+            };
+            if !query.failed_on.as_ref().is_none_or(has_failed) {
+                return;
+            }
             exceptions.take_if(|own| own.product != product.id);
             let status = exceptions.get_or_insert_with(|| Exceptions::of(inputs, &product.id)).status(inputs, product, known);
             let name = (product.id.clone(), known.key.clone());
-            let error = (status == DeviceStatus::Failed).then(|| errors.get(&name)).flatten().cloned().unwrap_or_default();
+            let error = (status == DeviceStatus::Failed || query.failed_on.is_some())
+                .then(|| errors.get(&name))
+                .flatten()
+                .cloned()
+                .unwrap_or_default();
             if query.status.is_none_or(|wanted| wanted == status)
                 && query.error.as_ref().is_none_or(|part| contains(&error, part))
             {

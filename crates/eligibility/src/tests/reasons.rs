@@ -188,7 +188,7 @@ fn why_not_me_and_when() {
                 "candidate r5: NOT_IN_PHASE until {at} (the share, count or list of the stage does not admit the device now)"
             ),
             "hold h0: HOLD_BACKOFF (held: the update failed too often, or was rolled back locally)".to_owned(),
-            "candidate r1: PAUSED (the rollout is paused, or that of the release it is a copy of)".to_owned(),
+            "candidate r1: PAUSED (the rollout, or one that it follows, is paused)".to_owned(),
             format!("this can change at {at}"),
         ]
     );

@@ -1,7 +1,7 @@
 //! Previews, preconditions and effects of actions.
 
 use super::browser::Browser;
-use super::{apply, outcome, start, start_rollout};
+use super::{apply, check_in, outcome, start, start_rollout};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_action_needs_a_reason_and_the_state_and_options_of_its_preview() {
@@ -68,8 +68,11 @@ async fn devices_are_held_overridden_cleared_and_moved() {
     assert_eq!(client.check("r0").await.reason, "HOLD_REPAIR");
     browser.act("/actions/unhold?device=os/d1", &["Offered r1"]).await.expect(200, &["It is offered r1"]);
 
-    let overridden = browser.act("/actions/override?device=os/d1&bundle=b0", &["for 1 of 1 known device"]).await;
-    assert_eq!(client.check("r0").await.reason, "UP_TO_DATE_OVERRIDE");
+    let overridden = browser
+        .act("/actions/override?device=os/d1&bundle=b0", &["for 1 of 1 known device"])
+        .await
+        .expect(200, &["runs the bundle of its override"]);
+    assert_eq!(client.check("r0").await.target_bundle(), "b0");
     browser.act(overridden.links().iter().find(|link| link.starts_with("/actions/delete")).unwrap(), &["for 1 of 3"]).await;
 
     client.report(vec![outcome("d1", "E_BOOT")]).await.unwrap();
@@ -137,5 +140,28 @@ async fn a_drained_node_fails_its_probe_but_serves_and_the_last_one_is_refused()
     browser.submit(&last, "/actions/drain", &[("reason", "all")]).await.expect(409, &["no other voter"]);
     browser.act("/actions/undrain?node=2", &[]).await;
     probe.get("/readyz").await.expect(200, &[]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_preview_counts_the_stage_or_domain_that_opens_because_of_it() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    for (key, model) in [("d1", "a"), ("d2", "b"), ("d3", "b"), ("d4", "c")] {
+        check_in(&cluster, key, model).await;
+    }
+    browser.wait_for("/devices", "4 devices").await;
+    let stages = "[{name: one, exposure: {tags: [tag-a, tag-b]}, domains: {key: model, values: [a, b, x]}}, {name: two, exposure: {tags: [tag-a]}, gate: {approvals: 1, bake: 1h}}, {name: all}]";
+    apply(&mut browser, &format!("{{kind: policy, release: r1, stages: {stages}}}")).await;
+    cluster.clients[0].publish("r1").await;
+    for (domain, shown) in [("a", "for 2 of 4 known devices"), ("b", "leaves out"), ("x", "In stage two")] {
+        browser.wait_for("/rollouts/r1", &format!("when you advance domain {domain}")).await;
+        browser.act(&format!("/actions/advance?release=r1&domain={domain}"), &[shown]).await;
+    }
+    browser.get("/actions/withdraw?release=r1").await.expect(200, &["for 3 of 4 known devices"]);
+    browser
+        .act("/actions/approve?release=r1", &["last approval: stage all opens", "for 1 of 4 known devices"])
+        .await
+        .expect(200, &["stage 2 of 3"]);
+    browser.get("/actions/approve?release=r1").await.expect(400, &["already approved"]);
     cluster.stop().await;
 }

@@ -19,7 +19,7 @@ async fn a_stopped_rollout_explains_itself_and_the_devices_that_miss_it() {
     client.apply(vec![gated_policy("r1", gate)], "").await.unwrap();
     client.publish("r1").await;
     client.report(vec![outcome("d1", ""), outcome("d2", "E_BOOT")]).await.unwrap();
-    browser.wait_for("/", "because 1 of 2 devices failed").await;
+    browser.wait_for("/", "because 1 of 2 devices had failed").await;
     browser
         .get("/search?q=r1")
         .await
@@ -27,7 +27,7 @@ async fn a_stopped_rollout_explains_itself_and_the_devices_that_miss_it() {
     browser
         .get("/search?q=+d3")
         .await
-        .expect(200, &["It is not offered r1", "when the rollout is resumed", "1 of 2 devices failed"]);
+        .expect(200, &["It is not offered r1", "when the rollout is resumed", "1 of 2 devices had failed"]);
     for (query, count) in [
         ("q=D", 3),
         ("where=model%3Db", 2),
@@ -35,6 +35,8 @@ async fn a_stopped_rollout_explains_itself_and_the_devices_that_miss_it() {
         ("version=1.0.0", 2),
         ("state=failed", 1),
         ("error=boot", 1),
+        ("failed_on=r1&error=boot", 1),
+        ("failed_on=r0", 0),
         ("error=disk", 0),
     ] {
         browser.wait_for(&format!("/devices?{query}"), &format!("<h2>{count} device")).await;
@@ -146,5 +148,21 @@ async fn without_a_majority_pages_show_the_last_state_and_its_age() {
         browser.wait_for(path, "last known state, from ").await.expect(200, &[text, " s ago ("]);
     }
     browser.submit(&preview, "/actions/publish", &[("reason", "typed text")]).await.expect(503, &["typed text", "Retry"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_device_from_before_the_first_release_counts_and_a_freeze_needs_attention() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    let release = "{kind: release, id: r1, product: os, cohort: stable, bundle: b1, version: 1.1.0, version_requirement: <1.1.0}";
+    apply(&mut browser, &format!("{release}\n---\n{{kind: device, id: old, product: os}}")).await;
+    browser.act("/actions/publish?release=r1", &["for 1 of 1 known device"]).await;
+    browser.get("/search?q=old").await.expect(200, &["It is offered r1", "assumes that it is older"]);
+    browser.get("/device?product=os&key=old&version=9.0.0").await.expect(200, &["It is not offered"]);
+
+    apply(&mut browser, "{kind: hold, id: winter, product: os, scope: {product: os}, hold: freeze}").await;
+    browser.get("/").await.expect(200, &["Product os is frozen indefinitely"]);
+    browser.get("/rollouts/r1").await.expect(200, &["freeze winter blocks"]);
+    browser.act("/actions/delete?kind=hold&id=winter", &["for 1 of 1 known device"]).await.expect(200, &["!frozen"]);
     cluster.stop().await;
 }

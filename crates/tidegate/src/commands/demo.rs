@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidegate_client::{Client, Run};
 use tidegate_model::{
     Cohort, CohortId, Command, Document, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Selector, Span, Spec,
-    Transition, Verb,
+    Transition, Trigger, Verb,
 };
 use tidegate_planning::release::{Target, plan};
 use tidegate_planning::staging::{Staging, parse_stages};
@@ -138,7 +138,11 @@ async fn publish(client: &Client, product: &ProductId) -> Outcome<(ReleaseId, Re
         min_sample: None,
         selector: Selector::default(),
     };
-    let new = plan(&target, &format!("{next}.0.0"), Vec::new(), Some(&staging.adaptive(0)), None)?;
+    let mut new = plan(&target, &format!("{next}.0.0"), Vec::new(), Some(&staging.adaptive(0)), None)?;
+    // The stage opens once every device has reported what it runs.
+    if let Some(Document { spec: Spec::Policy(policy), .. }) = new.documents.last_mut() {
+        policy.trigger = Trigger::At(time::now().plus(Span::from_secs(CHECK_INTERVAL.as_secs() + 1)));
+    }
     commands.extend([new.create_command(), transition(&new.release, start)]);
     client.batch(&commands, &client.request_id(), Run::Commit).await?;
     Ok((installed, new.release))

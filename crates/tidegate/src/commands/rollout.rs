@@ -144,7 +144,7 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
 
 async fn revert_target(client: &Client, withdrawn @ Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
     let (catalog, _) = lookup::catalog(client, product).await?;
-    graph::revert_to(&catalog, withdrawn).ok_or_else(|| {
+    graph::revert_to(&catalog, catalog.releases().values().map(|stored| &stored.body), withdrawn).ok_or_else(|| {
         Failure::Refused(format!(
             "NOT_FOUND: no release before {release} can still be offered; nothing was changed. Omit --revert to only withdraw it"
         ))

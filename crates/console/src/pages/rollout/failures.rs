@@ -1,4 +1,4 @@
-//! Bar charts of a rollout's failures. Each bar links to its devices.
+//! Bar charts of a rollout's failures. Codes and models link to their devices.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -28,15 +28,16 @@ pub fn tables(release: &Release, timeline: &Timeline) -> Vec<(&'static str, Tabl
     let models =
         timeline.models.iter().map(|(model, counts)| (model.as_str(), counts.failed, rate(counts.failed, counts.finished)));
     let versions = versions.into_iter().map(|(id, (failed, finished))| (id, failed, rate(failed, finished)));
-    let devices =
-        |name, value: &str| link("/devices", &[("product", release.product.as_str()), ("state", "failed"), (name, value)]);
+    let devices = |name, value: &str| {
+        link("/devices", &[("product", release.product.as_str()), ("failed_on", release.id.as_str()), (name, value)])
+    };
+    // A pair cannot contain a quote.
+    let of_model =
+        |model: &str| if model.contains('"') { devices("q", model) } else { devices("where", &format!("model=\"{model}\"")) };
     let tables = vec![
         ("By code", chart(["Code", "Share", "Reports"], codes.collect(), &|code| devices("error", code))),
-        (
-            "By model",
-            chart(["Model", "Share", "Failed"], models.collect(), &|model| devices("where", &format!("model=\"{model}\""))),
-        ),
-        ("By previous version", chart(["Release", "Share", "Failed"], versions.collect(), &|id| devices("version", id))),
+        ("By model", chart(["Model", "Share", "Failed"], models.collect(), &of_model)),
+        ("By previous version", chart(["Release", "Share", "Failed"], versions.collect(), &|id| format!("/rollouts/{id}"))),
     ];
     if tables.iter().all(|(_, table)| table.is_empty()) { Vec::new() } else { tables }
 }

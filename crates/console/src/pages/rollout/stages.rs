@@ -85,7 +85,8 @@ fn exposure(stage: &Stage) -> String {
 fn rules(gate: &Gate) -> String {
     let rules = [
         Some(if gate.manual { "advanced by hand".to_owned() } else { format!("bakes for {}", gate.bake) }),
-        gate.sequential_test.map(|test| format!("tolerates {}% failures, stops at {}%", test.tolerate, test.stop)),
+        gate.sequential_test.map(|test| format!("stops if significantly more than {}% fail", test.tolerate)),
+        gate.deadline.map(|deadline| format!("installations time out after {deadline}")),
         gate.max_failure_share.map(|share| format!("stops above {share}% failures")),
         gate.max_failures.map(|count| format!("stops at {}", text::count(count.into(), "failure"))),
         gate.fail_on_new_problem.then(|| "stops on a new failure code".to_owned()),

@@ -3,7 +3,8 @@
 //!
 //! 1. products, cohorts and bundles, which devices do not see yet;
 //! 2. changes that restrict existing releases;
-//! 3. atomically: completions, new barriers, new dead ends and the new latest, so that no device bypasses them;
+//! 3. atomically: completions, new barriers, new dead ends and the new latest, so that no device bypasses them. So are changes that
+//!    both restrict and open a release, such as a dead end that becomes a barrier;
 //! 4. the other new releases, linked among those already present;
 //! 5. changes that open existing releases, and the publication.
 
@@ -134,6 +135,7 @@ impl Phases {
             Spec::Release(spec) => match stored.get(&spec.id) {
                 Some(_) if completed.contains(&spec.id) => &mut self.first,
                 Some(release) if only_narrows(release, spec) => &mut self.narrowing,
+                Some(release) if narrows(release, spec) => &mut self.first,
                 Some(_) => &mut self.last,
                 None if !spec.adopt => &mut self.last,
                 None if spec.required || spec.dead_end || spec.next.is_none() => &mut self.first,
@@ -143,6 +145,11 @@ impl Phases {
         };
         part.push(document);
     }
+}
+
+/// True if the change sets a flag that keeps devices from a release.
+fn narrows(release: &Release, spec: &ReleaseSpec) -> bool {
+    !release.disabled && spec.disabled == Some(true) || !release.required && spec.required || !release.dead_end && spec.dead_end
 }
 
 /// True if the change makes no device eligible for anything new.

@@ -6,7 +6,7 @@ use tidegate_model::{Command, Object, Timestamp};
 
 use super::cluster::Cluster;
 use super::rules::Rules;
-use super::synthetic::{self, WRITTEN_AT};
+use super::synthetic::{self, Says, WRITTEN_AT};
 use crate::stream::{self, Bounds};
 
 const NOW: Timestamp = Timestamp::from_secs(WRITTEN_AT);
@@ -55,21 +55,34 @@ proptest! {
     fn parts_of_a_change_offer_what_one_of_both_documents_does(
         edits in proptest::collection::vec(proptest::collection::vec(synthetic::says(), 8), 1..5)
     ) {
-        let mut cluster = Cluster::new();
-        let mut before = Rules::of(&json!({"releases": []}));
-        for edit in &edits {
-            let document = synthetic::document(edit);
-            let mut rules = Rules::of(&document);
-            rules.hide_older_throttled(i128::from(NOW.as_millis()));
-            cluster.see(&document);
-            for entry in entries(&cluster, &document, 17).map_err(TestCaseError::fail)? {
-                cluster.run(Command::Batch(entry), NOW).map_err(TestCaseError::fail)?;
-                cluster.offers_nothing_but(&[&before, &rules], NOW).map_err(TestCaseError::fail)?;
-            }
-            prop_assert!(cluster.plan(&document).map_err(TestCaseError::fail)?.commands.is_empty());
-            before = rules;
-        }
+        import_in_parts(&edits).map_err(TestCaseError::fail)?;
     }
+}
+
+fn import_in_parts(edits: &[Vec<Says>]) -> Result<(), String> {
+    let mut cluster = Cluster::new();
+    let mut before = Rules::of(&json!({"releases": []}));
+    for edit in edits {
+        let document = synthetic::document(edit);
+        let mut rules = Rules::of(&document);
+        rules.hide_older_throttled(i128::from(NOW.as_millis()));
+        cluster.see(&document);
+        for entry in entries(&cluster, &document, 17)? {
+            cluster.run(Command::Batch(entry), NOW)?;
+            cluster.offers_nothing_but(&[&before, &rules], NOW)?;
+        }
+        assert!(cluster.plan(&document)?.commands.is_empty());
+        before = rules;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_dead_end_that_becomes_a_barrier_is_not_bypassed_between_entries() {
+    use Says::{Barrier, DeadEnd, Full, Nothing};
+    let ramp = Says::Ramp { percent: 0, start: WRITTEN_AT, minutes: 1, is_barrier: false };
+    let before = vec![Nothing, Nothing, DeadEnd, Full, DeadEnd, Nothing, DeadEnd, Nothing];
+    assert_eq!(import_in_parts(&[before, vec![Full, Full, Barrier, Nothing, ramp, Full, Full, DeadEnd]]), Ok(()));
 }
 
 /// The steps of planning, counted: ten times the releases may cost little more than ten times the steps.

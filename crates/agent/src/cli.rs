@@ -74,12 +74,14 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
     let platform = Platform::system();
     let dir = DataDir::new(Arc::clone(&platform.vfs), arguments.dir.clone());
     let names = dir.service_names();
+    let invalid_file = arguments.service.as_ref().and_then(|name| crate::status::invalid_file(&dir, name));
     let dir = match &arguments.service {
         Some(_) if matches!(arguments.command, None | Some(Command::Run(_))) => {
             return Err(Error::Usage("--service selects a service for a command; to run several, use --services DIR".to_owned()));
         }
         Some(name) if !names.contains(name) => {
-            return Err(Error::Usage(format!("no service {name} has run in {}", dir.path().display())));
+            let cause = invalid_file.map(|error| format!(": invalid service file {error}")).unwrap_or_default();
+            return Err(Error::Usage(format!("no service {name} has run in {}{cause}", dir.path().display())));
         }
         Some(name) => dir.service(name),
         None => dir,
@@ -94,7 +96,8 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
             return print(&text);
         }
         Some(Command::Status) => {
-            let status = Status::read(&dir, platform.clock.wall_ms())?;
+            let mut status = Status::read(&dir, platform.clock.wall_ms())?;
+            status.invalid_file = invalid_file;
             let text = if is_json { status.to_json() } else { status.to_string() };
             return print(&text);
         }

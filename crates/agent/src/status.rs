@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Progress;
-use crate::messages::Target;
+use crate::messages::{Kind, Target};
 use crate::state::{ErrorRecord, Phase, State, Update};
 use crate::text::sanitize;
 
@@ -45,6 +45,10 @@ pub struct Status {
     /// Releases that failed here and are blocked until `approve`.
     #[serde(rename = "refused")]
     pub blocked: Vec<String>,
+    /// Whether the pending update is installed and the machine has yet to reboot.
+    pub awaits_reboot: bool,
+    /// Why the service's file was not used at the last reload.
+    pub invalid_file: Option<String>,
     #[serde(skip)]
     now: i64,
     #[serde(skip)]
@@ -97,6 +101,8 @@ impl Status {
                 .as_ref()
                 .map(|ErrorRecord { code, message, at_ms }| json!({"code": code, "message": message, "at": instant(*at_ms)})),
             blocked: state.blocked.keys().cloned().collect(),
+            awaits_reboot: state.update.as_ref().is_some_and(awaits_reboot),
+            invalid_file: None,
             now,
             state: Box::new(state),
         })
@@ -163,6 +169,17 @@ impl fmt::Display for Overview {
     }
 }
 
+/// Why the file of a service was invalid at the last reload.
+pub(crate) fn invalid_file(root: &DataDir, service: &str) -> Option<String> {
+    let file = format!("/{service}.toml: ").to_lowercase();
+    root.read_state().ok()??.invalid_files.into_iter().find(|error| error.to_lowercase().contains(&file))
+}
+
+fn awaits_reboot(update: &Update) -> bool {
+    matches!(update.phase, Phase::Confirming { has_rebooted: false, .. })
+        && update.reported.contains(&format!("{:?}", Kind::Rebooting))
+}
+
 /// The state name of an update. Scripts match on it.
 fn state_name(update: &Update, state: &State) -> &'static str {
     match &update.phase {
@@ -214,6 +231,12 @@ impl fmt::Display for Status {
             }
             Some(Pending { target, is, .. }) => line("pending", format!("{}, {is}", label(target)))?,
             None => line("pending", "nothing".to_owned())?,
+        }
+        if self.awaits_reboot {
+            line("reboot", "required to finish the update".to_owned())?;
+        }
+        if let Some(error) = &self.invalid_file {
+            line("invalid", sanitize(error))?;
         }
         if let Some(announcement) = &self.announcement {
             line("news", format!("{}, for information only", label(announcement)))?;

@@ -41,6 +41,9 @@ impl Error {
         while let Some(source) = cause.source() {
             cause = source;
         }
-        Self::new(kind, format!("{peer}: {cause}"))
+        // The HTTP library discards the status code of a refused CONNECT.
+        let is_refused = cause.to_string() == "tunnel error: unsuccessful";
+        let hint = if is_refused { "; the proxy denies this host or port, or cannot reach it: see the proxy's log" } else { "" };
+        Self::new(kind, format!("{peer}: {cause}{hint}"))
     }
 }

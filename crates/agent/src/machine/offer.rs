@@ -13,6 +13,8 @@ use crate::state::{CheckSchedule, Phase, Update};
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
 /// The error code of a failed check; cleared by the next response.
 const NO_ANSWER: &str = "NO_ANSWER";
+/// The error code of a check that names a product which does not exist.
+const UNKNOWN_PRODUCT: &str = "UNKNOWN_PRODUCT";
 /// The version of a device that has none. It is valid in every version scheme.
 const OLDEST: &str = "0";
 
@@ -82,6 +84,7 @@ impl Machine {
     pub fn product_unknown(&mut self, message: &str, now: i64, random: u64) {
         self.state.checks.failures = self.state.checks.failures.min(UNKNOWN_PRODUCT_FAILURES_MAX - 1);
         self.check_failed(message, None, now, random);
+        self.record_error(UNKNOWN_PRODUCT, message, now);
     }
 
     /// No upstream responded to a check: backs off.
@@ -103,7 +106,7 @@ impl Machine {
             reason: Some(response.reason.clone()),
             announcement: None,
         };
-        if self.state.last_error.as_ref().is_some_and(|last_error| last_error.code == NO_ANSWER) {
+        if self.state.last_error.as_ref().is_some_and(|last_error| [NO_ANSWER, UNKNOWN_PRODUCT].contains(&&*last_error.code)) {
             self.state.last_error = None;
         }
         self.checked_ms = Some(now);

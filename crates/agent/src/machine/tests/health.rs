@@ -115,4 +115,6 @@ fn a_product_that_does_not_exist_yet_is_checked_every_few_minutes() {
         device.machine.product_unknown("no product has this id", device.now, 0);
     }
     assert_eq!(device.machine.state.checks.due_ms - device.now, 240_000);
+    assert_eq!(device.machine.state.last_error.as_ref().unwrap().code, "UNKNOWN_PRODUCT");
+    assert_eq!(device.pass(240_000).receives(&nothing("ALREADY_LATEST")).machine.state.last_error, None);
 }

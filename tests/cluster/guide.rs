@@ -235,6 +235,11 @@ async fn cohorts_and_release_graphs() {
     follow("cohorts-and-release-graphs.md").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_console_demo() {
+    follow("console.md").await;
+}
+
 #[test]
 fn every_guide_is_in_the_index_and_has_a_test() {
     let index = std::fs::read_to_string(Path::new(GUIDES).join("README.md")).expect("there is an index");

@@ -29,6 +29,11 @@ impl Admin {
         Ok(self.authorize(caller, Action::ReadCluster)?.probe_nodes().await)
     }
 
+    /// Fails if [`Self::drain`] would refuse the node as the last in service.
+    pub async fn preview_drain(&self, caller: &Caller, node: u64) -> Result<()> {
+        successor(&self.probe_nodes(caller).await?, node).map(drop)
+    }
+
     /// Takes a node out of load balancing, or puts it back. The last node in service is refused.
     pub async fn drain(&self, caller: &Caller, request: admin::DrainRequest) -> Result<admin::DrainResponse> {
         let (backends, admin::DrainRequest { node, undo }) = (self.authorize(caller, Action::ManageCluster)?, request);
@@ -37,12 +42,7 @@ impl Admin {
         let Some(probe) = probes.iter().find(|probe| probe.member.id == node) else {
             return refuse("NO_MEMBER", format!("node {node} is not a member"));
         };
-        let in_service = |other: &&NodeProbe| other.status.as_ref().is_ok_and(|status| status.ready && !status.is_drained);
-        let is_other_voter = |other: &&NodeProbe| other.member.id != node && other.member.kind() == admin::MemberKind::Voter;
-        let successor = probes.iter().filter(in_service).find(is_other_voter).filter(|_| !undo);
-        if successor.is_none() && !undo {
-            return refuse("MAJORITY_AT_RISK", format!("cannot drain node {node}: no other voter is in service"));
-        }
+        let successor = (!undo).then(|| successor(&probes, node)).transpose()?;
         let work = async {
             if let Some(successor) = successor.filter(|_| probe.status.as_ref().is_ok_and(|status| status.leader == Some(node))) {
                 backends.membership.change(caller, change::Kind::Transfer(successor.member.id)).await?;
@@ -58,6 +58,14 @@ impl Admin {
             .audited(&caller.principal, &format!("{} node {node}", if undo { "undrain" } else { "drain" }), work)
             .await
     }
+}
+
+/// Another voter that is in service.
+fn successor(probes: &[NodeProbe], node: u64) -> Result<&NodeProbe> {
+    let in_service = |other: &&NodeProbe| other.status.as_ref().is_ok_and(|status| status.ready && !status.is_drained);
+    let is_other_voter = |other: &&NodeProbe| other.member.id != node && other.member.kind() == admin::MemberKind::Voter;
+    let message = format!("cannot drain node {node}: no other voter is in service");
+    probes.iter().filter(in_service).find(is_other_voter).ok_or(RequestError::Membership { code: "MAJORITY_AT_RISK", message })
 }
 
 const NO_RESPONSE: &str = "does not respond, or runs an older version";

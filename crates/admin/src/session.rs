@@ -1,7 +1,7 @@
 //! Browser sessions, which no node stores.
 //!
 //! A session is its token and an expiry, encrypted with a key that is derived from the token's replicated hash. So every node can open
-//! it, revoking the token ends it, and it does not reveal the token. Whoever knows only the hash, as from a backup, cannot forge one.
+//! it, revoking the token ends it, and it does not reveal the token. The hash alone, as in a backup, is not enough to forge one.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -71,7 +71,9 @@ fn active(view: &RolloutView<'_>, progress: Option<&RolloutProgress>, when: &dyn
     };
     let held = progress.and_then(|progress| Some(progress.held.as_ref()?.message.clone()));
     if let Some(message) = held.or_else(|| Some(rollout.held()?.message)) {
-        return format!("Held in {place} until this is resolved: {message}.");
+        // The message has the form "stage NAME: PROBLEM (NUMBERS). ADVICE".
+        let problem = message.strip_prefix("stage ").and_then(|rest| Some(rest.split_once(": ")?.1.split_once(" (")?.0));
+        return format!("Held in {place} until this is resolved: {}.", problem.unwrap_or(&message));
     }
     let bake = stage.gate.as_ref().map(|gate| gate.bake).unwrap_or_default();
     let domains = open_cells.iter().map(|(domain, _)| Some(domain.as_str())).chain([None]);
@@ -161,6 +163,13 @@ mod tests {
             release.rollout.frozen_since = Some(Timestamp::from_secs(70));
         });
         assert_eq!(frozen, "Suspended in stage 1 of 2 (canary) by a freeze; it continues when the freeze ends.");
+    }
+
+    #[test]
+    fn a_hold_names_only_its_problem() {
+        let flag = "NO_DEVICES: stage canary: no known device matches it (0 known devices). Investigate with `tidegate`";
+        let held = sentence(RolloutState::Active, |release| release.rollout.flag = Some(flag.to_owned()));
+        assert_eq!(held, "Held in stage 1 of 2 (canary) until this is resolved: no known device matches it.");
     }
 
     #[test]

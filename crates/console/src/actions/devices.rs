@@ -58,6 +58,9 @@ pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
             "no selected device has a hold of its own. A device's page shows the holds on its group.",
         ));
     }
+    if devices.len() > 1 {
+        dialog.title = format!("Release {}", text::count(holds.len() as u64, "hold"));
+    }
     Ok(Some(Plan { devices, ..deletion(cx, "Release holds", holds) }))
 }
 
@@ -173,6 +176,7 @@ fn selection(dialog: &mut Dialog<'_>, title: &str) -> Result<Vec<Name>> {
     let devices =
         dialog.form.hidden("device").into_iter().map(parse).collect::<Result<BTreeSet<Name>, _>>().map_err(invalid("device"))?;
     let devices = Vec::from_iter(devices);
+    dialog.back.extend(dialog.form.hidden("filter").into_iter().find(|query| query.starts_with('?')));
     dialog.title = format!("{title} {} devices", devices.len());
     match devices.as_slice() {
         [] => return Err(RequestError::field("device", "", "select at least one device in the list.")),

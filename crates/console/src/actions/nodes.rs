@@ -43,6 +43,6 @@ pub async fn execute(cx: &Context<'_>, action: &str, leader: Option<u64>) -> Res
     }
 }
 
-fn node(cx: &Context<'_>) -> Result<u64> {
+pub fn node(cx: &Context<'_>) -> Result<u64> {
     cx.params.get("node").parse().map_err(|_| RequestError::field("node", cx.params.get("node"), "must be the id of a node"))
 }

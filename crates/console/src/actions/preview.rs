@@ -44,6 +44,9 @@ struct Impact {
 
 impl Preview {
     pub async fn of(cx: &Context<'_>, dialog: &Dialog<'_>, plan: Plan) -> Result<Self> {
+        if dialog.name == "drain" {
+            cx.admin.preview_drain(cx.caller, super::nodes::node(cx)?).await?;
+        }
         let random = &cx.console.platform.random;
         let mut ticket = Ticket {
             command: plan.command.as_ref().map(Into::into),

@@ -189,6 +189,8 @@ fn result(row: &AuditRow) -> Badge {
         _ if row.replayed => Badge::new(Tone::Neutral, "Retry"),
         Some(audit_row::Result::ConfigVersion(_)) => Badge::new(Tone::Good, "Done"),
         Some(audit_row::Result::Refused(code)) => Badge::new(Tone::Bad, code),
+        // Only the client knows whether it has written the file.
+        None if row.action.starts_with("backup ") => Badge::new(Tone::Neutral, "Requested"),
         None => Badge::new(Tone::Neutral, "Started"),
     }
 }

@@ -25,6 +25,8 @@ struct Devices<'a> {
     freshness: Freshness,
     table: Table,
     export: String,
+    /// The query string, to which an action returns.
+    query: String,
     /// The search box also leads here, with part of a release's name.
     rollouts: Option<String>,
     may_write: bool,
@@ -41,6 +43,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
         counts: Vec::new(),
         freshness: Freshness::default(),
         table: Table::new("Devices", &["Device", "State", "Runs", "Last seen", "Attributes"], empty),
+        query: cx.params.link("", &[]),
         export: cx.params.link("/devices.csv", &[("page", ""), ("sort", "")]),
         rollouts: (!part.is_empty() && cx.releases().any(|stored| stored.body.id.as_str().contains(part)))
             .then(|| link("/rollouts", &[("q", part)])),

@@ -5,7 +5,7 @@ use tidegate_controller::scans::{Overview, Trouble, operator_holds};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
 use tidegate_planning::diagnosis;
-use tidegate_proto::admin::v1::GetStatusRequest;
+use tidegate_proto::admin::v1::{GetStatusRequest, MemberState};
 use tidegate_replica::Result;
 
 use super::summary::{self, ROLLOUT_COLUMNS};
@@ -109,6 +109,10 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
     let own = Some(&status.unready)
         .filter(|reason| !reason.is_empty())
         .map(|reason| format!("node {} is not ready: {reason}", status.node));
+    // Only a leader marks members as away.
+    let probes = if status.ready { Vec::new() } else { cx.admin.probe_nodes(cx.caller).await? };
+    let silent = probes.iter().filter(|probe| probe.status.is_err() && probe.member.state() != MemberState::Away);
+    let own = own.into_iter().chain(silent.map(|probe| format!("node {} does not respond", probe.member.id)));
     let discards = status.discarded_reports.iter().take(SUMMARY_ROWS).map(|total| diagnosis::of_discards(total).found);
     let lines: Vec<String> =
         diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| text::message(&line, cx.view.now)).collect();

@@ -8,14 +8,15 @@ use tidegate_controller::OutcomeCounts;
 use tidegate_controller::scans::Timeline;
 use tidegate_machine::lifecycle::Action;
 use tidegate_machine::stages::last_stage_has_passed;
-use tidegate_model::{Policy, Release, RolloutState};
+use tidegate_model::{ObjectRef, Policy, Release, RolloutState};
 use tidegate_planning::reach::Reach;
 use tidegate_planning::{RolloutView, Size, diagnosis};
-use tidegate_proto::admin::v1::RolloutProgress;
+use tidegate_proto::admin::v1::{Consistency, GetHistoryRequest, RolloutProgress};
 use tidegate_replica::Result;
 
 use super::summary;
 use crate::context::Context;
+use crate::limits::SUMMARY_ROWS;
 use crate::params::link;
 use crate::response::Page;
 use crate::text;
@@ -62,7 +63,7 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     let page = RolloutPage {
         release,
         badge: summary::badge(cx, release),
-        sentence: summary::sentence(cx, release, progress),
+        sentence: summary::sentence(cx, release, progress) + &paused_by(cx, release).await.unwrap_or_default(),
         buttons: buttons(cx, release, &policy),
         figures: figures(cx, release, &timeline),
         stages: stages::stages(cx, release, &policy, progress),
@@ -75,6 +76,21 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         more,
     };
     Ok(Page::new(id, "/rollouts", &page, format!("tidegate rollout status {id}\ntidegate rollout outcomes {id} --by model")))
+}
+
+/// Who made a manual pause, if that is among the release's recent changes.
+async fn paused_by(cx: &Context<'_>, release: &Release) -> Option<String> {
+    let at =
+        release.rollout.paused_at.filter(|_| release.rollout.state == RolloutState::Paused && !release.rollout.gate_failed)?;
+    let object = Some((&ObjectRef::Release(release.id.clone())).into());
+    let request = GetHistoryRequest {
+        object,
+        page_size: SUMMARY_ROWS as u32,
+        consistency: Consistency::Local.into(),
+        ..Default::default()
+    };
+    let rows = cx.admin.get_history(cx.caller, request).await.ok()?.rows;
+    rows.iter().find(|row| row.at_ms == at.as_millis()).map(|row| format!(" Paused by {}.", row.principal))
 }
 
 /// The most likely action comes first.

@@ -19,6 +19,7 @@ async fn an_action_needs_a_reason_and_the_state_and_options_of_its_preview() {
         .expect(200, &["for 2 of 3 known devices", "it crashes", "!Done: "]);
 
     browser.submit(&preview, "/pause", &[("release", "r1")]).await.expect(200, &["Paused r1"]);
+    browser.wait_for("/rollouts/r1", "Paused by anonymous.").await;
     browser.submit(&preview, "/pause", &[("release", "r1")]).await.expect(200, &["already stopped"]);
     let again = browser.submit(&preview, action, &[reason]).await.expect(409, &["changed after your preview", "it crashes"]);
     browser.submit(&again, action, &[]).await.expect(200, &["Withdrawn with the reason “it crashes”"]);
@@ -63,7 +64,10 @@ async fn devices_are_held_overridden_cleared_and_moved() {
     let (cluster, mut browser) = start_rollout().await;
     let (client, page) = (&cluster.clients[0], "/device?product=os&key=d1");
     browser.get("/actions/hold").await.expect(400, &["Select at least one"]);
-    browser.act("/actions/hold?device=os/d1&device=os/d2", &["for 2 of 2 known devices"]).await.expect(200, &["2 held"]);
+    browser
+        .act("/actions/hold?device=os/d1&device=os/d2&filter=%3Fq%3Dd1", &["for 2 of 2 known devices"])
+        .await
+        .expect(200, &["1 held"]);
     browser.get(page).await.expect(200, &["It is not offered", "Held by anonymous: ticket 17"]);
     assert_eq!(client.check("r0").await.reason, "HOLD_REPAIR");
     browser.act("/actions/unhold?device=os/d1", &["Offered r1"]).await.expect(200, &["It is offered r1"]);
@@ -135,8 +139,9 @@ async fn a_drained_node_fails_its_probe_but_serves_and_the_last_one_is_refused()
     let mut probe = Browser::new(cluster.nodes[1].device_addr());
     probe.get("/readyz").await.expect(503, &["drained"]);
     assert_eq!(cluster.clients[1].check("r0").await.reason, "UP_TO_DATE");
-    browser.act("/actions/drain?node=3", &[]).await;
     let last = browser.get("/actions/drain?node=1").await;
+    browser.act("/actions/drain?node=3", &[]).await;
+    browser.get("/actions/drain?node=1").await.expect(409, &["no other voter"]);
     browser.submit(&last, "/actions/drain", &[("reason", "all")]).await.expect(409, &["no other voter"]);
     browser.act("/actions/undrain?node=2", &[]).await;
     probe.get("/readyz").await.expect(200, &[]);

@@ -205,7 +205,9 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
     let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     assert_has(&err, &["sparkle clients do not identify themselves", "tidegate rollout ramp app-2.0.0 --bake 1d"]);
     assert!(!feed().await.contains("2.0.0"));
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["Sparkle clients get nothing"]);
     site.run("rollout ramp app-2.0.0 --bake 1d", 0).await;
+    assert_has(&site.run("rollout ramp app-2.0.0 --bake 1d", 0).await.1, &["already has this ramp"]);
     assert_has(&feed().await, &["2.0.0", "<sparkle:phasedRolloutInterval>86400<"]);
     site.run("rollout undo app-2.0.0", 0).await;
 
@@ -215,6 +217,9 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
 
     site.run("release create 4.0.0 --file FILE --bake 1h", 0).await;
     assert_has(&site.run("rollout publish app-4.0.0", 0).await.1, &["tidegate rollout ramp app-4.0.0 --bake 1d"]);
+
+    let (out, _) = site.run("release create 44 --product mac --new-product --protocol sparkle --file FILE --dry-run", 0).await;
+    assert!(out.contains("mac-44") && !out.contains("44.0"), "{out}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -30,7 +30,7 @@ pub(crate) enum Refusal {
     BodyTooSlow { max_s: u64 },
     #[error("{in_flight_max} checks are waiting already")]
     Overloaded { in_flight_max: usize, retry_after_s: u64 },
-    #[error("too many events are in flight")]
+    #[error("the event log is busy or has no leader; retry later")]
     TooManyEvents { retry_after_s: u64 },
     #[error("product {product} is near or over its fleet quota")]
     QuotaFull { product: String, retry_after_s: u64 },

@@ -41,6 +41,15 @@ impl Target {
         Self { product, scheme: VersionScheme::SemVer, cohort, is_default_cohort: true, is_new: true, protocols: BTreeSet::new() }
     }
 
+    /// Gives a new Sparkle product dotted versions if its first is not semantic. Sparkle compares build numbers, such as 44, as they
+    /// are written.
+    pub fn choose_scheme(&mut self, number: &str) {
+        let fits = |scheme| Version::parse(scheme, number).is_ok();
+        if self.is_new && !fits(VersionScheme::SemVer) && fits(VersionScheme::Dotted) {
+            self.scheme = VersionScheme::Dotted;
+        }
+    }
+
     /// `cohort`, or else the default cohort, of an existing product; `None` if there is neither.
     pub fn existing(product: &Product, cohort: Option<CohortId>) -> Option<Self> {
         let cohort = cohort.or_else(|| product.default_cohort.clone())?;

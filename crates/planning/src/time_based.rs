@@ -52,6 +52,16 @@ pub fn convert(view: &RolloutView<'_>, ramp: &DefaultPolicy) -> Result<Policy, &
     Ok(Policy { auto_complete: true, ..policy })
 }
 
+/// Whether only the stages of `ramp` remain.
+pub fn is_converted(view: &RolloutView<'_>, ramp: &DefaultPolicy) -> bool {
+    view.policy()
+        .stages
+        .iter()
+        .skip(view.stage_index())
+        .map(|stage| &stage.exposure)
+        .eq(ramp.stages.iter().map(|stage| &stage.exposure))
+}
+
 /// Why clients of these protocols may never let `stages` advance; empty if they supply evidence or the stages need none.
 pub fn evidence_gaps(protocols: &BTreeSet<Protocol>, stages: &[Stage]) -> Vec<&'static str> {
     if stages.iter().any(needs_evidence) { protocols.iter().copied().filter_map(gap).collect() } else { Vec::new() }

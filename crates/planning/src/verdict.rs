@@ -5,6 +5,26 @@ use tidegate_model::{Policy, Ppm};
 /// The share of failed targets that is too much for a policy that sets no limit, as for the built-in one.
 const STOP_PPM_DEFAULT: u32 = 100_000;
 
+/// Devices that have finished an attempt at a release.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outcomes {
+    /// Those that run it.
+    pub succeeded: u64,
+    /// Those that failed or rolled back.
+    pub failed: u64,
+}
+
+impl Outcomes {
+    /// Combines the counts of a device list with those of the gates. `known` is the length of the list, if it is complete.
+    #[must_use]
+    pub fn merge(self, reported: Self, known: Option<u64>) -> Self {
+        let failed = self.failed.max(reported.failed.min(known.unwrap_or(u64::MAX)));
+        // A partial list may have only absent targets. A device that has rolled back is listed with the release until its next check.
+        let succeeded = known.map_or(self.succeeded.max(reported.succeeded), |known| self.succeeded.min(known - failed));
+        Self { succeeded, failed }
+    }
+}
+
 /// The active targets of a release. Absent ones say nothing about it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Targets {
@@ -42,6 +62,13 @@ impl Targets {
 mod tests {
     use super::*;
     use crate::fixtures::policy;
+
+    #[test]
+    fn reports_count_where_the_device_list_is_partial_or_behind() {
+        let all_failed = Outcomes { succeeded: 0, failed: 5 };
+        assert_eq!(Outcomes::default().merge(all_failed, None), all_failed);
+        assert_eq!(Outcomes { succeeded: 5, failed: 0 }.merge(all_failed, Some(5)), all_failed);
+    }
 
     #[test]
     fn failures_after_the_last_gate_count() {

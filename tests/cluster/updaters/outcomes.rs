@@ -134,3 +134,19 @@ async fn devices_without_a_fitting_file_take_no_slot() {
     let is_offered = || async { (cluster.device(0).check(&request, TIMEOUT).await.ok()?.body["eligible"] == true).then_some(()) };
     wait::until("the one fitting device has the slot", TIMEOUT, is_offered).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_omaha_success_belongs_to_the_release_of_the_own_cohort() {
+    let cluster = start().await;
+    let beta = "{kind: cohort, id: beta, product: pump}\n---\n{kind: release, id: b2, product: pump, cohort: beta, bundle: r2}";
+    cluster.apply(&format!("{beta}\n---\n{{kind: device, id: m1, product: pump, cohort: beta}}")).await;
+    run(&cluster, "rollout publish b2 --yes").await;
+    let success = r#"<event eventtype="3" eventresult="2" previousversion="1.0.0"/>"#;
+    let start = r#"<request><app appid="pump" version="2.0.0" machineid="m1">"#;
+    let download =
+        json!({"events": [{"event_id": "e", "product": "pump", "device": "m1", "release": "b2", "kind": "downloading"}]});
+    post_until_accepted(&cluster, "/v1/events", &download).await;
+    cluster.device(0).send(Method::POST, "/v1/update", &[], format!("{start}{success}</app></request>"), TIMEOUT).await.unwrap();
+    let known = cluster.run(&["device", "list", "--known", "--product=pump", "-o=json"]).await;
+    assert!(known.replace(' ', "").contains("\"runs\":\"b2\""), "{known}");
+}

@@ -80,6 +80,9 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     let mut target = find_target().await?;
     let inputs = inputs::find(&arguments.file, &arguments.number)?;
     target.protocols.extend(&arguments.protocols.enable);
+    if arguments.protocols.enable.contains(&Protocol::Sparkle) {
+        target.choose_scheme(&arguments.number);
+    }
     let contents = artifacts::read(arguments, &inputs, &target.protocols)?;
     let selector = targets::selector(&arguments.targets, &target.product)?;
     let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;

@@ -5,7 +5,7 @@ use tidegate_client::device::v1::CheckRequest;
 use tidegate_client::{Client, Consistency};
 use tidegate_model::{ObjectKind, Release, Selector, Timestamp};
 use tidegate_planning::plural;
-use tidegate_planning::verdict::Targets;
+use tidegate_planning::verdict::{Outcomes, Targets};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
 use crate::commands::rollout::wait::Reached;
@@ -52,18 +52,14 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
     let count = |codes: &[&str]| reasons.iter().filter(|reason| codes.contains(&reason.as_str())).count() as u64;
     let progress = progress.clone().unwrap_or_default();
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
-    let reported: u64 = stages().map(|counts| counts.failed).sum();
-    let (running, failed) = if matches.is_partial {
-        // The listed targets may all be absent ones.
-        let succeeded: u64 = stages().map(|counts| counts.succeeded).sum();
-        note(format!("of all devices, {succeeded} have succeeded and {reported} have failed"));
-        (succeeded.max(running.len() as u64), reported.max(count(&["HOLD_BACKOFF"])))
-    } else {
-        // A device that has rolled back is listed with the release until its next check.
-        let known = (running.len() + absent.len()) as u64;
-        let failed = count(&["HOLD_BACKOFF"]).max(reported.min(known));
-        ((running.len() as u64).min(known - failed), failed)
-    };
+    let reported =
+        Outcomes { succeeded: stages().map(|counts| counts.succeeded).sum(), failed: stages().map(|counts| counts.failed).sum() };
+    if matches.is_partial {
+        note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
+    }
+    let listed = Outcomes { succeeded: running.len() as u64, failed: count(&["HOLD_BACKOFF"]) };
+    let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
+    let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
     let targets = Targets {
         running,
         failed,
@@ -107,6 +103,10 @@ fn describe(device: &KnownDevice, reason: &str) -> String {
         _ if reason.starts_with("INCOMPATIBLE_") || reason == "DOWNGRADE_BLOCKED" => {
             format!("not eligible: {key} (runs {runs}, {reason})")
         }
+        (_, Some(at)) if device.runs.is_empty() => format!(
+            "absent: {key} (switched off, or on a version that the cluster does not know; last recorded {})",
+            Timestamp::from_millis(at)
+        ),
         (_, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
         (_, None) => format!("absent: {key} (never seen)"),
     }

@@ -38,6 +38,8 @@ pub async fn changed_records(client: &Client, target: &Target, found: Vec<FoundD
             .is_some_and(|stored| stored.body.token_sha256.is_some() && stored.body.token_sha256 != record.token_sha256)
     };
     warn_of("device tokens that the import replaces", merged.values().filter(has_other_token), "");
+    let advice = "; hawkBit exports tokens only to users with the permission READ_TARGET_SECURITY_TOKEN";
+    warn_of("targets without a device token", merged.values().filter(|record| record.token_sha256.is_none()), advice);
     let is_unknown = |record: &&Device| match record.attributes.get(INSTALLED_VERSION) {
         Some(text) => version(target.scheme, text).is_err(),
         None => installed.contains(&record.key),

@@ -42,7 +42,7 @@ fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>)
     let (mut artifacts, mut uploads) = (Vec::<Artifact>::new(), Vec::<LocalFile>::new());
     for input in inputs {
         let protocols = protocols.iter().copied().chain(input.protocol.filter(|_| input.is_found)).collect();
-        let file = LocalFile::read(&input.path, &protocols).map_err(|error| Failure::usage(format!("--file: {error:#}")))?;
+        let file = LocalFile::read(&input.path, &protocols).map_err(|error| Failure::usage(format!("{error:#}")))?;
         let is_one = inputs.len() == 1 && !input.is_found;
         let own_url =
             url.map(

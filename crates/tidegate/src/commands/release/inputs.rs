@@ -184,5 +184,5 @@ fn name_of(path: &Path) -> String {
 }
 
 pub fn invalid(path: &Path, problem: impl std::fmt::Display) -> Failure {
-    Failure::usage(format!("--file: {}: {problem}", path.display()))
+    Failure::usage(format!("{}: {problem}", path.display()))
 }

@@ -7,7 +7,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_client::{Client, Consistency, DeviceFilter};
-use tidegate_model::{CohortId, DeviceFacts, ObjectRef, OverrideTarget, Product, ProductId, Selector};
+use tidegate_model::platform::Platform;
+use tidegate_model::{CohortId, DeviceFacts, ObjectRef, OverrideTarget, Product, ProductId, Selector, Span};
 use tidegate_planning::{plural, staging};
 
 use super::{Caller, Request};
@@ -21,6 +22,8 @@ use crate::{lookup, time};
 const DEVICES_MAX: usize = 10_000;
 /// Devices that a message names.
 pub const NAMES_MAX: usize = 20;
+/// A probe's default timeout plus its interval.
+const HANG_DETECTION: Span = Span::from_secs(35);
 const LOOKUPS_IN_FLIGHT_MAX: usize = 32;
 /// The counts are only information, and not worth a long scan of a large fleet.
 pub const COUNT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -135,6 +138,8 @@ async fn warn_of_short_bake(client: &Client, request: &Request<'_>) {
     let interval = product.ok().and_then(|product| product.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
     if bake < interval.times(3) {
         note(format!("warning: --bake {bake} is less than three check intervals; the product's poll_interval is {interval}"));
+    } else if bake < HANG_DETECTION {
+        note(format!("warning: --bake {bake} can pass a build that hangs; an agent needs up to {HANG_DETECTION} to report that"));
     }
 }
 
@@ -158,6 +163,13 @@ async fn count(client: &Client, request: &Request<'_>) -> Outcome<Vec<String>> {
         (matches.devices.len() as u64, matches.elsewhere.into_iter().map(|device| device.cohort).collect())
     };
     lines.insert(0, format!("matches {bound}{matched} of {}", plural(known.max(matched), "known device")));
+    let files = &request.contents.artifacts;
+    if files.iter().any(|file| file.platform.is_some()) {
+        let mut unfit = matching(client, product, cohort, selector).await?.devices;
+        unfit.retain(|device| !Platform::of_device(|name| device.attributes.get(name).map(String::as_str)).can_install(files));
+        let keys: Vec<_> = unfit.into_iter().map(|device| device.key).collect();
+        lines.extend((!keys.is_empty()).then(|| format!("warning: no file fits the platform of: {}", names(keys))));
+    }
     if matched == 0 && bound.is_empty() {
         lines.push(format!(
             "warning: no known device of cohort {cohort} matches; see `tidegate device list --known --product {product}`"

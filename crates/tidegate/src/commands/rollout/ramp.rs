@@ -6,7 +6,7 @@ use tidegate_model::{
     Artifact, Bundle, Command, Document, ObjectRef, Policy, Product, Protocol, ReleaseId, RolloutState, Selector, Span, Spec,
     StoredBody as _, Transition, Verb,
 };
-use tidegate_planning::time_based;
+use tidegate_planning::{RolloutView, time_based};
 
 use super::{REACH_TIMEOUT, reach_summary, view};
 use crate::cli::{Output, RequestId};
@@ -24,6 +24,10 @@ pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &s
     let ramp = time_based::policy(time::duration("--bake", bake)?, Selector::default()).map_err(Failure::flag("--bake"))?;
     let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
     let view = view(&status)?;
+    if time_based::is_converted(&view, &ramp) {
+        note(format!("{release} already has this ramp; nothing was changed"));
+        return Ok(());
+    }
     let policy = time_based::convert(&view, &ramp)
         .map_err(|cause| Failure::Refused(format!("ILLEGAL_TRANSITION: cannot switch {release} to a ramp: {cause}")))?;
     let version = status.policy.as_ref().and_then(Policy::of).map_or(0, |stored| stored.version);
@@ -46,6 +50,14 @@ pub async fn warn_without_evidence(client: &Client, release: &ReleaseId) {
     if let Ok(Ok(lines)) = tokio::time::timeout(REACH_TIMEOUT, warning(client, release)).await {
         lines.iter().for_each(note);
     }
+}
+
+/// What clients without a device key get in the current stage, where that differs from its share.
+pub async fn keyless_effects(client: &Client, view: &RolloutView<'_>) -> Vec<String> {
+    let product = lookup::get::<Product>(client, &ObjectRef::Product(view.release.product.clone())).await;
+    let (protocols, policy) = (product.map(|product| product.protocols).unwrap_or_default(), view.policy());
+    let effects = time_based::keyless_effects(&protocols, policy.stages.get(view.stage_index()..).unwrap_or_default());
+    effects.into_iter().map(|(_, effect)| effect).collect()
 }
 
 async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {

@@ -55,6 +55,9 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&status);
+        if rollout.state == RolloutState::Active {
+            super::ramp::keyless_effects(client, &super::view(&status)?).await.iter().for_each(print_line);
+        }
     }
     Ok(())
 }

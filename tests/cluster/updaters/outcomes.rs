@@ -143,9 +143,9 @@ async fn an_omaha_success_belongs_to_the_release_of_the_own_cohort() {
     run(&cluster, "rollout publish b2 --yes").await;
     let success = r#"<event eventtype="3" eventresult="2" previousversion="1.0.0"/>"#;
     let start = r#"<request><app appid="pump" version="2.0.0" machineid="m1">"#;
-    let download =
-        json!({"events": [{"event_id": "e", "product": "pump", "device": "m1", "release": "b2", "kind": "downloading"}]});
-    post_until_accepted(&cluster, "/v1/events", &download).await;
+    let download = json!([{"event_id": "e", "product": "pump", "device": "m1", "release": "b2", "kind": "downloading"}]);
+    let report = || async { cluster.device(0).report(&download, TIMEOUT).await.ok()?.status.is_success().then_some(()) };
+    wait::until("the event is accepted", TIMEOUT, report).await;
     cluster.device(0).send(Method::POST, "/v1/update", &[], format!("{start}{success}</app></request>"), TIMEOUT).await.unwrap();
     let known = cluster.run(&["device", "list", "--known", "--product=pump", "-o=json"]).await;
     assert!(known.replace(' ', "").contains("\"runs\":\"b2\""), "{known}");

@@ -119,6 +119,17 @@ tests:
             exp_annotations:
               summary: The peer certificate of node-1 expires within three weeks
               action: replace the certificate files; they are reloaded within a second
+  - name: targets expire in six days, which is normal for a timestamp
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_metadata_expires_timestamp_seconds{product="os", role="targets"}', values: 518400x3}
+      - {series: 'tidegate_metadata_expires_timestamp_seconds{product="os", role="timestamp"}', values: 518400x3}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: TidegateMetadataExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, product: os, role: targets}
+            exp_annotations: {summary: targets.json of os expires soon; agents then install nothing, action: tidegate doctor}
   - name: missing files raise one alert until they are back
     interval: 1m
     input_series:

@@ -93,6 +93,14 @@ groups:
         annotations:
           summary: "The {{ $labels.listener }} certificate of {{ $labels.instance }} expires within three weeks"
           action: "replace the certificate files; they are reloaded within a second"
+      - alert: TidegateMetadataExpires
+        expr: >
+          max by (product, role) (tidegate_metadata_expires_timestamp_seconds{role!="timestamp"}) - time() < 30 * 86400
+          or max by (product, role) (tidegate_metadata_expires_timestamp_seconds) - time() < 5 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }}.json of {{ $labels.product }} expires soon; agents then install nothing"
+          action: "tidegate doctor"
       - alert: TidegateGateFailed
         expr: max by (product, cohort, release) (tidegate_rollout_gate_failed) == 1
         labels: {severity: warning}

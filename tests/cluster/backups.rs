@@ -156,7 +156,7 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     let (restored, _) = site.run(&format!("-o json {restore} --new-admin-token new.token")).await;
     let restored: Value = serde_json::from_str(&restored).expect("it is JSON");
     let contents = json!({
-        "active_rollouts": ["pump-2.0.0"], "completed_releases": ["pump-1.0.0"], "overrides": ["lab"], "device_tokens": 0,
+        "active_rollouts": ["pump-2.0.0"], "completed_releases": ["pump-1.0.0"], "overrides": ["lab"], "device_tokens": 0, "credentials": [],
         "tokens": [{"name": "admin", "role": "admin"}, {"name": "backup", "role": "backup"}],
     });
     assert_eq!((&restored["contents"], &restored["files"]), (&contents, &json!(2)));

@@ -45,7 +45,7 @@ async fn follow_with_flags(names: &[&str], more: &[&str]) {
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let dev = Dev::start(folder.path(), more).await;
     let endpoints: Vec<String> = (1..=3).map(|node| format!("http://{}", dev.address(7_500 + node))).collect();
-    let variables = [("TIDEGATE_ENDPOINT", endpoints.join(","))];
+    let _processes = Processes(folder.path());
     for name in names {
         let mut text = std::fs::read_to_string(Path::new(GUIDES).join(name)).expect("the guide is part of the repository");
         for port in 7_401..=7_403 {
@@ -53,8 +53,12 @@ async fn follow_with_flags(names: &[&str], more: &[&str]) {
         }
         let steps = console::steps(&text);
         assert!(steps.len() > 4, "{name} has commands");
+        let mut variables = vec![("TIDEGATE_ENDPOINT", endpoints.join(","))];
         for step in &steps {
-            console::run(&format!("docs/guide/{name}"), step, folder.path(), &variables, is_read_only).await;
+            match console::exported(&step.command) {
+                Some(exported) => variables.extend(exported),
+                None => console::run(&format!("docs/guide/{name}"), step, folder.path(), &variables, is_read_only).await,
+            }
         }
     }
     dev.stop().await;
@@ -87,13 +91,13 @@ async fn updaters_with_default_settings() {
     }
 }
 
-/// Kills, on drop, the nodes that a guide started.
-struct Nodes<'f>(&'f Path);
+/// Kills, on drop, the nodes and the agent that a guide started.
+struct Processes<'f>(&'f Path);
 
-impl Drop for Nodes<'_> {
+impl Drop for Processes<'_> {
     fn drop(&mut self) {
-        for node in 1..=3 {
-            let pid = std::fs::read_to_string(self.0.join(format!("node-{node}.pid"))).unwrap_or_default();
+        for name in ["node-1", "node-2", "node-3", "agent"] {
+            let pid = std::fs::read_to_string(self.0.join(format!("{name}.pid"))).unwrap_or_default();
             if let Some(pid) = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw) {
                 // The guide has normally stopped it already.
                 rustix::process::kill_process(pid, rustix::process::Signal::KILL).ok();
@@ -119,7 +123,7 @@ async fn installation() {
         }
     }
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
-    let _nodes = Nodes(folder.path());
+    let _nodes = Processes(folder.path());
     let variables = [("TIDEGATE_ENDPOINT", endpoints.join(","))];
     let may_repeat = |command: &str| is_read_only(command) || command.starts_with("tail ") || command.starts_with("curl -s ");
     let steps = console::steps(&text);
@@ -146,7 +150,7 @@ async fn production() {
     .iter()
     .fold(text, |text, (documented, actual)| text.replace(documented, actual));
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
-    let _nodes = Nodes(folder.path());
+    let _nodes = Processes(folder.path());
     let may_repeat = |command: &str| {
         let retryable =
             ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster token create", "curl -s "];
@@ -238,6 +242,11 @@ async fn cohorts_and_release_graphs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_console_demo() {
     follow("console.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_signed_and_reviewed_release() {
+    follow("signed-release.md").await;
 }
 
 #[test]

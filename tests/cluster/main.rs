@@ -27,5 +27,6 @@ mod payloads;
 mod replay;
 mod runbook;
 mod steering;
+mod trust;
 mod updaters;
 mod upgrade;

@@ -10,8 +10,9 @@ use tidegate_harness::http::Device;
 use crate::dev::Dev;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/monitoring");
-/// Edges have metrics of their own, and a listener without TLS has no certificate.
-const ELSEWHERE: [&str; 2] = ["tidegate_edge_ready", "tidegate_certificate_expires_timestamp_seconds"];
+/// Edges have metrics of their own, a listener without TLS has no certificate, and an unsigned product no metadata.
+const ELSEWHERE: [&str; 3] =
+    ["tidegate_metadata_expires_timestamp_seconds", "tidegate_edge_ready", "tidegate_certificate_expires_timestamp_seconds"];
 
 fn read(file: &str) -> String {
     std::fs::read_to_string(Path::new(FOLDER).join(file)).expect("it is part of the repository")

@@ -14,6 +14,8 @@ use tokio::net::TcpStream;
 /// A connection to one node's device listener; reconnects when it was closed.
 pub struct Device {
     address: String,
+    /// Sent with every request.
+    pub authorization: Option<String>,
     sender: Option<SendRequest<Full<Bytes>>>,
 }
 
@@ -28,7 +30,7 @@ pub struct Answer {
 impl Device {
     /// A client of the listener at `address`; connects on first use.
     pub fn new(address: impl Into<String>) -> Self {
-        Self { address: address.into(), sender: None }
+        Self { address: address.into(), authorization: None, sender: None }
     }
 
     /// `host:port` of the listener.
@@ -101,6 +103,9 @@ impl Device {
         let sender = self.sender.as_mut().expect("connected just above");
         request.headers_mut().insert("host", self.address.parse()?);
         request.headers_mut().insert("content-type", HeaderValue::from_static("application/json"));
+        if let Some(value) = &self.authorization {
+            request.headers_mut().insert("authorization", value.parse()?);
+        }
         // The connection may still be finishing the previous request.
         sender.ready().await?;
         let response = sender.send_request(request).await?;

@@ -5,19 +5,23 @@
 //! the token may be revoked while the command is in the log.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidegate_events::Events;
 use tidegate_model::{Command, Role};
+use tidegate_oidc::Providers;
 use tidegate_payloads::Payloads;
 use tidegate_replica::peer::Router;
-use tidegate_replica::{Replica, RequestError, Result};
+use tidegate_replica::{Replica, RequestError, Result, TaskGroup, Unauthenticated};
 use tidegate_webhooks::Dispatcher;
 
 use crate::backup_state::Backups;
 use crate::caller::Caller;
 use crate::membership::Membership;
+use crate::online_metadata::renew_metadata;
 use crate::repairs::Repairs;
 use crate::scans::Scans;
+use crate::scoped::ScopedCatalogs;
 use crate::session;
 
 /// The operations of one node.
@@ -43,6 +47,10 @@ pub struct Backends {
     pub repairs: Repairs,
     /// Running and cached fleet scans.
     pub scans: Scans,
+    /// What scoped callers see of the catalog.
+    pub scoped: ScopedCatalogs,
+    /// The identity providers.
+    pub providers: Providers,
     /// For the node's status.
     pub certificates: CertificateExpiries,
 }
@@ -61,7 +69,9 @@ pub enum Action<'a> {
     ReadFleet,
     /// Read the cluster's status and settings, and the description of the API.
     ReadCluster,
-    /// Follow the catalog as an edge, and relay for its devices.
+    /// Fetch or follow the catalog, as edges and SDKs do.
+    FollowCatalog,
+    /// Forward the reports and requests of devices.
     ActAsEdge,
     /// Download hosted files, as edges and backups do.
     FetchFiles,
@@ -82,15 +92,40 @@ pub enum Action<'a> {
 impl Admin {
     /// The operations on these services. It also serves the status requests of `peers`.
     #[must_use]
-    pub fn new(backends: Backends, peers: &Router) -> Self {
+    pub fn new(backends: Backends, peers: &Router, tasks: &TaskGroup) -> Self {
         let backends = Arc::new(backends);
         peers.add(&backends, |node: Arc<Backends>, request| async move { node.handle_peer(request) });
+        tasks.spawn("metadata renewal", renew_metadata(Arc::clone(&backends.replica)));
         Self { backends }
     }
 
     /// Identifies the sender of an `authorization` header.
     pub fn authenticate(&self, authorization: Option<&[u8]>) -> Result<Caller> {
-        Caller::identify(&self.backends.replica.snapshots.peek().state, authorization)
+        Caller::identify(&self.backends.replica.snapshots.peek().state, authorization, self.backends.replica.now())
+    }
+
+    /// Like [`Self::authenticate`], but catches up before it refuses a token that a login on another node may just have issued.
+    pub async fn authenticate_fresh(&self, authorization: Option<&[u8]>) -> Result<Caller> {
+        match self.authenticate(authorization) {
+            Err(RequestError::Unauthenticated(Unauthenticated::Unknown)) => {
+                self.await_logins().await;
+                self.authenticate(authorization)
+            }
+            result => result,
+        }
+    }
+
+    /// Waits briefly until this node knows all logins, if the cluster has any.
+    pub async fn await_logins(&self) {
+        let replica = &self.backends.replica;
+        if !replica.snapshots.peek().state.trust().rules.is_empty() && replica.is_fresh() {
+            let _is_current = tokio::time::timeout(crate::limits::VIEW_TIMEOUT, replica.read_linearizable()).await.is_ok();
+        }
+    }
+
+    /// What a login needs. It has no caller yet.
+    pub(crate) fn login_services(&self) -> (&Replica, &Providers) {
+        (&self.backends.replica, &self.backends.providers)
     }
 
     /// Exchanges a token for a session, which every node accepts until it expires or the token is revoked.
@@ -112,15 +147,26 @@ impl Admin {
     /// Resolves when these credentials no longer permit `action`, with the error that a new request would get. Streams end with it.
     pub async fn revoked(&self, authorization: Option<&[u8]>, action: Action<'_>) -> RequestError {
         let mut changes = self.backends.replica.snapshots.auth_epochs();
+        let mut scope = None;
         loop {
-            if let Err(error) = self.authenticate(authorization).and_then(|caller| self.permit(&caller, action)) {
-                return error;
-            }
-            changes.changed().await.expect("the snapshot store owns the sender");
+            let terms =
+                match self.authenticate(authorization).and_then(|caller| self.permit(&caller, action).map(|()| caller.terms)) {
+                    Ok(terms) if *scope.get_or_insert_with(|| terms.products.clone()) == terms.products => terms,
+                    Ok(_) => return RequestError::Denied("the token's products have changed; repeat the request".to_owned()),
+                    Err(error) => return error,
+                };
+            let left = terms.expires_at.map(|at| Duration::from_millis(at.since(self.backends.replica.now()).as_millis()));
+            let _has_changed = tokio::time::timeout(left.unwrap_or(Duration::MAX), changes.changed()).await.is_ok();
         }
     }
 
-    /// The services, if the caller may do `action`.
+    /// The services, if the caller may do `action` for a product; `None` stands for the cluster.
+    pub(crate) fn authorize_for(&self, caller: &Caller, action: Action<'_>, product: Option<&str>) -> Result<&Backends> {
+        let backends = self.authorize(caller, action)?;
+        caller.require(product).map(|()| backends)
+    }
+
+    /// The services, if the caller may do `action`. The operation must limit what it returns to the caller's products.
     pub(crate) fn authorize(&self, caller: &Caller, action: Action<'_>) -> Result<&Backends> {
         let has = caller.role;
         let needs = match action {
@@ -129,6 +175,7 @@ impl Admin {
             | Action::ReadAudit
             | Action::ReadFleet
             | Action::ReadCluster
+            | Action::FollowCatalog
             | Action::ActAsEdge
             | Action::FetchFiles => Role::Read,
             Action::WriteCatalog | Action::UploadFiles | Action::WriteFleet => Role::Operate,
@@ -136,10 +183,22 @@ impl Admin {
             Action::ManageCluster => Role::Admin,
             Action::Backup => Role::Backup,
         };
-        if has.includes(needs) {
-            Ok(&self.backends)
-        } else {
-            Err(RequestError::Forbidden { principal: caller.principal.to_string(), has, needs })
+        let (name, is_edge) = (&caller.principal, caller.terms.is_edge);
+        if is_edge && !matches!(action, Action::FollowCatalog | Action::ActAsEdge | Action::FetchFiles) {
+            return Err(RequestError::Denied(format!("{name} has role edge and needs {}", needs.as_str())));
         }
+        if !has.includes(needs) {
+            return Err(RequestError::Forbidden { principal: name.to_string(), has, needs });
+        }
+        if matches!(action, Action::ManageCluster | Action::Backup) {
+            caller.require(None)?;
+        }
+        if matches!(action, Action::ActAsEdge)
+            && !is_edge
+            && self.backends.replica.snapshots.peek().state.trust().requires_edge_role
+        {
+            return Err(RequestError::Denied(format!("{name} has role {} and needs edge", has.as_str())));
+        }
+        Ok(&self.backends)
     }
 }

@@ -2,8 +2,9 @@
 
 use prost::Message;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
-use tidegate_model::{Command, ObjectRef};
+use tidegate_model::{Catalog, CatalogChange, Command, ObjectRef};
 use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::storage::v1::HistoryRow;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, codec};
 
@@ -51,6 +52,7 @@ impl Admin {
         let below = number_token(&request.page_token)?;
         let limit = page_size(request.page_size);
         let published = node.replica.read(request.consistency).await?;
+        caller.require_object(published.state.catalog(), &reference)?;
         let through = published.state.applied_index();
         node.replica.journal.wait_for(through, node.replica.config.read_timeout).await?;
         let journal = node.replica.journal.clone();
@@ -61,18 +63,23 @@ impl Admin {
         } else {
             String::new()
         };
+        if !caller.terms.covers(None) {
+            retain_own(&mut rows, caller, published.state.catalog());
+        }
         Ok(admin::GetHistoryResponse { rows, next_page_token, config_version: published.state.config_version() })
     }
 
     /// Streams the objects of one config version.
     pub async fn export(&self, caller: &Caller, request: admin::ExportRequest) -> Result<ResponseStream<admin::ExportResponse>> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
+        request.product.iter().try_for_each(|product| caller.require(Some(product)))?;
+        let caller = caller.clone();
         let filter = Filter::of_product(request.product.as_deref())?;
         let published = node.replica.read(request.consistency).await?;
         let config_version = published.state.config_version();
         Ok(spawn_stream(&*node.replica.platform.spawner, "export", EXPORT_BUFFER_MAX, move |responses| async move {
             let (catalog, mut chunk) = (published.state.catalog(), Chunk::default());
-            for object in catalog.objects().filter(|object| filter.matches(catalog, object)) {
+            for object in catalog.objects().filter(|object| filter.matches(&caller, catalog, object)) {
                 if let Some(objects) = chunk.push((&object).into()) {
                     responses.send(admin::ExportResponse { config_version, objects }).await?;
                 }
@@ -107,4 +114,18 @@ impl Chunk {
         self.objects.push(object);
         full
     }
+}
+
+/// Keeps the revisions that are known to be of the caller's products: another product may have used the id before.
+fn retain_own(rows: &mut Vec<HistoryRow>, caller: &Caller, catalog: &Catalog) {
+    let mut is_own = false;
+    rows.reverse();
+    rows.retain(|row| {
+        // A removal belongs to the revision before it.
+        if let Some(Ok(CatalogChange::Put(object))) = row.change.clone().map(CatalogChange::try_from) {
+            is_own = object.owner().is_none() || catalog.product_of(&object).is_some_and(|product| caller.sees(Some(&product)));
+        }
+        is_own
+    });
+    rows.reverse();
 }

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use tidegate_model::Catalog;
 use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::storage::v1::{AuditRow, audit_row};
 use tidegate_replica::{RequestError, Result};
 use tokio::sync::broadcast::error::RecvError;
 
@@ -22,18 +24,20 @@ impl Admin {
         let mut below = [token, request.before_index].into_iter().flatten().min();
         let (limit, principal) = (page_size(request.page_size), request.principal);
         let journal = node.replica.journal.clone();
+        let (caller, catalog) = (caller.clone(), published.state.catalog().clone());
         let scan = move || {
             let (mut rows, mut scanned) = (Vec::new(), 0);
             // A page scans a bounded number of records, however few match.
             while rows.len() < limit && scanned < AUDIT_SCAN_MAX {
-                let slice = journal.audit(below, if principal.is_some() { PAGE_OBJECTS_MAX } else { limit })?;
+                let slice = journal
+                    .audit(below, if principal.is_some() || !caller.terms.covers(None) { PAGE_OBJECTS_MAX } else { limit })?;
                 if slice.is_empty() {
                     return Ok((rows, String::new()));
                 }
                 for row in slice {
                     scanned += 1;
                     below = Some(row.index);
-                    if principal.as_ref().is_none_or(|wanted| *wanted == row.principal) {
+                    if principal.as_ref().is_none_or(|wanted| *wanted == row.principal) && is_visible(&row, &caller, &catalog) {
                         rows.push(row);
                     }
                     if rows.len() == limit {
@@ -62,6 +66,7 @@ impl Admin {
         let journal = node.replica.journal.clone();
         let mut rows = node.replica.blocking("audit read", move || journal.audit(None, backlog)).await??;
         rows.reverse();
+        let (caller, snapshots) = (caller.clone(), Arc::clone(&node.replica.snapshots));
         Ok(spawn_stream(&*node.replica.platform.spawner, "audit tail", WATCH_BUFFER_MAX, move |responses| async move {
             let (_slot, mut backlog, mut last) = (slot, rows.into_iter(), 0);
             loop {
@@ -75,8 +80,26 @@ impl Admin {
                     },
                 };
                 last = row.number;
-                responses.send(admin::TailAuditResponse { row: Some(row) }).await?;
+                if let (false, Some(audit_row::Result::ConfigVersion(version))) = (caller.terms.covers(None), &row.result) {
+                    // The row can be ahead of the catalog that has its objects.
+                    snapshots
+                        .versions()
+                        .wait_for(|(_, published)| published >= version)
+                        .await
+                        .map_err(|_| RequestError::NotReady)?;
+                }
+                if is_visible(&row, &caller, snapshots.load().state.catalog()) {
+                    responses.send(admin::TailAuditResponse { row: Some(row) }).await?;
+                }
             }
         }))
     }
+}
+
+/// A scoped caller sees its own records, and those that changed only existing objects of its products.
+fn is_visible(row: &AuditRow, caller: &Caller, catalog: &Catalog) -> bool {
+    let mut products = row.objects.iter().map(|object| catalog.product_named(&object.clone().try_into().ok()?));
+    caller.terms.covers(None)
+        || row.principal == caller.principal.as_str()
+        || !row.objects.is_empty() && products.all(|product| product.is_some() && caller.sees(product.as_ref()))
 }

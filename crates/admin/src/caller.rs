@@ -3,12 +3,13 @@
 //! While the cluster has no token, every caller is `anonymous` with the admin role. The configuration limits that to loopback
 //! unless the operator opts out.
 
-use sha2::{Digest as _, Sha256};
-use subtle::ConstantTimeEq;
+use std::sync::Arc;
+
 use tidegate_machine::State;
 use tidegate_machine::settings::{ANONYMOUS, CONTROLLER};
-use tidegate_model::{Principal, Role};
+use tidegate_model::{Catalog, ObjectRef, Principal, ProductId, Role, Timestamp, TokenTerms};
 use tidegate_replica::{RequestError, Result, Unauthenticated};
+use tidegate_signing::secret_hash;
 
 use crate::limits::TOKEN_BYTES_MAX;
 
@@ -17,35 +18,58 @@ use crate::limits::TOKEN_BYTES_MAX;
 pub struct Caller {
     pub(crate) principal: Principal,
     pub(crate) role: Role,
+    pub(crate) terms: Arc<TokenTerms>,
     /// The generation of the tokens at authentication.
     pub(crate) auth_epoch: u64,
 }
 
 impl Caller {
-    pub(crate) fn identify(state: &State, authorization: Option<&[u8]>) -> Result<Self> {
+    pub(crate) fn identify(state: &State, authorization: Option<&[u8]>, now: Timestamp) -> Result<Self> {
         let auth_epoch = state.auth_epoch();
         if state.tokens().is_empty() {
             let principal = Principal::new(ANONYMOUS).expect("the reserved name is an id");
-            return Ok(Self { principal, role: Role::Admin, auth_epoch });
+            return Ok(Self { principal, terms: Arc::default(), role: Role::Admin, auth_epoch });
         }
         let header = authorization.ok_or(RequestError::Unauthenticated(Unauthenticated::Missing))?;
         let secret = bearer(header).ok_or(RequestError::Unauthenticated(Unauthenticated::Malformed))?;
-        let hash: [u8; 32] = Sha256::digest(secret).into();
-        // Every token is compared in constant time, so the timing reveals nothing.
-        let mut found = None;
-        // The state machine rejects tokens named after the controller; this is a second guard.
-        for (name, token) in state.tokens().iter().filter(|(name, _)| name.as_str() != CONTROLLER) {
-            if bool::from(token.hash.0.ct_eq(&hash)) {
-                found = Some(Self { principal: name.clone(), role: token.role, auth_epoch });
-            }
+        // The lookup compares hashes, so its timing reveals nothing about a secret. The state machine rejects tokens named after the
+        // controller; this is a second guard.
+        let name = state.trust().token_name(&secret_hash(secret)).filter(|name| name.as_str() != CONTROLLER);
+        let (name, token) = name
+            .and_then(|name| state.tokens().get_key_value(name))
+            .ok_or(RequestError::Unauthenticated(Unauthenticated::Unknown))?;
+        let terms = state.trust().terms_of(name);
+        match terms.expired_at(now) {
+            Some(at) => Err(RequestError::Unauthenticated(Unauthenticated::Expired(at))),
+            None => Ok(Self { principal: name.clone(), role: token.role, terms, auth_epoch }),
         }
-        found.ok_or(RequestError::Unauthenticated(Unauthenticated::Unknown))
     }
 
     /// The name of the caller's token, or `anonymous`.
     #[must_use]
     pub fn principal(&self) -> &Principal {
         &self.principal
+    }
+
+    /// The scope, owner and expiry of the caller's token.
+    #[must_use]
+    pub fn terms(&self) -> &TokenTerms {
+        &self.terms
+    }
+
+    /// The read filter. Cluster-wide objects (`None`) affect every product, so every caller sees them.
+    pub(crate) fn sees(&self, product: Option<&ProductId>) -> bool {
+        product.is_none_or(|product| self.terms.covers(Some(product.as_str())))
+    }
+
+    /// Fails unless the scope has a product; `None` stands for the cluster.
+    pub(crate) fn require(&self, product: Option<&str>) -> Result<()> {
+        if self.terms.covers(product) { Ok(()) } else { Err(RequestError::Denied(self.terms.out_of_scope(&self.principal))) }
+    }
+
+    /// Fails if an object belongs to a product outside the scope.
+    pub(crate) fn require_object(&self, catalog: &Catalog, object: &ObjectRef) -> Result<()> {
+        catalog.product_named(object).map_or(Ok(()), |product| self.require(Some(product.as_str())))
     }
 
     /// The caller's role.

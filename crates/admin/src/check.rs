@@ -75,6 +75,7 @@ impl Admin {
     ) -> Result<admin::CheckForUpdateResponse> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let check = parse_check(required("check", request.check)?)?;
+        caller.require(Some(&check.product))?;
         let freshness = node.replica.consensus.freshness().into_owned();
         let max_staleness = request.at_ms.is_none().then_some(node.replica.config.max_staleness);
         if let Some(bound) = max_staleness {

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
 use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, RpcError, RpcRejection, Target};
 use tidegate_machine::settings::FLEET_LIMITS;
-use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
+use tidegate_model::{Command, Digest, OperationStatus, Principal, Role, SettingsChange, TokenChange};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
 use tidegate_proto::peer::v1::{self as wire, change};
@@ -35,6 +35,7 @@ impl Admin {
     /// Adds a node, and promotes it once it has caught up.
     pub async fn join(&self, caller: &Caller, request: admin::JoinRequest) -> Result<admin::JoinResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
+        self.require_permit(caller, Role::Admin, None, format!("join node at {}", request.peer_addr)).await?;
         let id = node.membership.join(caller, &request.peer_addr).await?;
         Ok(admin::JoinResponse { member: node.member(id) })
     }
@@ -42,6 +43,7 @@ impl Admin {
     /// Adds a node without a vote.
     pub async fn add_learner(&self, caller: &Caller, request: admin::AddLearnerRequest) -> Result<admin::AddLearnerResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
+        self.require_permit(caller, Role::Admin, None, format!("add learner at {}", request.peer_addr)).await?;
         let kind = change::Kind::AddLearner(request.peer_addr);
         let id = node.membership.change(caller, kind).await?;
         Ok(admin::AddLearnerResponse { member: node.member(id) })
@@ -50,6 +52,7 @@ impl Admin {
     /// Makes a learner a voter.
     pub async fn promote(&self, caller: &Caller, request: admin::PromoteRequest) -> Result<admin::PromoteResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
+        self.require_permit(caller, Role::Admin, None, format!("promote node {}", request.node)).await?;
         node.membership.change(caller, change::Kind::Promote(request.node)).await?;
         Ok(admin::PromoteResponse {})
     }
@@ -57,6 +60,7 @@ impl Admin {
     /// Removes a member.
     pub async fn remove(&self, caller: &Caller, request: admin::RemoveRequest) -> Result<admin::RemoveResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
+        self.require_permit(caller, Role::Admin, None, format!("remove node {}", request.node)).await?;
         node.membership.change(caller, change::Kind::Remove(request.node)).await?;
         Ok(admin::RemoveResponse {})
     }
@@ -76,7 +80,8 @@ impl Admin {
     /// This node's webhook receivers, with their delivery status.
     pub async fn list_webhooks(&self, caller: &Caller, _: admin::ListWebhooksRequest) -> Result<admin::ListWebhooksResponse> {
         let node = self.authorize(caller, Action::ReadCluster)?;
-        Ok(admin::ListWebhooksResponse { webhooks: node.webhooks.statuses() })
+        let webhooks = node.webhooks.statuses().into_iter().filter(|webhook| caller.terms.covers(webhook.product.as_deref()));
+        Ok(admin::ListWebhooksResponse { webhooks: webhooks.collect() })
     }
 
     /// The replicated settings.
@@ -138,6 +143,7 @@ impl Admin {
             name: name.to_string(),
             role: types::Role::from(token.role).into(),
             version: token.version,
+            terms: published.state.trust().terms.get(name).map(|terms| (&**terms).into()),
         });
         Ok(admin::ListTokensResponse { tokens: tokens.collect(), config_version: published.state.config_version() })
     }

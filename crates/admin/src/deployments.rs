@@ -59,6 +59,7 @@ impl Admin {
         let first =
             parts.try_next().await?.ok_or_else(|| RequestError::field("service", "", "must be set in the first message"))?;
         let admin::UploadNewPayloadsRequest { service, version, name, data } = first;
+        caller.require(Some(&service))?;
         let bundle = bundle_id(&service, &version)?;
         let mut upload = node.payloads.begin_streamed_upload().await?;
         upload.append(data).await?;
@@ -94,6 +95,7 @@ impl Admin {
     ) -> Result<admin::RequestDeployPayloadToTargetsResponse> {
         let node = self.authorize(caller, Action::WriteCatalog)?;
         let admin::RequestDeployPayloadToTargetsRequest { service, version, targets, request_id } = request;
+        caller.require(Some(&service))?;
         if targets.is_empty() {
             return Err(RequestError::field("targets", "", "must name a machine"));
         }
@@ -121,6 +123,7 @@ impl Admin {
     ) -> Result<admin::ReportRunningVersionResponse> {
         let node = self.authorize(caller, Action::WriteFleet)?;
         let admin::ReportRunningVersionRequest { machine, service, version } = request;
+        self.require_reporter(caller, &service)?;
         let event = InstallEvent {
             event_id: node.replica.generate_request_id().to_string(),
             product: service.clone(),

@@ -18,10 +18,11 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let filter = request.filter.unwrap_or_default();
         check_filter(&filter)?;
+        filter.product.iter().try_for_each(|product| caller.require(Some(product)))?;
         node.events.read_barrier(request.consistency).await?;
         let Page { events, next } = node.events.events_after(request.after, &filter, page_size(request.page_size)).await?;
         let newest = node.events.newest_position()?;
-        Ok(admin::ListEventsResponse { events, next, newest })
+        Ok(admin::ListEventsResponse { events: visible(events, caller), next, newest })
     }
 
     /// Streams install events as they arrive.
@@ -33,7 +34,9 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let filter = request.filter.unwrap_or_default();
         check_filter(&filter)?;
+        filter.product.iter().try_for_each(|product| caller.require(Some(product)))?;
         let (events, slot) = (Arc::clone(&node.events), node.replica.watcher_slot()?);
+        let caller = caller.clone();
         let mut at = request.after.unwrap_or(events.newest_position()?);
         Ok(spawn_stream(&*node.replica.platform.spawner, "events tail", EVENTS_TAIL_BUFFER_MAX, move |responses| async move {
             let (_slot, mut newest) = (slot, events.archive.subscribe());
@@ -45,7 +48,7 @@ impl Admin {
                     tokio::time::sleep(EVENTS_TAIL_LINGER).await;
                 } else {
                     at = page.next;
-                    responses.send(admin::TailEventsResponse { events: page.events, next: at }).await?;
+                    responses.send(admin::TailEventsResponse { events: visible(page.events, &caller), next: at }).await?;
                 }
             }
         }))
@@ -58,7 +61,16 @@ impl Admin {
         request: admin::RecordInstallEventRequest,
     ) -> Result<admin::RecordInstallEventResponse> {
         let node = self.authorize(caller, Action::WriteFleet)?;
+        // The product is checked as it will be stored.
+        let mut events = request.events;
+        events.iter_mut().for_each(tidegate_gateway::event_rules::normalize);
+        events.iter().try_for_each(|event| self.require_reporter(caller, &event.product))?;
         node.events.ensure_loaded().await?;
-        node.events.record_events(request.events, |_| tidegate_gateway::admission::Sender::Operator).await
+        node.events.record_events(events, |_| tidegate_gateway::admission::Sender::Operator).await
     }
+}
+
+fn visible(mut events: Vec<admin::RecordedEvent>, caller: &Caller) -> Vec<admin::RecordedEvent> {
+    events.retain(|recorded| caller.terms.covers(recorded.event.as_ref().map(|event| event.product.as_str())));
+    events
 }

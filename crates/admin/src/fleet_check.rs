@@ -28,12 +28,14 @@ impl Admin {
         let stamp = published.snapshot.stamp();
         let digest = published.snapshot.digest().to_string();
         let (product, devices) = (request.product, request.devices);
+        let caller = caller.clone();
         let work = move || -> Result<Vec<_>> {
             let named = devices.into_iter().map(|mut device| {
                 if device.product.is_empty() {
                     device.product.clone_from(&product);
                 }
-                parse_check(device)
+                let check = parse_check(device)?;
+                caller.require(Some(&check.product)).map(|()| check)
             });
             let requests = named.collect::<Result<Vec<CheckRequest>>>()?;
             let borrowed: Vec<_> = requests.iter().map(BorrowedRequest::from).collect();

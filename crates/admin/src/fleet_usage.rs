@@ -18,7 +18,13 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let published = node.read(request.consistency).await?;
         let (table, settings) = (published.state.fleet_limit_table(), published.state.settings());
-        let mut products: Vec<_> = node.events.fleet_usage().iter().map(|usage| usage_out(usage, table)).collect();
+        let mut products: Vec<_> = node
+            .events
+            .fleet_usage()
+            .iter()
+            .filter(|usage| caller.sees(Some(&usage.product)))
+            .map(|usage| usage_out(usage, table))
+            .collect();
         products.sort_by(|a, b| a.product.cmp(&b.product));
         Ok(admin::GetFleetUsageResponse {
             products,

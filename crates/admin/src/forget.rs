@@ -11,8 +11,8 @@ use tidegate_machine::limits::{AUDIT_NAMES_MAX, BATCH_MAX};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
 use tidegate_model::{
-    Catalog, Command, Delete, Device, DeviceKey, DeviceState, Document, HoldId, HoldScope, ObjectBody as _, ObjectRef, Override,
-    OverrideSpec, OverrideTarget, Product, Spec, Stored,
+    Catalog, Command, Delete, Device, DeviceKey, DeviceState, Digest, Document, HoldId, HoldScope, ObjectBody as _, ObjectRef,
+    Override, OverrideSpec, OverrideTarget, Product, Role, Spec, Stored,
 };
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
@@ -36,7 +36,7 @@ impl Admin {
         caller: &Caller,
         request: admin::ForgetDevicesRequest,
     ) -> Result<admin::ForgetDevicesResponse> {
-        let node = self.authorize(caller, Action::WriteFleet)?;
+        let node = self.authorize_for(caller, Action::WriteFleet, Some(&request.product))?;
         if !(1..=FORGOTTEN_DEVICES_MAX).contains(&request.keys.len()) {
             let rule = format!("must have 1 to {FORGOTTEN_DEVICES_MAX} keys");
             return Err(RequestError::field("keys", request.keys.len().to_string(), rule));
@@ -47,6 +47,10 @@ impl Admin {
         let erasure = Arc::new(Erasure { product, keys, decommission: request.decommission });
         let (wanted, health) = (Arc::clone(&erasure), node.events.evidence());
         let devices = node.replica.blocking("forget", move || wanted.found(published.state.catalog(), &health)).await?;
+        // It erases failures too. The digest binds the approval to these keys without storing them.
+        let keys = Digest::of("keys", request.keys.join("\n").as_bytes());
+        self.require_permit(caller, Role::Operate, Some(&erasure.product.id), format!("{} (keys {keys})", erasure.action()))
+            .await?;
         let erase = async {
             self.execute_plan(caller, node, &erasure, Erasure::record_commands).await?;
             node.events.forget_devices(&erasure.product.id, erasure.keys.iter().cloned().collect()).await?;

@@ -33,7 +33,7 @@ macro_rules! list {
             let node = self.authorize(caller, Action::ReadCatalog)?;
             let (kind, filter) = $selection;
             let (objects, next_page_token, config_version) =
-                list_page(&node.replica, kind, &filter, $r.page_size, &$r.page_token, $r.consistency).await?;
+                list_page(&node.replica, caller, kind, &filter, $r.page_size, &$r.page_token, $r.consistency).await?;
             Ok(admin::$response { objects, next_page_token, config_version })
         }
     )* } };

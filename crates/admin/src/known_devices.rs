@@ -23,7 +23,7 @@ impl Admin {
         caller: &Caller,
         request: admin::ListKnownDevicesRequest,
     ) -> Result<admin::ListKnownDevicesResponse> {
-        let node = self.authorize(caller, Action::ReadFleet)?;
+        let node = self.authorize_for(caller, Action::ReadFleet, Some(&request.product))?;
         let (published, product) = node.product(&request.product, request.consistency).await?;
         let last = Some(&request.page_token).filter(|token| !token.is_empty());
         let last = last.map(|key| id("page_token", key, DeviceKey::new)).transpose()?;
@@ -46,7 +46,7 @@ impl Admin {
         caller: &Caller,
         request: admin::GetKnownDeviceRequest,
     ) -> Result<admin::GetKnownDeviceResponse> {
-        let node = self.authorize(caller, Action::ReadFleet)?;
+        let node = self.authorize_for(caller, Action::ReadFleet, Some(&request.product))?;
         let (published, product) = node.product(&request.product, request.consistency).await?;
         let key = id("key", &request.key, DeviceKey::new)?;
         let device = known_device(published.state.catalog(), &node.events.evidence(), &product, &key);
@@ -61,7 +61,7 @@ impl Admin {
         caller: &Caller,
         request: admin::CountVersionsRequest,
     ) -> Result<admin::CountVersionsResponse> {
-        let node = self.authorize(caller, Action::ReadFleet)?;
+        let node = self.authorize_for(caller, Action::ReadFleet, Some(&request.product))?;
         let (published, product) = node.product(&request.product, request.consistency).await?;
         let health = node.events.evidence();
         let as_of_ms = node.replica.platform.clock.wall_ms();
@@ -95,6 +95,7 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let release = id("release", &request.release, ReleaseId::new)?;
         let published = node.read(request.consistency).await?;
+        caller.require_object(published.state.catalog(), &ObjectRef::Release(release.clone()))?;
         let (health, now) = (node.events.evidence(), node.replica.now());
         let of = release.clone();
         let count = move || count_outcomes(published.state.catalog(), &health, &of, request.attribute.as_deref(), now);

@@ -20,13 +20,16 @@ use crate::limits::VIEW_TIMEOUT;
 impl Admin {
     /// This node's view of the cluster. It needs no quorum.
     pub async fn get_status(&self, caller: &Caller, _: admin::GetStatusRequest) -> Result<admin::GetStatusResponse> {
-        let status = self.authorize(caller, Action::ReadCluster)?.status();
+        let mut status = self.authorize(caller, Action::ReadCluster)?.status();
+        restrict(&mut status, caller);
         Ok(admin::GetStatusResponse { principal: caller.principal().to_string(), ..status })
     }
 
     /// The status of every member, over the peer connections. It needs no quorum.
     pub async fn probe_nodes(&self, caller: &Caller) -> Result<Vec<NodeProbe>> {
-        Ok(self.authorize(caller, Action::ReadCluster)?.probe_nodes().await)
+        let mut probes = self.authorize(caller, Action::ReadCluster)?.probe_nodes().await;
+        probes.iter_mut().flat_map(|probe| &mut probe.status).for_each(|status| restrict(status, caller));
+        Ok(probes)
     }
 
     /// Fails if [`Self::drain`] would refuse the node as the last in service.
@@ -58,6 +61,10 @@ impl Admin {
             .audited(&caller.principal, &format!("{} node {node}", if undo { "undrain" } else { "drain" }), work)
             .await
     }
+}
+
+fn restrict(status: &mut admin::GetStatusResponse, caller: &Caller) {
+    status.discarded_reports.retain(|total| caller.terms.covers(Some(&total.product)));
 }
 
 /// Another voter that is in service.

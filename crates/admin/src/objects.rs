@@ -1,6 +1,6 @@
 //! Commands and single objects: what the operations of all kinds are built on.
 
-use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId};
+use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId, TrustChange};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, Write, codec};
 
@@ -12,8 +12,18 @@ impl Admin {
     /// Executes a command. An empty `request_id` is generated; a repeated one returns the first result.
     pub async fn execute(&self, caller: &Caller, request_id: &str, command: Command) -> Result<types::Outcome> {
         let (node, write) = self.prepare(caller, request_id, command)?;
+        Self::commit(node, write).await
+    }
+
+    /// Executes a trust change that the calling operation has verified.
+    pub(crate) async fn execute_trust(&self, caller: &Caller, request_id: &str, change: TrustChange) -> Result<types::Outcome> {
+        let (node, write) = self.authorize_write(caller, request_id, change.into())?;
+        Self::commit(node, write).await
+    }
+
+    async fn commit(node: &Backends, write: Write) -> Result<types::Outcome> {
         node.events.clear_evidence(&write).await?;
-        let deleted = deleted_products(&write.command);
+        let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let result = node.replica.write(write).await;
         // Also if the product was not found, so that a repeated deletion completes an interrupted one.
         if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
@@ -28,17 +38,23 @@ impl Admin {
             return self.execute(caller, request_id, command).await;
         }
         let (node, write) = self.prepare(caller, request_id, command)?;
-        Ok(node.replica.dry_run(write).await?.outcome)
+        let mut run = node.replica.dry_run(write).await?;
+        let (code, message) = ("REVIEW_REQUIRED".to_owned(), "this change will need a second person's approval".to_owned());
+        let object = run.outcome.objects.first().and_then(|outcome| outcome.object.clone()).filter(|_| run.needs_review);
+        run.outcome.warnings.extend(object.is_some().then_some(types::Warning { code, message, object }));
+        Ok(run.outcome)
     }
 
     /// Reads all objects, linearizably.
     pub async fn catalog(&self, caller: &Caller) -> Result<Catalog> {
-        Ok(self.authorize(caller, Action::ReadCatalog)?.replica.read_linearizable().await?.state.catalog().clone())
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        Ok(node.scoped.of(caller, node.replica.read_linearizable().await?.state.catalog()))
     }
 
     /// Reads one object, with the config version of the read.
     pub async fn get(&self, caller: &Caller, reference: &ObjectRef, consistency: i32) -> Result<(Object, u64)> {
         let published = self.authorize(caller, Action::ReadCatalog)?.replica.read(consistency).await?;
+        caller.require_object(published.state.catalog(), reference)?;
         let object = published.state.catalog().get(reference).ok_or_else(|| RequestError::not_found(reference))?;
         Ok((object, published.state.config_version()))
     }
@@ -58,6 +74,13 @@ impl Admin {
     }
 
     pub(crate) fn prepare(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
+        if command.parts().iter().any(|part| part.as_trust().is_some()) {
+            return Err(RequestError::field("trust", "", "must be sent with TrustService.ChangeTrust"));
+        }
+        self.authorize_write(caller, request_id, command)
+    }
+
+    fn authorize_write(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
         let node = self.authorize(caller, Action::Execute(&command))?;
         let request_id = if request_id.is_empty() {
             node.replica.generate_request_id()

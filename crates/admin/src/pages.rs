@@ -8,6 +8,7 @@ use tidegate_proto::types::v1 as types;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
 use tidegate_replica::{Replica, Result};
 
+use crate::caller::Caller;
 use crate::fields::{id, invalid_page_token, page_size};
 
 /// Selects objects of one kind.
@@ -35,9 +36,9 @@ impl Filter {
     }
 
     #[must_use]
-    pub fn matches(&self, catalog: &Catalog, object: &Object) -> bool {
+    pub fn matches(&self, caller: &Caller, catalog: &Catalog, object: &Object) -> bool {
         let product = || catalog.product_of(object);
-        if self.product.is_some() && product() != self.product {
+        if self.product.is_some() && product() != self.product || !caller.sees(product().as_ref()) {
             return false;
         }
         let is_in_cohort = |wanted: &CohortId| match object {
@@ -56,18 +57,20 @@ impl Filter {
 /// One page of a kind, the token of the next page, and the config version of the read.
 pub(crate) async fn list_page(
     replica: &Replica,
+    caller: &Caller,
     kind: ObjectKind,
     filter: &Filter,
     size: u32,
     token: &str,
     consistency: i32,
 ) -> Result<(Vec<types::Object>, String, u64)> {
+    filter.product.iter().try_for_each(|product| caller.require(Some(product.as_str())))?;
     let last = parse_token(kind, token)?;
     let published = replica.read(consistency).await?;
     let (catalog, count_max) = (published.state.catalog(), page_size(size));
     let (mut objects, mut bytes, mut next) = (Vec::new(), 0, String::new());
     let mut last_shown: Option<ObjectRef> = None;
-    for object in catalog.objects_after(kind, last.as_ref()).filter(|object| filter.matches(catalog, object)) {
+    for object in catalog.objects_after(kind, last.as_ref()).filter(|object| filter.matches(caller, catalog, object)) {
         let shown = types::Object::from(&object);
         let size = shown.encoded_len();
         if objects.len() == count_max || (bytes + size > PAGE_BYTES_MAX && !objects.is_empty()) {

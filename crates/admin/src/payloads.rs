@@ -75,6 +75,12 @@ impl Admin {
     /// Returns the nodes that have a file.
     pub async fn get_payload(&self, caller: &Caller, request: admin::GetPayloadRequest) -> Result<admin::GetPayloadResponse> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
+        if !caller.terms.covers(None) {
+            let catalog = self.catalog(caller).await?;
+            if !catalog.bundles().values().flat_map(|bundle| &bundle.body.artifacts).any(|file| file.sha256 == request.sha256) {
+                caller.require(None)?;
+            }
+        }
         node.payloads.payload_state(&request).await
     }
 
@@ -84,7 +90,7 @@ impl Admin {
         caller: &Caller,
         _: admin::GetStorageStatusRequest,
     ) -> Result<admin::GetStorageStatusResponse> {
-        let node = self.authorize(caller, Action::ReadCluster)?;
+        let node = self.authorize_for(caller, Action::ReadCluster, None)?;
         Ok(node.payloads.storage_status().await)
     }
 

@@ -72,6 +72,7 @@ impl Admin {
         let (catalog, now, mut impact) = (run.before.catalog(), node.replica.decision_time(), Impact::of(run));
         let health = node.events.evidence();
         for (product, key) in devices {
+            caller.require(Some(product.as_str()))?;
             let device = catalog.products().get(product).and_then(|stored| known_device(catalog, &health, &stored.body, key));
             device.into_iter().for_each(|device| impact.add(product, device, now));
         }

@@ -22,7 +22,17 @@ impl Admin {
     /// The size of each fleet, and the rollouts whose devices fail or fall silent.
     pub async fn overview(&self, caller: &Caller, view: &View) -> Result<Scanned<Overview>> {
         let key = format!("overview {}", view.catalog.products().len());
-        self.authorize(caller, Action::ReadFleet)?.scans.get(key, (Demand::Refresh, 0), ready(Ok(OverviewScan::default()))).await
+        let mut scanned = self
+            .authorize(caller, Action::ReadFleet)?
+            .scans
+            .get(key, (Demand::Refresh, 0), ready(Ok(OverviewScan::default())))
+            .await?;
+        if !caller.terms.covers(None) {
+            let own = std::sync::Arc::make_mut(&mut scanned.value);
+            own.products.retain(|(product, _)| caller.sees(Some(product)));
+            own.troubles.retain(|release, _| view.catalog.releases().contains_key(release));
+        }
+        Ok(scanned)
     }
 
     /// The attempts at a release, over time and by model.
@@ -44,7 +54,7 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadFleet)?;
         let (products, stepper) = (products(view, &query), node.scans.stepper.clone());
         let rows = products.iter().map(|product| view.health.usage(product).devices).sum();
-        let key = format!("search {query:?} {sort:?} {is_descending}");
+        let key = format!("search {query:?} {sort:?} {is_descending} {}", caller.terms.scope());
         node.scans
             .get(
                 key,
@@ -99,7 +109,7 @@ impl Admin {
         key: &DeviceKey,
         count: usize,
     ) -> Result<Vec<admin::RecordedEvent>> {
-        let stepper = self.authorize(caller, Action::ReadFleet)?.scans.stepper.clone();
+        let stepper = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?.scans.stepper.clone();
         let filter =
             admin::EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..Default::default() };
         let mut newest = Vec::new();
@@ -113,7 +123,12 @@ impl Admin {
 }
 
 fn products(view: &View, query: &Query) -> Vec<ProductId> {
-    query.product.clone().map_or_else(|| view.catalog.products().keys().cloned().collect(), |product| vec![product])
+    view.catalog
+        .products()
+        .keys()
+        .filter(|product| query.product.as_ref().is_none_or(|wanted| wanted == *product))
+        .cloned()
+        .collect()
 }
 
 /// Only a search for failures pays for reading their codes from the archive.

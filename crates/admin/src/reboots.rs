@@ -2,6 +2,7 @@
 
 use prost::Message as _;
 use tidegate_dialects::fleet_lock::{self, RebootGroup, SLOTS_MAX};
+use tidegate_model::Role;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::{RequestError, Result};
@@ -17,7 +18,7 @@ const ATTEMPTS_MAX: usize = 16;
 impl Admin {
     /// Lists the reboot groups and who holds their slots.
     pub async fn list_reboots(&self, caller: &Caller, _: admin::ListRebootsRequest) -> Result<admin::ListRebootsResponse> {
-        let node = self.authorize(caller, Action::ReadFleet)?;
+        let node = self.authorize_for(caller, Action::ReadFleet, None)?;
         Ok(admin::ListRebootsResponse { groups: node.reboots().await? })
     }
 
@@ -27,9 +28,12 @@ impl Admin {
         caller: &Caller,
         request: admin::SetRebootSlotsRequest,
     ) -> Result<admin::SetRebootSlotsResponse> {
-        let node = self.authorize(caller, Action::WriteFleet)?;
+        let node = self.authorize_for(caller, Action::WriteFleet, None)?;
         let admin::SetRebootSlotsRequest { group, slots } = request;
         let action = format!("set reboot slots of group {group} to {slots}");
+        if slots > node.reboots().await?.iter().find(|known| known.name == group).map_or(1, |known| known.slots) {
+            self.require_permit(caller, Role::Operate, None, action.clone()).await?;
+        }
         node.replica.audited(&caller.principal, &action, node.set_reboot_slots(&group, slots)).await?;
         Ok(admin::SetRebootSlotsResponse {})
     }
@@ -40,9 +44,10 @@ impl Admin {
         caller: &Caller,
         request: admin::ReleaseRebootRequest,
     ) -> Result<admin::ReleaseRebootResponse> {
-        let node = self.authorize(caller, Action::WriteFleet)?;
+        let node = self.authorize_for(caller, Action::WriteFleet, None)?;
         let admin::ReleaseRebootRequest { group, id } = request;
         let action = format!("release reboot slot of {id} in group {group}");
+        self.require_permit(caller, Role::Operate, None, action.clone()).await?;
         node.replica.audited(&caller.principal, &action, node.release_reboot(&group, &id)).await?;
         Ok(admin::ReleaseRebootResponse {})
     }

@@ -18,13 +18,13 @@ const UNKNOWN: RequestError = RequestError::Unauthenticated(Unauthenticated::Unk
 
 pub(crate) fn seal(state: &State, token: &str, now: Timestamp, random: &dyn Random) -> Result<String> {
     let authorization = format!("Bearer {token}");
-    let caller = Caller::identify(state, Some(authorization.as_bytes()))?;
+    let caller = Caller::identify(state, Some(authorization.as_bytes()), now)?;
     encrypt(state, caller.principal.as_str(), &authorization, now.plus(SESSION_LIFETIME), random).ok_or(UNKNOWN)
 }
 
 pub(crate) fn open(state: &State, session: &str, now: Timestamp) -> Result<Caller> {
     let (_, authorization) = decrypt(state, session).filter(|(expires_at, _)| now < *expires_at).ok_or(UNKNOWN)?;
-    Caller::identify(state, Some(&authorization))
+    Caller::identify(state, Some(&authorization), now)
 }
 
 fn key(state: &State, name: &str) -> Option<LessSafeKey> {

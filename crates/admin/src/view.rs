@@ -40,7 +40,7 @@ impl Admin {
         let now = node.display_time(&published);
         let before = |age: Duration| Timestamp::from_millis(now.as_millis() - i64::try_from(age.as_millis()).unwrap_or_default());
         Ok(View {
-            catalog: published.state.catalog().clone(),
+            catalog: node.scoped.of(caller, published.state.catalog()),
             health: node.events.evidence(),
             fleet_error: node.events.unavailable_reason(),
             now,
@@ -63,7 +63,13 @@ impl Admin {
         let (events, release) = (Arc::clone(&node.events), release.clone());
         // Each request holds the leader's controller, so open pages share and pace them like scans.
         let fetch = async move { events.progress(&release).await.map(Fetched).ok_or(RequestError::NoLeader) };
-        Ok(node.scans.get(key, (Demand::Refresh, 0), fetch).await.ok().and_then(|scanned| Arc::unwrap_or_clone(scanned.value)))
+        Ok(node
+            .scans
+            .get(key, (Demand::Refresh, 0), fetch)
+            .await
+            .ok()
+            .and_then(|scanned| Arc::unwrap_or_clone(scanned.value))
+            .map(|progress| node.with_review_wait(progress, &stored.body.id)))
     }
 }
 

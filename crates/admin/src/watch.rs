@@ -18,7 +18,7 @@ impl Admin {
     /// Streams the changes after a config version.
     pub async fn watch(&self, caller: &Caller, request: admin::WatchRequest) -> Result<ResponseStream<admin::WatchResponse>> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
-        let filter = WatchFilter::new(&request)?;
+        let filter = WatchFilter::new(caller, &request)?;
         let slot = node.replica.watcher_slot()?;
         let published = node.replica.read_local()?;
         let epoch = published.state.epoch();
@@ -42,21 +42,31 @@ impl Admin {
 struct WatchFilter {
     kinds: BTreeSet<ObjectKind>,
     product: Option<ProductId>,
+    caller: Caller,
 }
 
 impl WatchFilter {
-    fn new(request: &admin::WatchRequest) -> Result<Self> {
+    fn new(caller: &Caller, request: &admin::WatchRequest) -> Result<Self> {
+        request.product.iter().try_for_each(|product| caller.require(Some(product)))?;
         let kinds = request.kinds.iter().map(|kind| object_kind(*kind)).collect::<Result<_, _>>();
         let product = request.product.as_deref().map(|text| id("product", text, ProductId::new)).transpose()?;
-        Ok(Self { kinds: kinds.map_err(codec::malformed)?, product })
+        Ok(Self { kinds: kinds.map_err(codec::malformed)?, product, caller: caller.clone() })
     }
 
     /// The product of a deleted object may be unknown. Such a change is sent rather than missed.
-    fn matches(&self, published: &Published, change: &CatalogChange) -> bool {
+    fn matches(&self, published: &Published, change: &CatalogChange, known: Option<Option<&ProductId>>) -> bool {
+        let is_visible = match (known, change) {
+            (Some(product), _) => self.caller.sees(product),
+            (None, CatalogChange::Put(object)) => {
+                object.owner().is_none()
+                    || self.caller.terms.covers(published.state.catalog().product_of(object).as_ref().map(ProductId::as_str))
+            }
+            (None, CatalogChange::Remove(name)) => self.caller.sees(published.state.catalog().product_named(name).as_ref()),
+        };
         let reference = change.reference();
         let is_kind = self.kinds.is_empty() || self.kinds.contains(&reference.kind());
         let product = published.state.catalog().product_named(&reference);
-        is_kind && (self.product.is_none() || product.is_none() || product == self.product)
+        is_visible && is_kind && (self.product.is_none() || product.is_none() || product == self.product)
     }
 }
 
@@ -67,8 +77,11 @@ async fn follow(cursor: &mut Cursor, filter: &WatchFilter, sender: &Responses<ad
     loop {
         for batch in cursor.next().await? {
             let published = cursor.feed.snapshots.load();
-            let changes: Vec<_> =
-                batch.changes.iter().filter(|change| filter.matches(&published, change)).map(Into::into).collect();
+            let changes: Vec<_> = batch
+                .with_products()
+                .filter(|(change, known)| filter.matches(&published, change, *known))
+                .map(|(change, _)| change.into())
+                .collect();
             let count = changes.len().div_ceil(WATCH_CHANGES_MAX);
             for (number, part) in changes.chunks(WATCH_CHANGES_MAX).enumerate() {
                 let is_partial = number + 1 < count;
@@ -132,6 +145,7 @@ mod tests {
     async fn a_stalled_watcher_gets_its_buffer_and_then_compacted() {
         let (_, journal) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
         let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false });
+        let caller = Caller::identify(&state, None, state.log_time()).unwrap();
         let snapshots = Arc::new(SnapshotStore::new(state, Snapshot::empty()));
         let change = CatalogChange::Remove(ObjectRef::Product(ProductId::new("os").unwrap()));
         let batches = (1..20).map(|config_version| Batch::bare(config_version, Arc::new([change.clone()])));
@@ -141,7 +155,7 @@ mod tests {
         let started = tokio::time::Instant::now();
         let stream = spawn_stream(&TokioSpawner, "watch", 4, move |responses| async move {
             let _slot = slot;
-            follow(&mut cursor, &WatchFilter { kinds: BTreeSet::new(), product: None }, &responses).await
+            follow(&mut cursor, &WatchFilter { kinds: BTreeSet::new(), product: None, caller }, &responses).await
         });
 
         released.await.unwrap_err();

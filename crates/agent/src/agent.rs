@@ -4,6 +4,7 @@
 //! on disk.
 
 mod children;
+mod identity;
 
 use std::future::{Future, pending};
 use std::pin::Pin;
@@ -21,15 +22,15 @@ use self::children::{Stopped, first_exit, hook_exit};
 use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Downloads;
 use crate::host::Host;
-use crate::limits::{CLOCK_STEP_MS, SLEEP_MAX};
+use crate::limits::{CLOCK_STEP_MS, RENEWAL_INTERVAL_MS, SLEEP_MAX};
 use crate::machine::{Batch, CheckContext, FetchFailure, Machine, Probe};
-use crate::messages::{CheckRequest, CheckResponse, Event, Kind};
+use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target};
 use crate::process::{Owner, Running, Scope, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
 use crate::state::State;
 use crate::token::{self, TokenError};
-use crate::unpack;
-use crate::upstreams::{Check, ErrorKind, Identity, Receipt, UpstreamResult};
+use crate::upstreams::{Check, ErrorKind, Identity, Receipt, UpstreamError, UpstreamResult};
+use crate::{trust, unpack};
 
 /// Delay before a failed state write is retried.
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -55,12 +56,17 @@ pub enum AgentError {
     /// The device token cannot be read.
     #[error(transparent)]
     Token(#[from] TokenError),
+    /// The pinned root is unusable.
+    #[error(transparent)]
+    Root(#[from] tidegate_tuf::Error),
 }
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 enum Exchange {
-    Check(CheckContext, Box<UpstreamResult<CheckResponse>>),
+    /// With the verdict of its verification, if there was one.
+    Check(CheckContext, Box<UpstreamResult<CheckResponse>>, Option<Result<(), tidegate_tuf::Error>>),
+    Enrolment(Result<String, UpstreamError>),
     Report(Batch, UpstreamResult<Receipt>),
 }
 
@@ -88,6 +94,11 @@ struct Agent {
     /// Wall clock minus boot clock.
     offset_ms: i64,
     identity: Identity,
+    renewal_due_ms: i64,
+    /// Why the last enrolment failed, and when the check was due that it preceded.
+    enrol_failure: Option<(UpstreamError, i64)>,
+    /// What ran at the last refresh of the TUF metadata, and when the next one is due.
+    refreshed: (Option<Target>, i64),
     /// Index of the upstream that last responded.
     upstream: usize,
     downloads: Downloads,
@@ -143,7 +154,8 @@ impl Agent {
         let platform = &host.platform;
         let dir = DataDir::new(Arc::clone(&platform.vfs), settings.dir.clone());
         let lock = dir.lock()?;
-        let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
+        let token = identity::read_token(&settings, &dir)?;
+        settings.root.iter().try_for_each(|path| trust::read_root(&*platform.vfs, path, &settings.product).map(drop))?;
         let saved = dir.load(&*platform.random)?;
         let (owner, payload) = (Owner::new(&saved.id), settings.job.payload());
         let scope = if matches!(settings.job, Job::Hook { .. }) { Scope::Command } else { Scope::Service };
@@ -157,7 +169,7 @@ impl Agent {
             tracing::warn!(%error, "cannot let other users read unpacked archives");
         }
         let (boot, wall_ms) = platform.clock.both();
-        let device = settings.device.clone().unwrap_or_else(|| saved.id.clone());
+        let device = token.as_ref().and_then(token::device).or(settings.device.clone()).unwrap_or_else(|| saved.id.clone());
         let state = State { device: Some(device.clone()), ..saved.clone() };
         let machine = Machine::restore(settings.rules.clone(), state, dir.boot_id().as_deref(), wall_ms);
         tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
@@ -169,6 +181,7 @@ impl Agent {
             payload,
             keeps_archive: settings.keeps_file,
             site: host.site.clone(),
+            token: None,
         };
         let mut agent = Self {
             identity: Identity { product: settings.product.as_str().into(), device: device.into(), token },
@@ -179,6 +192,9 @@ impl Agent {
             saved,
             offset_ms: offset_ms(wall_ms, boot),
             upstream: 0,
+            renewal_due_ms: 0,
+            enrol_failure: None,
+            refreshed: (None, 0),
             downloads,
             exchange: None,
             queued_check: None,
@@ -246,8 +262,11 @@ impl Agent {
     /// Starts the download, report or check that is due.
     fn start_work(&mut self, now: i64) {
         self.start_download(now);
-        self.queue_check(now);
         if self.exchange.is_none() {
+            self.exchange = self.enrolment(now);
+        }
+        self.queue_check(now);
+        if self.exchange.is_none() && !self.must_enrol() {
             self.exchange = self.machine.batch(now).map(|batch| self.report(batch)).or_else(|| {
                 let context = self.machine.due_check(now).filter(|_| self.host.batcher.is_none())?;
                 Some(self.check(context))
@@ -274,7 +293,10 @@ impl Agent {
         if !self.downloads.is_ready(&artifact.sha256) {
             self.machine.download_begins(now);
         }
-        let (downloads, upstream) = (self.downloads.clone(), self.host.upstreams.urls[self.upstream].clone());
+        let (downloads, upstream) = (
+            Downloads { token: self.identity.token.clone(), ..self.downloads.clone() },
+            self.host.upstreams.urls[self.upstream].clone(),
+        );
         let sha256 = artifact.sha256.clone();
         self.download = Some((sha256, Box::pin(async move { downloads.fetch(&artifact, delta.as_ref(), &upstream).await })));
     }
@@ -289,12 +311,12 @@ impl Agent {
 
     fn check(&self, context: CheckContext) -> Work<Exchange> {
         let (upstreams, first, check) = (self.host.upstreams.clone(), self.upstream, self.request(&context));
-        Box::pin(async move { Exchange::Check(context, Box::new(upstreams.check(&[check], first).await.swap_remove(0))) })
+        self.verified(context, async move { upstreams.check(&[check], first).await.swap_remove(0) })
     }
 
     /// Submits the next check for a batch, unless it is queued already.
     fn queue_check(&mut self, now: i64) {
-        let Some(batcher) = self.host.batcher.clone() else { return };
+        let Some(batcher) = self.host.batcher.clone().filter(|_| !self.must_enrol()) else { return };
         let (context, earliest_ms) = self.machine.early_check();
         let key = (context.clone(), self.machine.state().checks.due_ms);
         if self.queued_check.as_ref().is_some_and(|queued| queued.key == key) {
@@ -302,8 +324,7 @@ impl Agent {
         }
         let [earliest, due] = [earliest_ms.min(key.1), key.1].map(|at_ms| Instant::now() + delay_until(at_ms, now));
         let response = batcher.check(self.request(&context), earliest, due);
-        self.queued_check =
-            Some(QueuedCheck { key, work: Box::pin(async move { Exchange::Check(context, Box::new(response.await)) }) });
+        self.queued_check = Some(QueuedCheck { key, work: self.verified(context, response) });
     }
 
     fn request(&self, context: &CheckContext) -> Check {
@@ -388,21 +409,39 @@ impl Agent {
         None
     }
 
+    fn check_failed(&mut self, error: &UpstreamError, now: i64, random: u64) {
+        match error.kind {
+            ErrorKind::UnknownProduct => self.machine.product_unknown(&error.message, now, random),
+            ErrorKind::Unauthenticated => {
+                self.machine.unauthenticated(&self.enrol_failure.as_ref().map_or(error, |(cause, _)| cause).message, now, random)
+            }
+            ErrorKind::Rejected | ErrorKind::NoRoute | ErrorKind::Other => {
+                self.machine.check_failed(&error.message, error.retry_after_ms, now, random)
+            }
+        }
+    }
+
     fn handle_response(&mut self, exchange: Exchange, now: i64, random: u64) {
         match exchange {
-            Exchange::Check(context, result) => match *result {
+            Exchange::Enrolment(result) => self.enrolled(result, now),
+            Exchange::Check(context, result, verdict) => match *result {
                 Ok((response, upstream)) => {
                     tracing::debug!(reason = response.reason, "check completed");
                     self.upstream = upstream;
+                    if let Some(Err(error)) = verdict {
+                        tracing::warn!(code = error.code, error = error.message, "verification failed; nothing is installed");
+                        self.refreshed.1 = 0;
+                        return self.machine.check_untrusted(&context, &response, &error, now);
+                    }
+                    if verdict.is_some() {
+                        self.refreshed = (context.runs.clone(), now + RENEWAL_INTERVAL_MS);
+                        self.machine.check_trusted();
+                    }
                     self.machine.check_succeeded(&context, &response, now);
                 }
                 Err(error) => {
                     tracing::warn!(error = error.message, "check failed");
-                    if error.kind == ErrorKind::UnknownProduct {
-                        self.machine.product_unknown(&error.message, now, random);
-                    } else {
-                        self.machine.check_failed(&error.message, error.retry_after_ms, now, random);
-                    }
+                    self.check_failed(&error, now, random);
                 }
             },
             Exchange::Report(batch, Ok((Receipt { discarded }, _))) => {

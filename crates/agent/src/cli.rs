@@ -146,6 +146,11 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
         let Some(directory) = &run.services else {
             return Ok(agent::run(run.settings(arguments.dir.clone())?, platform, controls).await?);
         };
+        if run.root.is_some() || run.enrol_token_file.is_some() {
+            return Err(Error::Usage(
+                "with --services, set `root` and `enrol_token_file` in the file of each service".to_owned(),
+            ));
+        }
         let root = DataDir::new(Arc::clone(&platform.vfs), std::path::absolute(&arguments.dir)?);
         services::run(&std::path::absolute(directory)?, run, root, platform, controls).await
     };

@@ -41,6 +41,8 @@ pub struct Downloads {
     pub keeps_archive: bool,
     /// Peer-to-peer sharing, if enabled.
     pub site: Option<Site>,
+    /// Sent with requests to the upstream.
+    pub token: Option<http::HeaderValue>,
 }
 
 /// The resume point, stored beside a partial file.
@@ -173,7 +175,7 @@ impl Downloads {
         let result = self.fill(&mut part, artifact, upstream).await;
         let result = result.and_then(|()| self.finish(&mut part, artifact, before > 0));
         if let Some(site) = site.filter(|_| result.is_ok()) {
-            site.announce(artifact).await;
+            site.announce(artifact, self.token.as_ref()).await;
         }
         result.map_err(|error| match error.code {
             "DOWNLOAD_FAILED" => {
@@ -221,7 +223,7 @@ impl Downloads {
     async fn fill_from_peers(&self, part: &mut Part, artifact: &Artifact, site: &Site) -> io::Result<()> {
         let readable = self.dir.vfs().open(&part.path, OpenMode::Read)?;
         part.shared = Some(site.files.add_download(&artifact.sha256, readable, artifact.size, part.written));
-        let Some(mut peers) = site.join(artifact).await else { return Ok(()) };
+        let Some(mut peers) = site.join(artifact, self.token.as_ref()).await else { return Ok(()) };
         while part.written < artifact.size
             && let Some(bytes) = peers.read(part.written).await
         {
@@ -287,6 +289,8 @@ impl Downloads {
         let timeouts = Timeouts { headers: RESPONSE_TIMEOUT, stall: STALL_TIMEOUT, total: None };
         loop {
             let mut request = Request { redirects_max: REDIRECTS_MAX, ..Request::new(Method::GET, url.clone(), timeouts) };
+            let is_upstream = url == upstream.append(&artifact.hosted_path());
+            request.headers.extend(self.token.clone().filter(|_| is_upstream).map(|token| (http::header::AUTHORIZATION, token)));
             if part.written > 0 {
                 let headers = [(RANGE, Some(format!("bytes={}-", part.written))), (IF_RANGE, part.progress.validator.clone())];
                 request.headers.extend(headers.into_iter().filter_map(|(name, value)| Some((name, value?.parse().ok()?))));

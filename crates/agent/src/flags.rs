@@ -62,9 +62,15 @@ pub struct RunArguments {
     /// Device key [default: generated on first start]
     #[arg(long, value_name = "KEY", help_heading = "Device")]
     pub device: Option<String>,
-    /// File with the token of the device or its product, sent with checks and reports
+    /// File with the device's credential, which sets the device key, or with a token of the device or its product
     #[arg(long, value_name = "FILE", help_heading = "Connection")]
     pub device_token_file: Option<PathBuf>,
+    /// File with an enrolment token. At its first start, the agent obtains a credential and a new device key with it
+    #[arg(long, value_name = "FILE", help_heading = "Connection", alias = "enroll-token-file", conflicts_with_all = ["device", "device_token_file"])]
+    pub enrol_token_file: Option<PathBuf>,
+    /// The product's root.json, from `tidegate trust init`. Only files that are signed under it are installed
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
+    pub root: Option<PathBuf>,
     /// Device attributes, e.g. env=prod,region=eu (repeatable)
     #[arg(long = "with", value_name = "NAME=VALUE,...", value_parser = attributes, help_heading = "Device")]
     pub attributes: Vec<Attributes>,
@@ -197,6 +203,8 @@ impl RunArguments {
             product,
             device: self.device.clone(),
             device_token_file: self.device_token_file.clone(),
+            enrol_token_file: self.enrol_token_file.clone(),
+            root: self.root.clone(),
             upstreams,
             attributes,
             tags: self.tags.clone(),

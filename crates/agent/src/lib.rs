@@ -26,6 +26,7 @@ pub mod state;
 pub mod status;
 mod text;
 pub mod token;
+mod trust;
 mod unpack;
 mod upstreams;
 

@@ -121,3 +121,9 @@ pub const BATCH_BYTES_MAX: usize = 512 * 1024;
 pub const STATE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Longest device token; with a longer one the agent does not start.
 pub const TOKEN_BYTES_MAX: usize = 2000;
+
+/// How often TUF metadata is refreshed without an offer, and an enrolled credential is renewed.
+pub const RENEWAL_INTERVAL_MS: i64 = 24 * 3_600_000;
+
+/// The delay after a failed renewal of the credential.
+pub const RENEWAL_RETRY_MS: i64 = 3_600_000;

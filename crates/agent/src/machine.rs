@@ -118,6 +118,8 @@ pub struct Machine {
     is_trial_alone: bool,
     /// With `is_beside`: the new version has failed alone, so it is next probed at the end of its allowance.
     has_failed_alone: bool,
+    /// The last release and code that failed verification.
+    untrusted: Option<(Option<crate::messages::Target>, &'static str)>,
     /// With `is_beside`: how long the last probe beside the old version took to pass.
     beside_probe_ms: u64,
     /// When the last check ended.
@@ -137,6 +139,7 @@ impl Machine {
             probing: None,
             is_trial_alone: false,
             has_failed_alone: false,
+            untrusted: None,
             beside_probe_ms: 0,
             checked_ms: None,
             reports_oldest: false,

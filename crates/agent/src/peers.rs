@@ -65,14 +65,14 @@ impl Site {
     }
 
     /// Announces that this device has a file.
-    pub async fn announce(&self, artifact: &Artifact) {
+    pub async fn announce(&self, artifact: &Artifact, token: Option<&HeaderValue>) {
         // Best effort: otherwise the upstream names other peers.
-        let _is_announced = self.query(Method::HEAD, &artifact.hosted_path()).await.is_some();
+        let _is_announced = self.query(Method::HEAD, &artifact.hosted_path(), token).await.is_some();
     }
 
     /// Announces that this device downloads a file, and fetches its peers and piece list.
-    pub async fn join<'a>(&'a self, artifact: &'a Artifact) -> Option<Peers<'a>> {
-        let mut response = self.query(Method::GET, &format!("{}/pieces", artifact.hosted_path())).await?;
+    pub async fn join<'a>(&'a self, artifact: &'a Artifact, token: Option<&HeaderValue>) -> Option<Peers<'a>> {
+        let mut response = self.query(Method::GET, &format!("{}/pieces", artifact.hosted_path()), token).await?;
         let [complete, downloading] = [PEERS, DOWNLOADING].map(|header| {
             response.header(header).unwrap_or_default().split(',').filter_map(|address| address.trim().parse().ok()).collect()
         });
@@ -84,10 +84,11 @@ impl Site {
     }
 
     /// Sends a request with this device's site and address to the first tracker that responds.
-    async fn query(&self, method: Method, path: &str) -> Option<Response> {
+    async fn query(&self, method: Method, path: &str, token: Option<&HeaderValue>) -> Option<Response> {
         for tracker in self.trackers.iter() {
             let mut request = Request::new(method.clone(), tracker.append(path), Timeouts::total(PEER_TIMEOUT));
             request.headers.insert(SHARES, format!("{} {}", self.sharing.site, self.sharing.address).parse().ok()?);
+            request.headers.extend(token.map(|token| (http::header::AUTHORIZATION, token.clone())));
             request.headers.insert(DOWNLOADING, HeaderValue::from_static("1"));
             if let Some(response) = self.client.send(request).await.ok().filter(|response| response.status() == StatusCode::OK) {
                 return Some(response);

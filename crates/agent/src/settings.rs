@@ -22,6 +22,10 @@ pub struct Settings {
     pub device: Option<String>,
     /// File with the token of the device or its product.
     pub device_token_file: Option<PathBuf>,
+    /// The file of the token with which the agent obtains a credential.
+    pub enrol_token_file: Option<PathBuf>,
+    /// The pinned TUF root.
+    pub root: Option<PathBuf>,
     /// Device listeners of nodes or edges, tried in turn.
     pub upstreams: Vec<Url>,
     /// Attributes of the device.

@@ -1,9 +1,10 @@
-//! The device token, which the agent sends with checks and reports. Downloads never carry it: they may go to other hosts.
+//! The device token or credential. The agent sends it to its upstreams, and never to peers or other hosts.
 
 use std::path::{Path, PathBuf};
 
 use http::HeaderValue;
 use tidegate_platform::{Vfs, text};
+use tidegate_signing::Credential;
 
 use crate::limits::TOKEN_BYTES_MAX;
 
@@ -29,9 +30,14 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<HeaderValue, TokenError> {
     parse(&content).ok_or_else(|| TokenError::Malformed(path.to_owned()))
 }
 
-fn parse(content: &[u8]) -> Option<HeaderValue> {
-    let content = text::decode_utf16(content).or_else(|| String::from_utf8(content.to_vec()).ok())?;
-    let token = content.trim_start_matches('\u{feff}').trim();
+/// The device key, if the token is a credential.
+pub(crate) fn device(token: &HeaderValue) -> Option<String> {
+    Some(Credential::parse(token.to_str().ok()?.strip_prefix("Bearer ")?).ok()?.claims().device.to_owned())
+}
+
+pub(crate) fn parse(content: &[u8]) -> Option<HeaderValue> {
+    let content = text::decode(content)?;
+    let token = content.trim();
     if !token.is_ascii() || !(1..=TOKEN_BYTES_MAX).contains(&token.len()) {
         return None;
     }

@@ -115,6 +115,8 @@ pub enum ErrorKind {
     Rejected,
     /// The product does not exist.
     UnknownProduct,
+    /// The credential or enrolment token is not accepted.
+    Unauthenticated,
     /// The upstream, or a proxy before it, does not serve this route.
     NoRoute,
     /// Anything else.
@@ -130,7 +132,11 @@ impl UpstreamError {
     fn of_problem(context: &str, Problem { code, detail }: &Problem) -> Self {
         let parts: String =
             [code, detail].iter().filter(|text| !text.is_empty()).map(|text| format!(": {}", for_event(text))).collect();
-        let kind = if code == "UNKNOWN_PRODUCT" { ErrorKind::UnknownProduct } else { ErrorKind::Other };
+        let kind = match code.as_str() {
+            "UNKNOWN_PRODUCT" => ErrorKind::UnknownProduct,
+            "UNAUTHENTICATED" => ErrorKind::Unauthenticated,
+            _ => ErrorKind::Other,
+        };
         Self { kind, ..Self::new(format!("{context}{parts}")) }
     }
 
@@ -215,6 +221,25 @@ impl Upstreams {
                 Err(error) if error.kind == ErrorKind::Rejected => return Err(error),
                 // A refusal with a delay says more than a failure to reach another upstream.
                 Err(error) if error.retry_after_ms.is_none() && last.retry_after_ms.is_some() => {}
+                Err(error) => last = error.after(&last),
+            }
+        }
+        Err(last)
+    }
+
+    /// Exchanges an enrolment token or a credential for a new credential.
+    ///
+    /// # Errors
+    /// The first refusal, or the last error if all upstreams failed.
+    pub async fn enrol(&self, product: &str, token: &HeaderValue, first: usize) -> Result<String, UpstreamError> {
+        let mut last = UpstreamError::new("no upstream is configured");
+        for (_, url) in self.rotation(first) {
+            match self.post(url.append(&format!("/v1/enrol/{product}")), &serde_json::Map::new(), Some(token)).await {
+                Ok(body) => {
+                    let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+                    return Ok(body["credential"].as_str().unwrap_or_default().to_owned());
+                }
+                Err(error) if error.kind == ErrorKind::Unauthenticated => return Err(error),
                 Err(error) => last = error.after(&last),
             }
         }

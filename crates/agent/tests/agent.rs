@@ -67,6 +67,8 @@ impl Device {
             sharing: None,
             ca: None,
             device_token_file: None,
+            enrol_token_file: None,
+            root: None,
         };
         Self { temp, upstream, settings, agent: None }
     }
@@ -474,7 +476,7 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
         drop(dir.lock().unwrap());
         let spawner = Arc::clone(&platform.spawner);
         let client = Client::new(Config::new(TIMEOUT), &platform).unwrap();
-        Downloads { client, dir, spawner, payload: Payload::File, keeps_archive: false, site: None }
+        Downloads { client, dir, spawner, payload: Payload::File, keeps_archive: false, site: None, token: None }
     };
     // The number of disk operations depends on how the bytes arrive.
     for cut in (1..).step_by(2) {

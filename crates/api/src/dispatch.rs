@@ -9,7 +9,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use http::{HeaderValue, Request, Response, Version};
 use tidegate_admin::{Action, Admin, Caller};
-use tidegate_distribution::end_stream_when;
+use tidegate_distribution::{Scope, end_stream_when};
 use tidegate_replica::{RequestError, Result};
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -21,9 +21,9 @@ use crate::grpc::Rpc;
 use crate::http_response::problem;
 use crate::limits::DISCARD_TIMEOUT;
 use crate::metrics::ApiMetrics;
-use crate::routes;
 use crate::routes::Route;
 use crate::status::to_status;
+use crate::{login, routes};
 
 pub(crate) struct Dispatch {
     pub(crate) admin: Arc<Admin>,
@@ -33,6 +33,7 @@ pub(crate) struct Dispatch {
     pub(crate) services: Routes,
     /// One permit per request in flight. Further requests are refused, not queued.
     pub(crate) slots: Semaphore,
+    pub(crate) logins: login::Slots,
 }
 
 impl Dispatch {
@@ -50,6 +51,9 @@ impl Dispatch {
     }
 
     async fn admit(&self, route: Option<Route>, request: &mut Request<Body>) -> Result<Response<Body>> {
+        if matches!(route, Some(Route::Login(_))) || request.uri().path() == login::PATH {
+            return self.logins.run(self.serve(route, request)).await;
+        }
         let Ok(_slot) = self.slots.try_acquire() else {
             self.metrics.count_refused("BUSY");
             return Err(RequestError::Busy);
@@ -63,14 +67,21 @@ impl Dispatch {
     /// Takes the request only to pass it to a handler.
     async fn serve(&self, route: Option<Route>, request: &mut Request<Body>) -> Result<Response<Body>> {
         let authorization = request.headers().get(http::header::AUTHORIZATION).cloned();
-        let caller = self.admin.authenticate(authorization.as_ref().map(HeaderValue::as_bytes));
+        let caller = self.admin.authenticate_fresh(authorization.as_ref().map(HeaderValue::as_bytes)).await;
+        if let Some(terms) = caller.as_ref().ok().map(Caller::terms).filter(|terms| !terms.covers(None)) {
+            request.extensions_mut().insert(Scope::of(terms.products.clone()));
+        }
         match route {
             Some(Route::Public) => Ok(self.service(take(request)).await),
+            Some(Route::Login(rpc)) => Ok(Box::pin(rpc.serve(&self.admin, &self.metrics, take(request))).await),
             Some(Route::Operation(rpc)) => Ok(self.operation(rpc, caller?, take(request)).await),
             Some(Route::Stream(rpc, action)) => {
                 self.while_permitted(authorization, action, self.operation(rpc, caller?, take(request))).await
             }
-            Some(Route::ServiceStream(action)) => self.while_permitted(authorization, action, self.service(take(request))).await,
+            Some(Route::ServiceStream(action)) => {
+                caller?;
+                self.while_permitted(authorization, action, self.service(take(request))).await
+            }
             Some(Route::Service(action) | Route::Http(action)) => {
                 let caller = caller?;
                 self.admin.permit(&caller, action)?;

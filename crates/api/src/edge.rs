@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_distribution::{Batch, FollowError, Followers, Origin, Scope, StampedCatalog, Stop, with_full_quota};
+use tidegate_distribution::{Batch, FollowError, Followers, Guards, Origin, Scope, StampedCatalog, Stop, with_full_quota};
 use tidegate_eligibility::Stamp;
 use tidegate_events::Events;
 use tidegate_gateway::{DeviceToken, Gateway};
@@ -60,6 +60,15 @@ impl Origin for EdgeOrigin {
         let state = &published.state;
         let stamp = Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() };
         Ok(StampedCatalog { stamp, catalog: state.catalog().clone(), roots: published.roots.clone() })
+    }
+
+    fn guards(&self) -> Guards {
+        let state = &self.replica.snapshots.peek().state;
+        Guards { cluster_id: self.cluster_id(), epoch: state.epoch(), products: state.trust().products.clone() }
+    }
+
+    fn relayed_product(&self, request: &RelayRequest) -> Option<String> {
+        tidegate_gateway::routes::relayed_product(&request.path)
     }
 
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {

@@ -88,7 +88,7 @@ fn transport_error(status: &Status) -> RequestError {
     RequestError::Relayed { code: "INVALID_REQUEST".to_owned(), message: status.message().to_owned(), class }
 }
 
-struct BytesCodec;
+pub(crate) struct BytesCodec;
 
 impl Codec for BytesCodec {
     type Encode = Bytes;

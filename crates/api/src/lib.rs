@@ -10,6 +10,7 @@ mod http_manifests;
 mod http_response;
 mod limits;
 mod listen;
+mod login;
 mod metrics;
 mod open_api;
 mod routes;

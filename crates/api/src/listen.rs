@@ -20,9 +20,9 @@ use tower::Layer as _;
 use crate::dispatch::Dispatch;
 use crate::edge::EdgeOrigin;
 use crate::metrics::ApiMetrics;
-use crate::routes;
 use crate::routes::ENDLESS;
 use crate::status::to_status;
+use crate::{login, routes};
 
 /// What the admin listener serves.
 pub struct Api {
@@ -52,13 +52,20 @@ pub fn serve(
         routes::endpoints().into_iter().fold(axum::Router::new(), |router, (path, _, route)| router.route(path, route));
     let reflection = || tonic_reflection::server::Builder::configure().register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET);
     let well_formed = "the descriptors come from the code generator";
-    let services = Routes::from(endpoints.with_state(Arc::clone(&admin)))
+    let services = Routes::from(endpoints.route(login::PATH, login::route(metrics.clone())).with_state(Arc::clone(&admin)))
         .add_service(SnapshotServiceServer::new(Snapshots(Arc::new(origin))))
         .add_service(reflection().build_v1().expect(well_formed))
         .add_service(reflection().build_v1alpha().expect(well_formed))
         .add_service(HealthServer::new(HealthService::from_health_reporter(health)))
         .prepare();
-    let dispatch = Arc::new(Dispatch { admin, metrics, table: routes::table(), services, slots: Semaphore::new(requests_max) });
+    let dispatch = Arc::new(Dispatch {
+        admin,
+        metrics,
+        table: routes::table(),
+        services,
+        slots: Semaphore::new(requests_max),
+        logins: login::Slots::new(),
+    });
     let service = tower::service_fn(move |request| Arc::clone(&dispatch).respond(request).map(Ok));
     let shutdown = ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || to_status(RequestError::NotReady) };
     incoming::serve(listener, AdminCalls::new(shutdown.layer(service)), Protocols::GrpcAndHttp1, connections_max, spawner, stop)

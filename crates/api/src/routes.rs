@@ -9,6 +9,7 @@ use tidegate_admin::{Action, Admin};
 
 use crate::grpc::{Rpc, decode, encode};
 use crate::limits::{ADMIN_MESSAGE_BYTES_MAX, UPLOAD_MESSAGE_BYTES_MAX};
+use crate::login::{self, LoginRpc};
 use crate::{http_events, http_manifests, open_api};
 
 /// How a path is served and authorized.
@@ -24,7 +25,9 @@ pub(crate) enum Route {
     ServiceStream(Action<'static>),
     /// An HTTP endpoint. The action is checked before the body is read.
     Http(Action<'static>),
-    /// Health checks: load balancers have no credentials, and learn only whether the node serves.
+    /// A method of logging in, which has no caller yet.
+    Login(LoginRpc),
+    /// `/v1/login`, and health checks: load balancers have no credentials, and learn only whether the node serves.
     Public,
 }
 
@@ -51,7 +54,7 @@ pub(crate) fn endpoints() -> [(&'static str, Action<'static>, MethodRouter<Arc<A
 /// All routes, by path.
 pub(crate) fn table() -> BTreeMap<String, Route> {
     let others = [
-        ("/tidegate.edge.v1.SnapshotService/FetchSnapshot", Route::ServiceStream(Action::ReadCatalog)),
+        ("/tidegate.edge.v1.SnapshotService/FetchSnapshot", Route::ServiceStream(Action::FollowCatalog)),
         ("/tidegate.edge.v1.SnapshotService/Follow", Route::ServiceStream(Action::ActAsEdge)),
         ("/tidegate.edge.v1.SnapshotService/Report", Route::Service(Action::ActAsEdge)),
         ("/tidegate.edge.v1.SnapshotService/Relay", Route::Service(Action::ActAsEdge)),
@@ -59,6 +62,9 @@ pub(crate) fn table() -> BTreeMap<String, Route> {
         ("/tidegate.edge.v1.SnapshotService/FetchPiece", Route::Service(Action::FetchFiles)),
         ("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Route::ServiceStream(Action::ReadCluster)),
         ("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", Route::ServiceStream(Action::ReadCluster)),
+        (login::PATH, Route::Public),
+        ("/tidegate.admin.v1.TrustService/Login", Route::Login(LoginRpc::Login)),
+        ("/tidegate.admin.v1.TrustService/ListProviders", Route::Login(LoginRpc::ListProviders)),
         ("/grpc.health.v1.Health/Check", Route::Public),
         ("/grpc.health.v1.Health/Watch", Route::Public),
         ("/grpc.health.v1.Health/List", Route::Public),
@@ -103,6 +109,7 @@ fn unary_operations() -> Vec<(String, Route)> {
         ReleaseService: put_release_config, get_release, list_releases, delete_release;
         RolloutService: transition_rollout_state, put_rollout_policy, get_rollout_policy, list_rollout_policies,
             delete_rollout_policy, get_rollout_status, check_fleet;
+        TrustService: get_trust, change_trust, push_metadata, list_proposals, get_proposal;
     }
 }
 
@@ -152,7 +159,7 @@ mod tests {
             {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
                 let fits = match (table.remove(&path), method.client_streaming(), method.server_streaming()) {
-                    (Some(Route::Operation(Rpc::Unary(_)) | Route::Service(_)), false, false)
+                    (Some(Route::Operation(Rpc::Unary(_)) | Route::Service(_) | Route::Login(_)), false, false)
                     | (Some(Route::Stream(Rpc::ServerStreaming(_), _)), false, true)
                     | (Some(Route::Stream(Rpc::ClientStreaming(_), _)), true, false) => true,
                     (route, _, is_streaming) => is_streaming && matches!(route, Some(Route::ServiceStream(_))),
@@ -167,6 +174,9 @@ mod tests {
     fn the_openapi_document_has_exactly_the_http_endpoints() {
         let document: serde_json::Value = serde_json::from_str(open_api::DOCUMENT).unwrap();
         let described = document["paths"].as_object().unwrap().keys().map(String::as_str);
-        assert_eq!(std::collections::BTreeSet::from_iter(described), endpoints().map(|(path, ..)| path).into());
+        assert_eq!(
+            std::collections::BTreeSet::from_iter(described),
+            endpoints().map(|(path, ..)| path).into_iter().chain([login::PATH]).collect()
+        );
     }
 }

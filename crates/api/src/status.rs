@@ -95,6 +95,7 @@ mod tests {
                 MachineCode::InvalidObject => InvalidArgument,
                 MachineCode::RequestIdReused
                 | MachineCode::Immutable
+                | MachineCode::ReviewRequired
                 | MachineCode::IllegalTransition
                 | MachineCode::NotAvailable
                 | MachineCode::Recalled

@@ -4,10 +4,11 @@
 //! `SNAPSHOT_STALE`, whatever was decided: no update is always safe, a wrong one is not.
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use tidegate_eligibility::{Decision, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
-use tidegate_model::{Artifact, ReleaseId, Span, Timestamp, VersionText};
+use tidegate_model::{Artifact, ReleaseId, Span, Timestamp, TrustTable, VersionText};
 
 use crate::files;
 use crate::limits::RETRY_SOON_MS;
@@ -19,6 +20,12 @@ use crate::trace::{Trace, TraceLine};
 pub trait SnapshotGuard {
     /// The snapshot to decide on.
     fn snapshot(&self) -> &Snapshot;
+
+    /// The product guards that are at least as new as the snapshot. Decisions do not depend on them, but admission does.
+    fn trust(&self) -> &TrustTable {
+        static NONE: LazyLock<TrustTable> = LazyLock::new(TrustTable::new);
+        &NONE
+    }
 
     /// Looks up a release and its bundle in the stop list.
     fn stopped(&self, release: Option<&str>, bundle: &str) -> Option<Stop>;

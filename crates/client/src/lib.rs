@@ -36,6 +36,7 @@ mod read;
 mod reconnect;
 mod snapshot;
 mod sniff;
+mod trust;
 mod watch;
 mod write;
 

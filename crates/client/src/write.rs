@@ -146,7 +146,11 @@ impl Client {
     }
 }
 
-fn written(config_version: u64, objects: Vec<types::ObjectOutcome>, warnings: Vec<types::Warning>) -> Result<Written, Error> {
+pub(crate) fn written(
+    config_version: u64,
+    objects: Vec<types::ObjectOutcome>,
+    warnings: Vec<types::Warning>,
+) -> Result<Written, Error> {
     Ok(Written {
         config_version,
         objects: objects.into_iter().map(outcome).collect::<Result<_, _>>()?,

@@ -87,6 +87,10 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         let invalid = RequestError::field("reason", "", format!("must have 1 to {REASON_CHARS_MAX} characters"));
         match if is_valid { ticket.execute(cx, name, &reason).await } else { Err(invalid) } {
             Ok(reply) => return Ok(reply),
+            Err(RequestError::Rejected(rejection)) if rejection.code == "REVIEW_REQUIRED" => {
+                let notice = "Proposed. Nothing changes until it is approved: send this page's address to a reviewer.".to_owned();
+                return Ok(Reply::Redirect { to: format!("/changes/{}", rejection.current_version()), notice, session: None });
+            }
             Err(error) if error.code() == "CONFLICT" => {
                 page.status = StatusCode::CONFLICT;
                 page.errors

@@ -74,6 +74,8 @@ pub enum Cookie {
     Session,
     /// The message for the page after an action.
     Notice,
+    /// A sign-in at an identity provider that is in progress.
+    Login,
 }
 
 impl Cookie {
@@ -101,6 +103,7 @@ impl Cookie {
             Self::Browser => "browser",
             Self::Session => "session",
             Self::Notice => "notice",
+            Self::Login => "login",
         };
         format!("{}tidegate-{name}", if options.is_secure() { "__Host-" } else { "" })
     }

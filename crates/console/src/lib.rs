@@ -5,7 +5,6 @@
 
 mod actions;
 mod context;
-mod csv;
 mod guards;
 mod limits;
 mod listen;

@@ -1,6 +1,7 @@
 //! The pages that only read. Their time does not grow with the fleet: they use counters, lookups and background scans.
 
 pub mod audit;
+pub mod changes;
 pub mod cluster;
 pub mod device;
 pub mod devices;

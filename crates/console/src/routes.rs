@@ -22,12 +22,13 @@ use crate::{actions, pages, sign_in, text};
 /// Our script sets this header to `refresh` or `submit`.
 const SCRIPT: &str = "tidegate-request";
 
-const SECTIONS: [(&str, &str); 7] = [
+const SECTIONS: [(&str, &str); 8] = [
     ("/", "Home"),
     ("/rollouts", "Rollouts"),
     ("/devices", "Devices"),
     ("/releases", "Releases"),
     ("/edit", "Edit"),
+    ("/changes", "Changes"),
     ("/audit", "Audit"),
     ("/cluster", "Cluster"),
 ];
@@ -78,7 +79,7 @@ async fn exchange(console: &Console, request: Request<Incoming>) -> Response {
     let new_browser = browser.is_empty().then(|| format!("{:016x}{:016x}", random.u64(), random.u64()));
     let mut exchange = Exchange {
         console,
-        caller: sign_in::identify(console, &session),
+        caller: sign_in::identify(console, &session).await,
         has_session: !session.is_empty(),
         csrf: guards::csrf_token(new_browser.as_ref().unwrap_or(&browser), &session),
         demand: if header(&head.headers, SCRIPT) == "refresh" { Demand::Refresh } else { Demand::User },
@@ -111,7 +112,12 @@ impl Exchange<'_> {
         let home = |session| Reply::Redirect { to: "/".to_owned(), notice: String::new(), session };
         let caller = match (is_post, path, &self.caller) {
             (true, "/sign-in", _) => return Ok(sign_in::submit(console, csrf, params)),
-            (true, "/sign-out", _) => return Ok(home(Some(String::new()))),
+            (true, "/sign-out", caller) => {
+                sign_in::end_login(console, caller.as_ref()).await;
+                return Ok(home(Some(String::new())));
+            }
+            (false, "/login", _) => return Ok(sign_in::begin_login(console, csrf, params, &self.head.headers).await),
+            (false, sign_in::CALLBACK, _) => return Ok(sign_in::finish_login(console, csrf, params, &self.head.headers).await),
             (false, "/sign-in" | "/sign-out" | "/pause", _) => return Ok(home(None)),
             (false, _, None) => return Ok(sign_in::page(console, csrf, &params.link(path, &[]), "")),
             (true, _, None) => return Ok(self.signed_out()),
@@ -209,6 +215,11 @@ async fn route(cx: &Context<'_>, is_post: bool) -> Result<Reply> {
         (false, ["device"]) => pages::device::page(cx).await?,
         (false, ["releases"]) => pages::releases::products(cx),
         (false, ["releases", product]) => pages::releases::page(cx, product)?,
+        (false, ["changes"]) => pages::changes::list(cx)?,
+        (false, ["changes", id]) => pages::changes::page(cx, id).await?,
+        (true, ["changes", id, verb @ ("approve" | "reject")]) => {
+            return pages::changes::decide(cx, id, *verb == "approve").await;
+        }
         (false, ["audit"]) => pages::audit::page(cx).await?,
         (false, ["audit.csv"]) => return pages::audit::export(cx),
         (false, ["audit", index]) => pages::audit::record(cx, index).await?,

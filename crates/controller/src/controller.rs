@@ -1,7 +1,7 @@
 //! The controller of a cluster, with the counters that it keeps between passes.
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ReleaseId, RolloutState, Span, StepAction, Timestamp};
+use tidegate_model::{Command, ControllerStep, ReleaseId, RolloutState, Span, StepAction, Timestamp};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
@@ -44,6 +44,12 @@ pub enum Lookup {
     Untracked,
 }
 
+/// Whether the command passes a gate on reports that one person could have invented.
+fn needs_operator(state: &State, command: &Command) -> bool {
+    let Command::ControllerStep(ControllerStep { release, step: StepAction::Pass { .. }, .. }) = command else { return false };
+    state.catalog().releases().get(release).is_some_and(|release| state.trust().distrusts_gates(&release.body.product))
+}
+
 impl Controller {
     /// The commands due at `now`, in order: one per log entry, at most one per release. Apply them and call again until the result
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
@@ -52,7 +58,7 @@ impl Controller {
         let mut commands = quota::holds_due(state, health, self.is_log_full, now);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
-        commands.extend(due_by(state, &reports, idle, now));
+        commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
         // Stopping a bad release must not wait for the steps of other rollouts.
         commands.sort_by_key(|command| !is_gate_failure(command));
         commands.truncate(limits::COMMANDS_MAX);

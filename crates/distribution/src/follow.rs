@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::Duration;
 
+use tidegate_model::TrustTable;
 use tidegate_platform::freshness::ProbeStart;
 use tidegate_platform::{BootTime, Freshness, Platform};
 use tidegate_proto::edge::v1 as edge;
@@ -17,6 +18,7 @@ use crate::batch::Batch;
 use crate::limits::{PROBES_MAX, READ_TIMEOUT};
 use crate::replica::{Recovery, Replica, ReplicaError, Step, VerifiedCatalog};
 use crate::stops::Stop;
+use crate::trust::Guards;
 use crate::upstream::{StreamError, Upstreams};
 use crate::upstream_backoff::{StreamEnd, UpstreamBackoff, lagging_age};
 
@@ -30,6 +32,11 @@ pub trait Sink: Send + 'static {
 
     /// New entries for the stop list.
     fn stopped(&mut self, stops: Vec<Stop>);
+
+    /// Product guards have arrived. They must be in force when the future ends.
+    fn guarded(&mut self, _update: Guards) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
 
     /// An event to log or count.
     fn on_event(&mut self, event: Event<'_>);
@@ -106,6 +113,8 @@ struct Session {
     /// Probes in flight, by nonce.
     probes: BTreeMap<u64, ProbeStart>,
     received_at: Instant,
+    /// An incomplete update of the guards.
+    guards: TrustTable,
 }
 
 impl<S: Sink> Following<S> {
@@ -191,11 +200,18 @@ impl<S: Sink> Following<S> {
         let mut client = self.upstreams.connect(number).await?;
         let opened = self.platform.clock.boot();
         let (requests, receiver) = mpsc::channel(PROBES_MAX + 1);
-        let open = edge::FollowOpen { name: self.name.clone(), ..self.replica.open() };
+        let open = edge::FollowOpen { enforces_trust: true, name: self.name.clone(), ..self.replica.open() };
         let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(open)) };
         requests.try_send(open).expect("an empty channel has capacity");
         let responses = client.follow(self.upstreams.authorized(ReceiverStream::new(receiver))).await?;
-        Ok(Session { requests, responses: responses.into_inner(), opened, probes: BTreeMap::new(), received_at: Instant::now() })
+        Ok(Session {
+            requests,
+            responses: responses.into_inner(),
+            opened,
+            probes: BTreeMap::new(),
+            guards: TrustTable::new(),
+            received_at: Instant::now(),
+        })
     }
 
     /// Sends a probe with a new nonce, unless too many are in flight.
@@ -214,6 +230,17 @@ impl<S: Sink> Following<S> {
 
     /// Applies a message, notifies the sink, and updates freshness.
     async fn receive(&mut self, session: &mut Session, message: Message, ages: &mut StreamAges) -> Result<(), StreamError> {
+        if let Message::Trust(update) = message {
+            let update = Guards::collect(&mut session.guards, update);
+            let update = update.map_err(|error| StreamError::Refused(ReplicaError::Malformed { what: error.to_string() }))?;
+            // The catalog of another cluster is about to be refused.
+            if let Some(update) =
+                update.filter(|update| self.replica.verified().is_none_or(|own| own.cluster_id == update.cluster_id))
+            {
+                self.sink.guarded(update).await;
+            }
+            return Ok(());
+        }
         let step = self.replica.apply(message).map_err(|refused| classify(refused, session.opened.since(ages.changed_at)))?;
         let verified = self.replica.verified();
         let has_changed = match &step {

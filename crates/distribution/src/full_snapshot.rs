@@ -3,7 +3,6 @@
 use std::iter::Peekable;
 use std::time::Duration;
 
-use bytes::Bytes;
 use prost::Message as _;
 use tidegate_eligibility::Stamp;
 use tidegate_model::{Object, canonical};
@@ -16,6 +15,7 @@ use tidegate_platform::freshness::millis_ceil;
 use crate::limits::{STREAM_BYTES_MAX, STREAM_OBJECTS_MAX};
 use crate::origin::StampedCatalog;
 use crate::scope::Scope;
+use crate::stamp::encode_stamp;
 
 /// Iterates over the messages. It collects one pointer per object, and encodes lazily.
 pub struct FullSnapshot {
@@ -65,15 +65,6 @@ impl FullSnapshot {
 pub(crate) fn header(cluster_id: u128, stamp: Stamp, objects: u64) -> edge::SnapshotHeader {
     let stamp = encode_stamp(cluster_id, stamp);
     edge::SnapshotHeader { stamp: Some(stamp), schema: canonical::SCHEMA, objects, staleness_ms: None, decision_time_ms: 0 }
-}
-
-pub(crate) fn encode_stamp(cluster_id: u128, stamp: Stamp) -> edge::Stamp {
-    edge::Stamp {
-        epoch: stamp.epoch,
-        config_version: stamp.config_version,
-        applied_index: stamp.applied_index,
-        cluster_id: Bytes::copy_from_slice(&cluster_id.to_be_bytes()),
-    }
 }
 
 impl Iterator for FullSnapshot {

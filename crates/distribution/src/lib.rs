@@ -21,8 +21,10 @@ mod sabotage;
 pub mod scope;
 pub mod serve;
 pub mod shutdown;
+mod stamp;
 pub mod status_stream;
 pub mod stops;
+mod trust;
 mod upstream;
 mod upstream_backoff;
 
@@ -40,4 +42,5 @@ pub use serve::Snapshots;
 pub use shutdown::{ShutdownLayer, end_stream_when};
 pub use status_stream::{StatusSender, StatusStream, status_stream};
 pub use stops::{Stop, StopCode, Subject};
+pub use trust::Guards;
 pub use upstream::{Authorization, StreamError, Upstreams};

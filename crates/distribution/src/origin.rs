@@ -20,6 +20,7 @@ use crate::followers::Followers;
 use crate::roots::Roots;
 use crate::scope::Scope;
 use crate::stops::Stop;
+use crate::trust::Guards;
 
 /// The catalog at one stamp. Cheap to clone.
 #[derive(Clone)]
@@ -45,6 +46,16 @@ pub trait Origin: Send + Sync + 'static {
     /// # Errors
     /// The origin is not ready.
     fn current_catalog(&self) -> Result<StampedCatalog, FollowError>;
+
+    /// The product guards, at least as new as any catalog that was returned before.
+    fn guards(&self) -> Guards {
+        Guards { cluster_id: self.cluster_id(), ..Guards::default() }
+    }
+
+    /// The product that a relayed request is about. An edge with a scoped token may relay only those of its products.
+    fn relayed_product(&self, _request: &RelayRequest) -> Option<String> {
+        None
+    }
 
     /// The newest changes after `config_version`, oldest first, if all of them are in memory. Does not wait.
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>>;

@@ -12,12 +12,12 @@ use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
 
 use crate::batch::Batch;
-use crate::full_snapshot::encode_stamp;
 use crate::limits::{SNAPSHOT_OBJECTS_MAX, STOPS_MAX, UNVERIFIED_CHANGES_MAX};
 use crate::origin::StampedCatalog;
 use crate::roots::Roots;
 use crate::sabotage::InjectedFault;
 use crate::scope::Scope;
+use crate::stamp::encode_stamp;
 use crate::stops::Stop;
 
 /// A verified catalog. Cheap to clone.
@@ -218,7 +218,7 @@ impl Replica {
             stamp: Some(encode_stamp(verified.cluster_id, verified.stamp)),
             roots: Some(self.scope.roots(&verified.roots)),
         });
-        edge::FollowOpen { products: self.scope.names(), have, name: String::new() }
+        edge::FollowOpen { products: self.scope.names(), have, ..Default::default() }
     }
 
     /// Applies one message.
@@ -236,6 +236,8 @@ impl Replica {
 
     fn dispatch(&mut self, message: Message) -> Result<Step, ReplicaError> {
         match message {
+            // They are not part of the catalog.
+            Message::Trust(_) => Ok(Step::Nothing),
             Message::Header(header) => self.begin(header),
             Message::Records(records) => self.records(records),
             Message::Trailer(trailer) => self.finish(trailer),

@@ -16,6 +16,17 @@ use crate::roots::Roots;
 pub struct Scope(BTreeSet<ProductId>);
 
 impl Scope {
+    pub(crate) fn contains(&self, product: &str) -> bool {
+        self.is_all() || self.0.contains(product)
+    }
+
+    /// Whether one of its bundles has the file.
+    pub(crate) fn has_file(&self, catalog: &Catalog, sha256: &[u8]) -> bool {
+        let sha256 = sha256.try_into().map(|bytes| Digest(bytes).to_string()).unwrap_or_default();
+        let own = catalog.bundles().values().filter(|bundle| self.admits(Some(&bundle.body.product)));
+        own.flat_map(|bundle| &bundle.body.artifacts).any(|file| file.sha256 == sha256)
+    }
+
     /// Parses the requested products, which must be within the origin's `own` scope.
     ///
     /// # Errors
@@ -30,12 +41,12 @@ impl Scope {
             let refused = |rule| FollowError::Field { field: "products", value: name.clone(), rule };
             let product = ProductId::new(name).map_err(|invalid| refused(invalid.rule.to_string()))?;
             if !own.admits(Some(&product)) {
-                return Err(refused(format!("must be one of those followed here: {own}")));
+                return Err(refused(format!("must be among those that this upstream or token is limited to: {own}")));
             }
             products.insert(product);
         }
         if products.is_empty() && !own.is_all() {
-            let rule = format!("must be listed, because this upstream only follows: {own}");
+            let rule = format!("must be listed (an edge takes --product), because this upstream or token is limited to: {own}");
             return Err(FollowError::Field { field: "products", value: String::new(), rule });
         }
         Ok(Self(products))

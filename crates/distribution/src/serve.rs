@@ -19,13 +19,15 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::batch::Batch;
 use crate::follow_error::FollowError;
 use crate::followers::Registration;
-use crate::full_snapshot::{self, FullSnapshot, encode_stamp};
+use crate::full_snapshot::{self, FullSnapshot};
 use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
 use crate::origin::{Origin, StampedCatalog};
 use crate::scope::Scope;
 use crate::shutdown::is_true;
+use crate::stamp::encode_stamp;
 use crate::status_stream::{StatusSender, StatusStream, status_stream};
 use crate::stops::{self, Stop};
+use crate::trust::Guards;
 
 /// `tidegate.edge.v1.SnapshotService` over an origin.
 pub struct Snapshots<O>(pub Arc<O>);
@@ -40,7 +42,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
     ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
         let origin = Arc::clone(&self.0);
         let refuse = |refused| self.0.status(refused);
-        let scope = Scope::read(&request.into_inner().products, origin.scope()).map_err(refuse)?;
+        let scope = Scope::read(&request.get_ref().products, self.limit(&request)).map_err(refuse)?;
         let slot = origin.slot().map_err(refuse)?;
         let (current, staleness) = load_with_staleness(origin.as_ref()).map_err(refuse)?;
         let (sender, stream) = status_stream(FOLLOW_BUFFER_MAX);
@@ -54,7 +56,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
                     Message::Records(records) => fetch::Message::Records(records),
                     Message::Trailer(trailer) => fetch::Message::Trailer(trailer),
                     // Not part of a full snapshot.
-                    Message::Delta(_) | Message::ProbeAnswer(_) | Message::StopList(_) => continue,
+                    Message::Delta(_) | Message::ProbeAnswer(_) | Message::Trust(_) | Message::StopList(_) => continue,
                 };
                 if !sender.send(edge::FetchSnapshotResponse { message: Some(message) }).await {
                     return;
@@ -66,10 +68,16 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
     }
 
     async fn report(&self, request: Request<edge::ReportRequest>) -> Result<Response<edge::ReportResponse>, Status> {
+        let edge::ReportRequest { events, sightings, .. } = request.get_ref();
+        let mut products = events.iter().map(|event| &event.product).chain(sightings.iter().map(|sighting| &sighting.product));
+        require_scope(&request, |scope| products.all(|product| scope.contains(product)))?;
         self.0.report(request.into_inner()).await.map(Response::new)
     }
 
     async fn relay(&self, request: Request<edge::RelayRequest>) -> Result<Response<edge::RelayResponse>, Status> {
+        require_scope(&request, |scope| {
+            self.0.relayed_product(request.get_ref()).is_some_and(|product| scope.contains(&product))
+        })?;
         self.0.relay(request.into_inner()).await.map(Response::new)
     }
 
@@ -77,6 +85,9 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         &self,
         request: Request<edge::FetchPieceListRequest>,
     ) -> Result<Response<edge::FetchPieceListResponse>, Status> {
+        require_scope(&request, |scope| {
+            self.0.current_catalog().is_ok_and(|now| scope.has_file(&now.catalog, &request.get_ref().sha256))
+        })?;
         self.0.piece_list(request.into_inner()).await.map(Response::new)
     }
 
@@ -88,13 +99,14 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
 
     async fn follow(&self, request: Request<Streaming<edge::FollowRequest>>) -> Result<Response<Self::FollowStream>, Status> {
         let refuse = |refused| self.0.status(refused);
+        let limit = self.limit(&request).clone();
         let mut requests = request.into_inner();
         let first = tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, requests.message()).await;
         let first = first.map_err(|_| refuse(first_must_open()))??;
         let Some(edge::follow_request::Message::Open(open)) = first.and_then(|request| request.message) else {
             return Err(refuse(first_must_open()));
         };
-        let scope = Scope::read(&open.products, self.0.scope()).map_err(refuse)?;
+        let scope = Scope::read(&open.products, &limit).map_err(refuse)?;
         let slot = self.0.slot().map_err(refuse)?;
         let (sender, stream) = status_stream(FOLLOW_BUFFER_MAX);
         let origin = Arc::clone(&self.0);
@@ -109,6 +121,8 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
                 sent: 0,
                 epoch: 0,
                 stops_sent: 0,
+                enforces_trust: open.enforces_trust,
+                guards_sent: None,
                 upstream_stops,
                 registration,
             };
@@ -119,6 +133,18 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         self.0.spawner().spawn("follow", Box::pin(task));
         Ok(Response::new(stream))
     }
+}
+
+impl<O: Origin> Snapshots<O> {
+    /// The products that a request may follow. A node attaches the scope of a limited token as an extension.
+    fn limit<'a, T>(&'a self, request: &'a Request<T>) -> &'a Scope {
+        request.extensions().get().unwrap_or(self.0.scope())
+    }
+}
+
+fn require_scope<T>(request: &Request<T>, is_within: impl FnOnce(&Scope) -> bool) -> Result<(), Status> {
+    let exceeded = request.extensions().get::<Scope>().filter(|scope| !is_within(scope));
+    exceeded.map_or(Ok(()), |scope| Err(Status::permission_denied(format!("FORBIDDEN: the token is limited to {scope}"))))
 }
 
 fn first_must_open() -> FollowError {
@@ -136,6 +162,8 @@ struct Follower<O> {
     sent: u64,
     /// Stops up to this config version have been sent, as part of changes or ahead of them.
     stops_sent: u64,
+    enforces_trust: bool,
+    guards_sent: Option<Guards>,
     /// Stops that the origin received from its own upstream.
     upstream_stops: watch::Receiver<Arc<[Stop]>>,
 }
@@ -148,6 +176,7 @@ impl<O: Origin> Follower<O> {
         let (current, staleness) = load_with_staleness(self.origin.as_ref())?;
         self.epoch = current.stamp.epoch;
         self.forward_stops().await?;
+        self.send_guards().await?;
         self.begin(have.and_then(|have| have.stamp), &current, staleness).await?;
         loop {
             let (_, config_version) = *versions.borrow_and_update();
@@ -201,6 +230,18 @@ impl<O: Origin> Follower<O> {
         self.send_snapshot(current).await
     }
 
+    async fn send_guards(&mut self) -> Result<(), FollowError> {
+        let guards = self.origin.guards();
+        if !self.enforces_trust {
+            return guards.refuse_old_follower(&self.scope);
+        }
+        for update in guards.updates(self.guards_sent.as_ref(), &self.scope) {
+            self.send(Message::Trust(update)).await?;
+        }
+        self.guards_sent = Some(guards);
+        Ok(())
+    }
+
     async fn send(&self, message: Message) -> Result<(), FollowError> {
         let is_sent = self.sender.send(edge::FollowResponse { message: Some(message) }).await;
         if is_sent { Ok(()) } else { Err(FollowError::Gone { from: self.sent, floor: self.sent }) }
@@ -228,6 +269,7 @@ impl<O: Origin> Follower<O> {
             let batches = self.origin.since(self.sent).await?;
             let Some(last) = batches.last() else { return Ok(()) };
             let last = last.config_version;
+            self.send_guards().await?;
             let (mut ready, mut bytes, mut base) = (Vec::new(), 0, self.sent);
             let mut rest = batches.iter();
             for batch in rest.by_ref() {
@@ -299,6 +341,7 @@ impl<O: Origin> Follower<O> {
         let staleness = self.origin.staleness();
         let known = self.origin.current_catalog()?.stamp;
         self.send_changes(known.config_version).await?;
+        self.send_guards().await?;
         let current = self.origin.current_catalog()?;
         let is_current = (current.stamp.epoch, current.stamp.config_version) == (self.epoch, self.sent);
         let response = edge::ProbeAnswer {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
-use tidegate_distribution::{Following, Replica, Scope, Upstreams};
+use tidegate_distribution::{Following, Guards, Replica, Scope, Upstreams};
 use tidegate_eligibility::Snapshot;
 use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{CupKeys, Gateway};
@@ -24,7 +24,7 @@ use crate::metrics::Metrics;
 use crate::shared::Shared;
 use crate::sink::CatalogSink;
 use crate::source::Source;
-use crate::{admin, networks};
+use crate::{admin, guard_copy, networks};
 
 /// A running edge.
 pub struct Edge {
@@ -78,7 +78,12 @@ impl Edge {
         let (device_addr, admin_addr) = (listeners.device.address, listeners.admin.address);
         let status_addr = listeners.status.as_ref().map(|status| status.address);
         let scope = Scope::of(config.products.clone());
-        let (replica, unusable) = copy.load(&scope)?;
+        let (mut replica, unusable) = copy.load(&scope)?;
+        let guards = guard_copy::read(&*platform.vfs, &config.data_dir).unwrap_or_else(|error| {
+            tracing::error!(%error, "the product guards are unusable; fetching them with the full catalog");
+            replica = Replica::new(scope.clone(), replica.verified().map(|verified| verified.cluster_id));
+            Guards::default()
+        });
         if let Some(error) = unusable {
             let cause = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
             tracing::error!(%error, cause, "the disk copy is unusable; fetching the full catalog");
@@ -86,6 +91,7 @@ impl Edge {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let shared = Arc::new(Shared::new(config, scope, platform, Arc::clone(&upstream), metrics)?);
+        shared.guards.store(Arc::new(guards));
         if let Some(verified) = replica.verified() {
             tracing::info!(config_version = verified.stamp.config_version, objects = verified.catalog.len(), "disk copy read");
             shared.snapshots.replace(verified.clone(), Snapshot::of(&verified.catalog, verified.stamp));

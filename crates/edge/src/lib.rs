@@ -11,6 +11,7 @@ pub mod copy;
 pub mod edge;
 mod event_queue;
 mod failure;
+mod guard_copy;
 pub mod limits;
 
 mod admin;

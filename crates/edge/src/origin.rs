@@ -4,7 +4,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_distribution::{Batch, FollowError, Origin, ReportError, Scope, StampedCatalog, Stop, with_full_quota};
+use tidegate_distribution::{Batch, FollowError, Guards, Origin, ReportError, Scope, StampedCatalog, Stop, with_full_quota};
 use tidegate_gateway::EventLogError;
 use tidegate_model::Timestamp;
 use tidegate_pieces::Unavailable;
@@ -38,6 +38,10 @@ impl Origin for EdgeOrigin {
 
     fn current_catalog(&self) -> Result<StampedCatalog, FollowError> {
         self.shared.snapshots.load().map(|compiled| compiled.verified.stamped()).ok_or(FollowError::NotReady)
+    }
+
+    fn guards(&self) -> Guards {
+        Guards::clone(&self.shared.guards.load())
     }
 
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {

@@ -5,10 +5,12 @@ use std::mem::{Discriminant, discriminant};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use arc_swap::ArcSwap;
 use tidegate_distribution::replica::ReplicaError;
-use tidegate_distribution::{Authorization, Scope, Upstreams};
-use tidegate_gateway::admission::{Sender, admit};
+use tidegate_distribution::{Authorization, Guards, Scope, Upstreams};
+use tidegate_gateway::admission::{Rules, Sender, admit};
 use tidegate_gateway::{DeviceToken, EventLogError, IngestCounts, event_rules};
+use tidegate_model::Timestamp;
 use tidegate_pieces::PieceCache;
 use tidegate_platform::{Freshness, Network, Platform};
 use tidegate_proto::edge::v1::ReportRequest;
@@ -29,6 +31,7 @@ pub(crate) struct Shared {
     pub(crate) scope: Scope,
     pub(crate) platform: Platform,
     pub(crate) snapshots: SnapshotStore,
+    pub(crate) guards: ArcSwap<Guards>,
     pub(crate) freshness: Freshness,
     /// Sent upstream, and required by the admin listener.
     pub(crate) authorization: Authorization,
@@ -65,6 +68,7 @@ impl Shared {
             payloads,
             scope,
             snapshots: SnapshotStore::default(),
+            guards: ArcSwap::default(),
             freshness: Freshness::new(Arc::clone(&platform.clock), config.max_staleness),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             metrics,
@@ -89,10 +93,16 @@ impl Shared {
     /// The edge cannot discard them itself, because its catalog may lack a new token.
     fn admits(&self, report: &ReportRequest) -> bool {
         let Some(compiled) = self.snapshots.load() else { return false };
+        let (guards, now) = (self.guards.load(), Timestamp::from_millis(self.freshness.decision_wall_ms()));
         report_parts::events(report.clone()).all(|(event, token)| {
-            admit(&compiled.verified.catalog, &event.product, &event.device, Sender::Device(&DeviceToken::new(&token)))
-                .inspect_err(|reason| tracing::debug!(product = event.product, ?reason, "refused to queue events"))
-                .is_ok()
+            admit(
+                Rules { catalog: &compiled.verified.catalog, trust: &guards.products, now },
+                &event.product,
+                &event.device,
+                Sender::Device(&DeviceToken::new(&token)),
+            )
+            .inspect_err(|reason| tracing::debug!(product = event.product, ?reason, "refused to queue events"))
+            .is_ok()
         })
     }
 

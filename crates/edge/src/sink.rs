@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use tidegate_distribution::{Batch, Event, Sink, Stop, StreamError, VerifiedCatalog};
+use tidegate_distribution::{Batch, Event, Guards, Sink, Stop, StreamError, VerifiedCatalog};
 use tidegate_eligibility::Snapshot;
 
+use crate::guard_copy;
 use crate::shared::Shared;
 
 pub(crate) struct CatalogSink(pub(crate) Arc<Shared>);
@@ -27,6 +28,17 @@ impl Sink for CatalogSink {
     fn advanced(&mut self, verified: &VerifiedCatalog, batches: Vec<Batch>) {
         self.0.metrics.advanced.inc_by(batches.len() as u64);
         self.0.snapshots.advance(verified.clone(), batches);
+    }
+
+    async fn guarded(&mut self, update: Guards) {
+        let (shared, guards) = (Arc::clone(&self.0), Arc::new(self.0.guards.load().merged(update)));
+        if shared.guards.swap(Arc::clone(&guards)).products == guards.products {
+            return;
+        }
+        let write = move || guard_copy::write(&*shared.platform.vfs, &shared.config.data_dir, &guards);
+        if let Ok(Err(error)) = self.0.platform.spawner.run_blocking("guard copy", write).await {
+            tracing::error!(%error, "cannot write the product guards; after a restart, the previous ones apply until the upstream responds");
+        }
     }
 
     fn stopped(&mut self, stops: Vec<Stop>) {

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tidegate_check::{SnapshotGuard, Stop};
-use tidegate_distribution::StopCode;
+use tidegate_distribution::{Guards, StopCode};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
     DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource, Status,
 };
-use tidegate_model::{Catalog, Timestamp};
+use tidegate_model::{Catalog, Timestamp, TrustTable};
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
@@ -26,11 +26,16 @@ struct CatalogGuard<'a> {
     shared: &'a Shared,
     proof: Option<Proof>,
     compiled: Arc<CompiledCatalog>,
+    guards: arc_swap::Guard<Arc<Guards>>,
 }
 
 impl SnapshotGuard for CatalogGuard<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.compiled.snapshot
+    }
+
+    fn trust(&self) -> &TrustTable {
+        &self.guards.products
     }
 
     fn stopped(&self, release: Option<&str>, bundle: &str) -> Option<Stop> {
@@ -56,7 +61,7 @@ impl SnapshotSource for Source {
         // Take the proof first, so that it is valid for the snapshot loaded after it.
         let proof = shared.freshness.proof();
         let compiled = shared.snapshots.load()?;
-        Some(Box::new(CatalogGuard { shared, proof, compiled }))
+        Some(Box::new(CatalogGuard { shared, proof, compiled, guards: shared.guards.load() }))
     }
 
     fn decision_now(&self) -> Timestamp {

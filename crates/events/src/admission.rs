@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_controller::health::Attribution;
-use tidegate_gateway::admission::{Discard, Sender, admit};
+use tidegate_gateway::admission::{Discard, Rules, Sender, Unproven, admit};
 use tidegate_gateway::{Delivery, DeviceToken, DropReason, IngestCounts, event_rules};
-use tidegate_model::{Catalog, DeviceKey, Timestamp};
+use tidegate_model::{DeviceKey, Timestamp};
 use tidegate_proto::admin::v1::RecordInstallEventResponse;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::Sighting;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_replica::limits::PEER_TIMEOUT;
-use tidegate_replica::{RequestError, Result};
+use tidegate_replica::{Published, RequestError, Result};
 use tokio::time::Instant;
 
 use crate::convert;
@@ -47,13 +47,16 @@ impl Events {
         events.iter_mut().for_each(event_rules::normalize);
         let now = self.replica.now();
         let parsed = convert::events_in(events.clone(), now)?;
-        let (mut admitted, mut discarded) = (Vec::new(), Vec::new());
+        let (mut admitted, mut discarded, mut unproven) = (Vec::new(), Vec::new(), Vec::new());
         {
             let published = self.replica.snapshots.load();
             let catalog = published.state.catalog();
             for (index, (event, parsed)) in events.into_iter().zip(parsed).enumerate() {
-                match admit(catalog, &event.product, &event.device, sender_of(index)) {
-                    Ok(()) => admitted.push((event, parsed)),
+                match admit(rules(&published, now), &event.product, &event.device, sender_of(index)) {
+                    Ok(cause) => {
+                        unproven.extend(cause.map(|cause| (event.product.clone(), event.device.clone(), cause)));
+                        admitted.push((event, parsed));
+                    }
                     Err(reason) => discarded.push((event, Attribution::of(catalog, &parsed, now), reason)),
                 }
             }
@@ -63,6 +66,7 @@ impl Events {
         for (event, about, reason) in &discarded {
             self.discards.count_event(event, about.as_ref().map(|about| &about.release), *reason, now);
         }
+        self.discards.count_unproven(unproven, now);
         let discarded = discarded.len().try_into().unwrap_or(u32::MAX);
         Ok(RecordInstallEventResponse { discarded, ..stored })
     }
@@ -95,28 +99,30 @@ impl Events {
         }
         let freshness = self.replica.consensus.freshness();
         freshness.ensure_fresh(self.replica.config.max_staleness).await.map_err(|_| RequestError::NoLeader)?;
-        let mut verdicts = admit_sightings(self.replica.published()?.state.catalog(), &sightings);
+        let mut verdicts = admit_sightings(rules(&*self.replica.published()?, self.replica.now()), &sightings).await;
         if verdicts.iter().any(|verdict| verdict.is_err()) {
             // An edge can learn of a new device or token before this node does, and would not repeat the sighting soon.
             let published = self.replica.read_linearizable().await?;
-            verdicts = admit_sightings(published.state.catalog(), &sightings);
+            verdicts = admit_sightings(rules(&published, self.replica.now()), &sightings).await;
         }
-        let (mut admitted, mut discarded, mut invalid) = (Vec::new(), Vec::new(), 0);
+        let (mut admitted, mut discarded, mut unproven, mut invalid) = (Vec::new(), Vec::new(), Vec::new(), 0);
         for (sighting, verdict) in sightings.into_iter().zip(verdicts) {
             match verdict {
-                Ok(()) if sighting.encoded_len() > SIGHTING_BYTES_MAX || DeviceKey::new(&sighting.device).is_err() => {
-                    invalid += 1
+                Ok(_) if sighting.encoded_len() > SIGHTING_BYTES_MAX || DeviceKey::new(&sighting.device).is_err() => invalid += 1,
+                Ok(cause) => {
+                    unproven.extend(cause.map(|cause| (sighting.product.clone(), sighting.device.clone(), cause)));
+                    admitted.push(without_token(sighting));
                 }
-                Ok(()) => admitted.push(without_token(sighting)),
                 Err(reason) => discarded.push((sighting, reason)),
             }
         }
         self.replicate_sightings(admitted).await?;
         // Counted only now, so that a retry does not count them again.
         self.sightings.count_dropped(DropReason::Invalid, invalid);
+        self.discards.count_unproven(unproven, self.replica.now());
         for (sighting, reason) in discarded {
             match reason {
-                Discard::Unauthenticated => self.discards.count_check(&sighting, self.replica.now()),
+                Discard::Unauthenticated(cause) => self.discards.count_check(&sighting, cause, self.replica.now()),
                 Discard::UnknownDevice => self.sightings.count_dropped(DropReason::UnknownDevice, 1),
                 Discard::Decommissioned => {}
             }
@@ -126,7 +132,8 @@ impl Events {
 
     /// Records a sighting that an operator reports for a device.
     pub async fn record_operator_sighting(&self, sighting: Sighting) -> Result<()> {
-        let verdict = admit(self.replica.published()?.state.catalog(), &sighting.product, &sighting.device, Sender::Operator);
+        let verdict =
+            admit(rules(&*self.replica.published()?, self.replica.now()), &sighting.product, &sighting.device, Sender::Operator);
         if verdict.is_err() { Ok(()) } else { self.replicate_sightings(vec![without_token(sighting)]).await }
     }
 
@@ -153,9 +160,20 @@ pub(crate) async fn deliver_sightings(service: Arc<Events>) {
     service.sightings.run(current, |batch| service.deliver(batch)).await;
 }
 
-fn admit_sightings(catalog: &Catalog, sightings: &[Sighting]) -> Vec<Result<(), Discard>> {
-    let verdict = |it: &Sighting| admit(catalog, &it.product, &it.device, Sender::Device(&DeviceToken::new(&it.authorization)));
-    sightings.iter().map(verdict).collect()
+fn rules(published: &Published, now: Timestamp) -> Rules<'_> {
+    Rules { catalog: published.state.catalog(), trust: &published.state.trust().products, now }
+}
+
+async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result<Option<Unproven>, Discard>> {
+    let mut verdicts = Vec::with_capacity(sightings.len());
+    for Sighting { product, device, authorization, .. } in sightings {
+        verdicts.push(admit(rules, product, device, Sender::Device(&DeviceToken::new(authorization))));
+        if !authorization.is_empty() {
+            // A batch of new signatures would block the thread.
+            tokio::task::coop::consume_budget().await;
+        }
+    }
+    verdicts
 }
 
 fn without_token(sighting: Sighting) -> wire::Sighting {

@@ -14,7 +14,8 @@ impl Events {
     /// Removes from the evidence what `write` clears. This must succeed before the write, or the controller would hold the device again.
     pub async fn clear_evidence(&self, write: &Write) -> Result<()> {
         let mut clearances = Vec::new();
-        for_each_cleared(&write.command, self.replica.snapshots.peek().state.catalog(), &mut |release, device| {
+        let state = &self.replica.snapshots.load().state;
+        for_each_cleared(state.trust().effective(&write.command), state.catalog(), &mut |release, device| {
             let (product, bundle) = (release.product.to_string(), release.bundle.to_string());
             clearances.push(Clearance { product, device: device.to_string(), bundle });
         });
@@ -24,6 +25,7 @@ impl Events {
         match self.replica.dry_run(write.clone()).await {
             // The write gets the same rejection, or its remembered result.
             Err(RequestError::Rejected(_)) => return Ok(()),
+            Ok(run) if run.needs_review => return Ok(()),
             result => result?,
         };
         if self.replica.published_with_requests().await?.state.requests().get(&write.principal, &write.request_id).is_none() {

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use tidegate_gateway::admission::Discard;
+use tidegate_gateway::admission::{Discard, Unproven};
 use tidegate_model::{ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::Sighting;
@@ -26,6 +26,7 @@ pub(crate) struct Discards {
     /// Counts that are not replicated yet, by register key.
     pending: Mutex<BTreeMap<String, DiscardedReports>>,
     metric: Family<Labels, Counter>,
+    unproven: Counter,
 }
 
 impl Discards {
@@ -34,13 +35,21 @@ impl Discards {
         for labels in [UNAUTHENTICATED_EVENT, DECOMMISSIONED_EVENT, UNKNOWN_EVENT, UNAUTHENTICATED_CHECK] {
             self.metric.get_or_create(&labels).inc_by(0);
         }
+        registry.register(
+            "tidegate_reports_unproven",
+            "Device reports without a valid credential, in the mode observe",
+            self.unproven.clone(),
+        );
         registry.register("tidegate_reports_discarded", "Device reports not admitted as evidence", self.metric.clone());
     }
 
     pub(crate) fn count_event(&self, event: &InstallEvent, release: Option<&ReleaseId>, reason: Discard, now: Timestamp) {
         let mut counts = zero(&event.product, release, &event.device, now);
         let (count, labels) = match reason {
-            Discard::Unauthenticated => (&mut counts.unauthenticated, UNAUTHENTICATED_EVENT),
+            Discard::Unauthenticated(cause) => {
+                counts.last_cause = describe(cause);
+                (&mut counts.unauthenticated, UNAUTHENTICATED_EVENT)
+            }
             Discard::Decommissioned => (&mut counts.decommissioned, DECOMMISSIONED_EVENT),
             // Its device or product was deleted during the request, so there may be no register for it.
             Discard::UnknownDevice => {
@@ -53,9 +62,21 @@ impl Discards {
         self.add(counts);
     }
 
-    pub(crate) fn count_check(&self, sighting: &Sighting, now: Timestamp) {
+    pub(crate) fn count_check(&self, sighting: &Sighting, cause: Unproven, now: Timestamp) {
         self.metric.get_or_create(&UNAUTHENTICATED_CHECK).inc();
-        self.add(DiscardedReports { unauthenticated_checks: 1, ..zero(&sighting.product, None, &sighting.device, now) });
+        self.add(DiscardedReports {
+            unauthenticated_checks: 1,
+            last_cause: describe(cause),
+            ..zero(&sighting.product, None, &sighting.device, now)
+        });
+    }
+
+    /// Counts reports that were admitted only because their product does not enforce device identity yet: product, device and cause.
+    pub(crate) fn count_unproven(&self, reports: Vec<(String, String, Unproven)>, now: Timestamp) {
+        for (product, device, cause) in reports {
+            self.unproven.inc();
+            self.add(DiscardedReports { unproven: 1, last_cause: describe(cause), ..zero(&product, None, &device, now) });
+        }
     }
 
     pub(crate) fn add(&self, counts: DiscardedReports) {
@@ -73,6 +94,11 @@ pub(crate) fn key(product: &str, release: &str) -> String {
     format!("{KEY_PREFIX}{product}/{release}")
 }
 
+/// Empty if there was no credential to find fault with.
+fn describe(cause: Unproven) -> String {
+    if cause == Unproven::Missing { String::new() } else { cause.to_string() }
+}
+
 fn zero(product: &str, release: Option<&ReleaseId>, device: &str, now: Timestamp) -> DiscardedReports {
     DiscardedReports {
         product: product.to_owned(),
@@ -86,6 +112,7 @@ fn zero(product: &str, release: Option<&ReleaseId>, device: &str, now: Timestamp
 pub(crate) fn sum(a: DiscardedReports, b: DiscardedReports) -> DiscardedReports {
     DiscardedReports {
         unauthenticated: a.unauthenticated + b.unauthenticated,
+        unproven: a.unproven + b.unproven,
         decommissioned: a.decommissioned + b.decommissioned,
         unauthenticated_checks: a.unauthenticated_checks + b.unauthenticated_checks,
         ..std::cmp::max_by_key(a, b, |counts| counts.last_at_ms)

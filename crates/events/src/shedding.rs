@@ -190,6 +190,7 @@ pub(crate) fn check_register(state: &State, health: &Health, write: &RegisterWri
 fn is_reserved(write: &RegisterWrite) -> bool {
     write.expected_revision > 0
         || write.key.starts_with(discard_counter::KEY_PREFIX)
+        || write.key.starts_with(tidegate_model::Enrolment::REGISTERS)
         || write.key == DEFAULT_REBOOT_GROUP
         || RebootGroup::decode(&write.value[..]).is_ok_and(|group| group.slots > 0)
 }

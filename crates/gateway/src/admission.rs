@@ -1,4 +1,4 @@
-//! Decides whether a report or check in the name of a device counts as evidence. [`admit`] is the only place with this rule.
+//! Decides whether a request in the name of a device is served, and whether it counts as evidence. Every protocol asks here.
 //!
 //! Routes only extract the [`DeviceToken`], and edges forward it. The verdict of the node that writes to the event log counts.
 
@@ -7,9 +7,12 @@ use std::fmt;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use sha2::{Digest as _, Sha256};
-use tidegate_model::{Catalog, Device, DeviceKey, DeviceState, Digest, Product};
+use tidegate_check::SnapshotGuard;
+use tidegate_model::{Catalog, Device, DeviceKey, DeviceState, Digest, IdentityMode, Product, Timestamp, TrustTable};
+pub use tidegate_signing::Unproven;
 
 use crate::limits::DEVICE_TOKEN_BYTES_MAX;
+use crate::verified;
 
 /// Who submits a report.
 #[derive(Clone, Copy, Debug)]
@@ -23,30 +26,67 @@ pub enum Sender<'a> {
 /// Why a report is not evidence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Discard {
-    /// The device or its product has a token, and the request had none or a wrong one.
-    Unauthenticated,
+    /// The device needs a credential or token, and the request had none or a wrong one.
+    Unauthenticated(Unproven),
     /// The device is decommissioned.
     Decommissioned,
     /// The product does not exist, or it serves only registered devices and this one has no record.
     UnknownDevice,
 }
 
-/// Admits what `sender` reports in the name of a device.
+/// What admission depends on.
+#[derive(Clone, Copy)]
+pub struct Rules<'a> {
+    /// Products and device records.
+    pub catalog: &'a Catalog,
+    /// Identity modes, issuers and revocations.
+    pub trust: &'a TrustTable,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+impl<'a> Rules<'a> {
+    pub(crate) fn of(guard: &'a dyn SnapshotGuard, now: Timestamp) -> Self {
+        Self { catalog: guard.snapshot().catalog(), trust: guard.trust(), now }
+    }
+
+    /// Admits a check or download. `device` is `None` if the request names none; then any device of the product may send it.
+    #[inline]
+    pub(crate) fn admit_request(self, product: &str, device: Option<&str>, token: &DeviceToken) -> Result<(), Unproven> {
+        self.prove(IdentityMode::All, product, device, token).unwrap_or(Ok(()))
+    }
+
+    /// Whether the token proves the device's identity; `None` if the product's mode is below `from`. A device's own token is proof
+    /// too, but one that all devices share is not.
+    fn prove(self, from: IdentityMode, product: &str, device: Option<&str>, token: &DeviceToken) -> Option<Result<(), Unproven>> {
+        let trust = self.trust.get(product).filter(|trust| trust.identity >= from)?;
+        let own_token = || record(self.catalog, &self.catalog.products().get(product)?.body, device?)?.token_sha256.as_deref();
+        Some(match verified::credential(trust, product, device, token.secret(), self.now) {
+            Err(Unproven::Missing) if own_token().is_some_and(|own| token.matches(Some(own), None)) => Ok(()),
+            verdict => verdict,
+        })
+    }
+}
+
+/// Admits what `sender` reports in the name of a device. In the mode `observe`, it returns why a stricter mode would not.
 ///
 /// # Errors
 /// Why it must not count as evidence.
-pub fn admit(catalog: &Catalog, product: &str, device: &str, sender: Sender<'_>) -> Result<(), Discard> {
-    let Some(product) = catalog.products().get(product).map(|stored| &stored.body) else {
+pub fn admit(rules: Rules<'_>, product: &str, device: &str, sender: Sender<'_>) -> Result<Option<Unproven>, Discard> {
+    let Some(product) = rules.catalog.products().get(product).map(|stored| &stored.body) else {
         return match sender {
             Sender::Device(_) => Err(Discard::UnknownDevice),
-            Sender::Operator => Ok(()),
+            Sender::Operator => Ok(None),
         };
     };
-    let record = record(catalog, product, device);
+    let (record, mut unproven) = (record(rules.catalog, product, device), None);
     if let Sender::Device(token) = sender {
+        let proof = rules.prove(IdentityMode::Observe, product.id.as_str(), Some(device), token);
         let (own, shared) = (record.and_then(|record| record.token_sha256.as_deref()), product.gateway_token_sha256.as_deref());
-        if (own.is_some() || shared.is_some()) && !token.matches(own, shared) {
-            return Err(Discard::Unauthenticated);
+        let needs_proof = rules.trust.get(&product.id).is_some_and(|trust| trust.identity >= IdentityMode::Reports);
+        unproven = proof.and_then(Result::err);
+        if proof != Some(Ok(())) && (needs_proof || own.or(shared).is_some() && !token.matches(own, shared)) {
+            return Err(Discard::Unauthenticated(unproven.unwrap_or(Unproven::Missing)));
         }
         if !is_known(product, record) {
             return Err(Discard::UnknownDevice);
@@ -55,7 +95,7 @@ pub fn admit(catalog: &Catalog, product: &str, device: &str, sender: Sender<'_>)
     if record.is_some_and(|record| record.state == DeviceState::Decommissioned) {
         return Err(Discard::Decommissioned);
     }
-    Ok(())
+    Ok(unproven)
 }
 
 /// The record of a registered device.
@@ -88,6 +128,11 @@ impl DeviceToken {
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
+    }
+
+    /// The value without its scheme.
+    pub(crate) fn secret(&self) -> &str {
+        self.0.split_once(' ').map_or("", |(_, secret)| secret.trim_start())
     }
 
     fn matches(&self, own_sha256: Option<&str>, shared_sha256: Option<&str>) -> bool {

@@ -11,7 +11,7 @@ use tidegate_eligibility::{Request, Stamp};
 use tidegate_model::{Catalog, Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
 
-use crate::admission::DeviceToken;
+use crate::admission::{DeviceToken, Rules};
 use crate::jitter::{Draw, Jitter};
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
@@ -75,7 +75,7 @@ impl CheckService {
         jitter: Draw,
         write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
     ) -> CheckFuture<'a, T> {
-        let first_try = self.with_decision(&request, |catalog, decided, borrowed| {
+        let first_try = self.with_decision(&request, &token, |catalog, decided, borrowed| {
             match decided.max_staleness.filter(|_| decided.is_stale()) {
                 Some(bound) => Ok(Err(bound)),
                 None => self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write).map(Ok),
@@ -89,7 +89,7 @@ impl CheckService {
         Either::Right(Box::pin(async move {
             self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
-            self.with_decision(&request, |catalog, decided, borrowed| {
+            self.with_decision(&request, &token, |catalog, decided, borrowed| {
                 self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write)
             })
         }))
@@ -99,12 +99,14 @@ impl CheckService {
     fn with_decision<T>(
         &self,
         request: &CheckRequest,
+        token: &DeviceToken,
         then: impl FnOnce(&Catalog, &Decided<'_>, &Request<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
         let borrowed = BorrowedRequest::from(request);
         let borrowed = borrowed.as_request();
         let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         let now = self.source.decision_now();
+        Rules::of(&*guard, now).admit_request(borrowed.product, borrowed.device, token)?;
         then(guard.snapshot().catalog(), &tidegate_check::decide(&*guard, &borrowed, now, request.explain), &borrowed)
     }
 

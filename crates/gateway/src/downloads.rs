@@ -12,9 +12,11 @@ use http::header::{
     RANGE,
 };
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
+use tidegate_check::SnapshotGuard;
 use tidegate_dialects::segments;
 use tokio::sync::Semaphore;
 
+use crate::admission::{DeviceToken, Rules};
 use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::hosted_files::{HostedFile, HostedFiles};
@@ -60,27 +62,55 @@ impl Default for Downloads {
 
 impl Downloads {
     /// Looks up a downloadable file.
-    fn find(&self, checks: &CheckService, sha256: &str, name: Option<&str>) -> Result<Option<HostedFile>, Refusal> {
+    fn find(
+        &self,
+        checks: &CheckService,
+        sha256: &str,
+        name: Option<&str>,
+        token: &DeviceToken,
+    ) -> Result<Option<HostedFile>, Refusal> {
         let guard = checks.source().current().ok_or_else(|| checks.not_ready())?;
+        let (names, rules) = (self.names(&*guard), Rules::of(&*guard, checks.source().decision_now()));
+        Ok(names.find(sha256, name, |product| names.admit(rules, product.as_str(), token))?)
+    }
+
+    /// Serves `PRODUCT/FILE` of a TUF repository.
+    pub(crate) fn metadata(&self, checks: &CheckService, path: &str, headers: &HeaderMap) -> HttpResult {
+        let ([product, name], guard) =
+            (segments::<2>(path).ok_or(Refusal::NotFound)?, checks.source().current().ok_or_else(|| checks.not_ready())?);
+        self.names(&*guard).admit(
+            Rules::of(&*guard, checks.source().decision_now()),
+            &product,
+            &DeviceToken::from_headers(headers),
+        )?;
+        let file = guard.trust().get(product.as_str()).and_then(|trust| trust.repository.as_ref()?.file(&name));
+        Ok(crate::response::respond(StatusCode::OK, JSON, file.ok_or(Refusal::NotFound)?.clone()))
+    }
+
+    fn names(&self, guard: &dyn SnapshotGuard) -> Arc<HostedFiles> {
         let stamp = guard.snapshot().stamp();
         let known = self.names.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let names = if (known.0, known.1) == (stamp.epoch, stamp.config_version) {
+        if (known.0, known.1) == (stamp.epoch, stamp.config_version) {
             known.2
         } else {
             let names = Arc::new(HostedFiles::of(guard.snapshot().catalog()));
             *self.names.lock().unwrap_or_else(PoisonError::into_inner) = (stamp.epoch, stamp.config_version, Arc::clone(&names));
             names
-        };
-        Ok(names.find(sha256, name))
+        }
     }
 
-    async fn open(&self, checks: &CheckService, path: &str) -> Result<(HostedFile, Arc<dyn Payload>), Refusal> {
+    async fn open(
+        &self,
+        checks: &CheckService,
+        path: &str,
+        token: &DeviceToken,
+    ) -> Result<(HostedFile, Arc<dyn Payload>), Refusal> {
         let (sha256, name) = match path.split_once('/') {
             // Directories are only there for clients that look for their architecture in the URL.
             Some((sha256, rest)) => (sha256, Some(rest.rsplit('/').next().and_then(segments::<1>).ok_or(Refusal::NotFound)?)),
             None => (path, None),
         };
-        let file = self.find(checks, sha256, name.as_ref().map(|[name]| name.as_str()))?.ok_or(Refusal::NotFound)?;
+        let file = self.find(checks, sha256, name.as_ref().map(|[name]| name.as_str()), token)?.ok_or(Refusal::NotFound)?;
         if file.is_held && file.artifact().base_sha256.is_none() {
             return Err(missing(&file, checks));
         }
@@ -91,7 +121,7 @@ impl Downloads {
 
     pub(crate) async fn handle(&self, checks: &CheckService, path: &str, method: &Method, headers: &HeaderMap) -> HttpResult {
         let (path, is_list) = path.strip_suffix("/pieces").map_or((path, false), |path| (path, true));
-        let (file, payload) = self.open(checks, path).await?;
+        let (file, payload) = self.open(checks, path, &DeviceToken::from_headers(headers)).await?;
         let sha256 = file.artifact().sha256.as_str();
         let peer = Peer::of(headers);
         if is_list {

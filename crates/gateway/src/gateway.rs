@@ -27,6 +27,7 @@ use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::coding::Coding;
 use crate::downloads::Downloads;
+use crate::enrol::Enroller;
 use crate::event_service::EventService;
 use crate::grpc::DeviceApi;
 use crate::http_check::{self, CheckResult};
@@ -80,7 +81,13 @@ enum Scope {
 impl Scope {
     fn includes(self, target: Target) -> bool {
         match target {
-            Target::Check | Target::CheckBatch | Target::Events | Target::Download | Target::Protocol(_) => self != Self::Status,
+            Target::Check
+            | Target::CheckBatch
+            | Target::Events
+            | Target::Enrol
+            | Target::Metadata
+            | Target::Download
+            | Target::Protocol(_) => self != Self::Status,
             Target::Page(Page::Metrics | Page::Status | Page::Dashboard) => self != Self::Devices,
             Target::Page(Page::Live | Page::Ready | Page::Snapshot | Page::OpenApi) => true,
         }
@@ -98,6 +105,7 @@ pub struct Gateway {
     overviews: OverviewCache,
     appcasts: AppcastCache,
     downloads: Arc<Downloads>,
+    enroller: Arc<Enroller>,
     cup_keys: Arc<CupKeys>,
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
@@ -147,6 +155,7 @@ impl Gateway {
             overviews: OverviewCache::default(),
             appcasts: AppcastCache::default(),
             downloads: Arc::default(),
+            enroller: Arc::new(Enroller { random: Arc::clone(&platform.random), turn: Default::default() }),
             cup_keys: Arc::default(),
             registry,
             clock: Arc::clone(&platform.clock),
@@ -187,7 +196,10 @@ impl Gateway {
             request = request.header(crate::protocols::OLD_EDGE, "true");
         }
         let response = match request.body(Full::new(relayed.body)) {
-            Ok(request) if Route::of(request.uri().path()).is_some_and(|(route, ..)| route.is_stateful()) => {
+            Ok(request)
+                if routes::ENROL.strip(request.uri().path()).is_some()
+                    || Route::of(request.uri().path()).is_some_and(|(route, ..)| route.is_stateful()) =>
+            {
                 Box::pin(self.handle(request)).await
             }
             Ok(_) | Err(_) => Refusal::NotFound.to_http(),
@@ -211,6 +223,7 @@ impl Gateway {
             overviews: OverviewCache::default(),
             appcasts: AppcastCache::default(),
             downloads: Arc::clone(&self.downloads),
+            enroller: Arc::clone(&self.enroller),
             cup_keys: Arc::clone(&self.cup_keys),
             registry: Arc::clone(&self.registry),
             clock: Arc::clone(&self.clock),
@@ -263,6 +276,8 @@ impl Gateway {
         match target {
             Target::Check => Ok(self.check(request).await),
             Target::CheckBatch => self.with_load_shedding(pin!(self.check_batch(request))).await.unwrap_or_else(Err),
+            Target::Enrol => self.enrol(parameters, DeviceToken::from_headers(request.headers())).await,
+            Target::Metadata => self.downloads.metadata(&self.check_service, parameters, request.headers()),
             Target::Events => self.events(request).await,
             Target::Download => self.downloads.handle(&self.check_service, parameters, request.method(), request.headers()).await,
             Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
@@ -342,6 +357,21 @@ impl Gateway {
         match self.with_load_shedding(pin!(handler.handle(&http))).await.unwrap_or_else(Err) {
             Ok(response) => Ok(response),
             Err(refusal) => Ok(handler.refuse(&http, &refusal).await),
+        }
+    }
+
+    async fn enrol(&self, product: &str, token: DeviceToken) -> HttpResult {
+        let (checks, _permit) = (&self.check_service, self.event_service.permit()?);
+        let relayed = checks.source().relay(&|| {
+            let headers = [("authorization".to_owned(), token.expose().to_owned())].into();
+            RelayRequest { method: "POST".to_owned(), path: format!("/v1/enrol/{product}"), headers, ..RelayRequest::default() }
+        });
+        match relayed {
+            Some(response) => response
+                .await
+                .map(crate::protocols::to_http)
+                .map_err(|_| Refusal::EventsUnavailable { retry_after_s: checks.retry_soon_s() }),
+            None => self.enroller.handle(checks, product, &token).await,
         }
     }
 

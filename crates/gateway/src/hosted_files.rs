@@ -1,16 +1,21 @@
 //! An index of the files that devices may download.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tidegate_model::platform::parameter;
-use tidegate_model::{Artifact, Bundle, BundleState, Catalog, ProductId, Stored, missing_files};
+use tidegate_model::{Artifact, Bundle, BundleState, Catalog, DeviceKey, ProductId, Stored, missing_files};
+use tidegate_signing::secret_hash;
+
+use crate::admission::{DeviceToken, Rules, Unproven};
 
 /// The hosted files of all bundles that are not recalled.
 #[derive(Default)]
 pub(crate) struct HostedFiles {
     by_digest: HashMap<String, Vec<HostedFile>>,
     block_maps: HashMap<(ProductId, String), HostedFile>,
+    /// Devices by product and the SHA-256 of their own token. It is built at the first download with such a token.
+    token_holders: OnceLock<HashMap<(String, String), DeviceKey>>,
 }
 
 /// A file of one bundle.
@@ -58,8 +63,36 @@ impl HostedFiles {
 
     /// The file with this digest. Clients derive other URLs by replacing its `name`, as if it were in a directory: Omaha those of
     /// extra files, and Electron those of the block maps of this version and of the installed one.
-    pub(crate) fn find(&self, sha256: &str, name: Option<&str>) -> Option<HostedFile> {
-        let files = self.by_digest.get(sha256)?;
+    pub(crate) fn find(
+        &self,
+        sha256: &str,
+        name: Option<&str>,
+        admit: impl Fn(&ProductId) -> Result<(), Unproven>,
+    ) -> Result<Option<HostedFile>, Unproven> {
+        let mut refusal = None;
+        let all = self.by_digest.get(sha256).into_iter().flatten();
+        let files: Vec<_> =
+            all.filter(|file| admit(&file.bundle.body.product).map_err(|cause| refusal = Some(cause)).is_ok()).cloned().collect();
+        refusal.filter(|_| files.is_empty()).map_or_else(|| Ok(self.choose(&files, name)), Err)
+    }
+
+    /// Admits a download. Its URL names no device, so the holder of a device token is looked up.
+    pub(crate) fn admit(&self, rules: Rules<'_>, product: &str, token: &DeviceToken) -> Result<(), Unproven> {
+        let verdict = rules.admit_request(product, None, token);
+        if verdict != Err(Unproven::Missing) || token.secret().is_empty() {
+            return verdict;
+        }
+        let holders = self.token_holders.get_or_init(|| {
+            let records = rules.catalog.devices().values().map(|stored| &stored.body);
+            records
+                .filter_map(|record| Some(((record.product.to_string(), record.token_sha256.clone()?), record.key.clone())))
+                .collect()
+        });
+        let holder = holders.get(&(product.to_owned(), secret_hash(token.secret().as_bytes()).to_string()));
+        rules.admit_request(product, holder.map(DeviceKey::as_str), token)
+    }
+
+    fn choose(&self, files: &[HostedFile], name: Option<&str>) -> Option<HostedFile> {
         let named = files.iter().rev().filter(|file| name.is_none_or(|name| file.artifact().file_name() == name));
         let block_map = |file: &HostedFile| self.block_maps.get(&(file.bundle.body.product.clone(), name?.to_owned())).cloned();
         let own = named.min_by_key(|file| file.is_held).cloned();

@@ -6,6 +6,7 @@
 pub mod admission;
 pub mod body;
 pub mod device_state;
+mod enrol;
 pub mod gateway;
 pub mod limits;
 pub mod metrics;
@@ -14,6 +15,7 @@ pub mod routes;
 pub mod serve;
 pub mod source;
 pub mod status;
+mod verified;
 
 mod check_batch;
 mod check_counters;

@@ -16,6 +16,8 @@ pub(crate) type HttpResult = Result<Response<Body>, Refusal>;
 pub(crate) enum Refusal {
     #[error("{}{rule}", .field.as_ref().map(|field| format!("{field}: ")).unwrap_or_default())]
     InvalidRequest { field: Option<String>, rule: String },
+    #[error("{0}")]
+    Unauthenticated(String),
     #[error("no product has this id")]
     UnknownProduct,
     #[error("{}", .why.as_ref().map_or("this node has no snapshot to decide on yet".to_owned(), |why| format!("this node is not ready: {why}")))]
@@ -47,6 +49,7 @@ impl Refusal {
     fn mapping(&self) -> (&'static str, u16, Code, &'static str) {
         match self {
             Self::InvalidRequest { .. } => ("INVALID_REQUEST", 400, Code::InvalidArgument, "invalid request"),
+            Self::Unauthenticated(_) => ("UNAUTHENTICATED", 401, Code::Unauthenticated, "unauthenticated"),
             Self::UnknownProduct => ("UNKNOWN_PRODUCT", 404, Code::NotFound, "unknown product"),
             Self::NotReady { .. } => ("NOT_READY", 503, Code::Unavailable, "not ready"),
             Self::BodyTooLarge { .. } => ("BODY_TOO_LARGE", 413, Code::ResourceExhausted, "body too large"),
@@ -97,6 +100,7 @@ impl Refusal {
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
         match self {
+            Self::Unauthenticated(_) => drop(headers.insert(http::header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"))),
             Self::MethodNotAllowed { allow } => drop(headers.insert(ALLOW, HeaderValue::from_static(allow))),
             Self::UnsupportedEncoding { .. } => drop(headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("gzip"))),
             _ => {} // No further headers.
@@ -108,6 +112,12 @@ impl Refusal {
     pub(crate) fn to_grpc(&self) -> tonic::Status {
         let (code, _, status, _) = self.mapping();
         tonic::Status::new(status, format!("{code}: {self}"))
+    }
+}
+
+impl From<tidegate_signing::Unproven> for Refusal {
+    fn from(cause: tidegate_signing::Unproven) -> Self {
+        Self::Unauthenticated(cause.to_string())
     }
 }
 

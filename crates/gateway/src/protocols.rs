@@ -25,7 +25,7 @@ use crate::routes::require_method;
 use crate::snapshot_view::SnapshotView;
 
 pub use self::omaha::{CupKeys, UNNAMED_RELEASE};
-pub(crate) use self::relay::OLD_EDGE;
+pub(crate) use self::relay::{OLD_EDGE, to_http};
 pub(crate) use self::sparkle::AppcastCache;
 
 /// A request in one of the protocols.
@@ -90,7 +90,9 @@ impl ProtocolHandler<'_> {
         work: impl Fn(&SnapshotView<'_>) -> T + Send + Sync,
     ) -> Result<T, Refusal> {
         let (guard, started) = self.checks.pin_snapshot().await?;
-        Ok(work(&SnapshotView::new(self.checks, guard, http.origin(self), started)))
+        let view = SnapshotView::new(self.checks, guard, http.origin(self), started);
+        let result = work(&view);
+        Ok(view.admission().map(|()| result)?)
     }
 
     /// The error response.

@@ -14,6 +14,8 @@ pub(crate) enum Target {
     CheckBatch,
     Events,
     Download,
+    Enrol,
+    Metadata,
     Page(Page),
     Protocol(Route),
 }
@@ -32,6 +34,7 @@ pub(crate) enum Page {
 
 /// The hot path, which the gateway matches before it searches the table.
 pub(crate) const CHECK: Endpoint = Endpoint::new("GET, HEAD, POST", "/v1/check");
+pub(crate) const ENROL: Endpoint = Endpoint::new("POST", "/v1/enrol/{product}");
 
 const NATIVE: &[(Endpoint, Target)] = &[
     (CHECK, Target::Check),
@@ -40,6 +43,8 @@ const NATIVE: &[(Endpoint, Target)] = &[
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}"), Target::Download),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/pieces"), Target::Download),
     (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/{name}"), Target::Download),
+    (ENROL, Target::Enrol),
+    (Endpoint::new("GET", "/v1/tuf/{product}/{file}"), Target::Metadata),
     (ddi::ZEPHYR_DOWNLOAD, Target::Download),
     (Endpoint::new("GET, HEAD", "/livez"), Target::Page(Page::Live)),
     (Endpoint::new("GET, HEAD", "/readyz"), Target::Page(Page::Ready)),
@@ -66,4 +71,11 @@ pub(crate) fn require_method(endpoint: Option<&Endpoint>, method: &Method) -> Re
         Some(endpoint) if !endpoint.allows(method.as_str()) => Err(Refusal::MethodNotAllowed { allow: endpoint.allow }),
         _ => Ok(()),
     }
+}
+
+/// The product of a request that an edge relays; `None` for reboot locks, which belong to the cluster.
+#[must_use]
+pub fn relayed_product(target: &str) -> Option<String> {
+    let path = target.split('?').next()?;
+    ENROL.strip(path).map(str::to_owned).or_else(|| Some(ddi::address(path)?.product.to_string()))
 }

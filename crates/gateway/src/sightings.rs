@@ -12,11 +12,11 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Request, Snapshot};
-use tidegate_model::{Catalog, Span, Timestamp};
+use tidegate_model::{Catalog, Span, Timestamp, TrustTable};
 use tidegate_proto::edge::v1::Sighting;
 use tokio::time::MissedTickBehavior;
 
-use crate::admission::{DeviceToken, Discard, Sender, admit};
+use crate::admission::{DeviceToken, Discard, Rules, Sender, admit};
 use crate::limits::{
     SIGHTING_CONFIRMATIONS, SIGHTING_INDEX_TICKS, SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH,
     SIGHTINGS_FLUSH_ATTEMPTS, SIGHTINGS_FLUSH_RETRY_DELAY, SIGHTINGS_FLUSH_TIMEOUT, SIGHTINGS_INTERVAL, UNDATED_SIGHTING_AGE_MAX,
@@ -114,12 +114,14 @@ impl Sightings {
                 (Priority::Low, confirmations.saturating_sub(1))
             }
         };
-        let (priority, confirmations) = match admit(catalog, request.product, device, Sender::Device(token)) {
-            Ok(()) => (priority, confirmations),
+        // Without guards: the node that records the sighting verifies its credential, off the path of the check.
+        let rules = Rules { catalog, trust: &TrustTable::new(), now: at };
+        let (priority, confirmations) = match admit(rules, request.product, device, Sender::Device(token)) {
+            Ok(_) => (priority, confirmations),
             // It takes no slot, so its first check after a registration is recorded.
             Err(Discard::UnknownDevice) => return self.count_dropped(DropReason::UnknownDevice, 1),
             // A node decides and counts these. They are repeated soon, because an operator may admit the device.
-            Err(Discard::Unauthenticated | Discard::Decommissioned) => (Priority::Low, 1),
+            Err(Discard::Unauthenticated(_) | Discard::Decommissioned) => (Priority::Low, 1),
         };
         match (self.queue.has_room(priority), priority) {
             (true, _) => {

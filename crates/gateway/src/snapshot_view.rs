@@ -1,10 +1,13 @@
 //! One snapshot as a protocol adapter sees it: the catalog for lookups, and decisions from `tidegate-check`.
 
+use std::cell::Cell;
+
 use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls};
 use tidegate_eligibility::{Stamp, platform_of};
 use tidegate_model::{Artifact, Catalog, Cohort, Timestamp};
 use tidegate_platform::BootTime;
 
+use crate::admission::{Rules, Unproven};
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::request_origin::RequestOrigin;
@@ -18,15 +21,32 @@ pub(crate) struct SnapshotView<'a> {
     origin: RequestOrigin<'a>,
     now: Timestamp,
     started: BootTime,
+    /// `Ok` once any product has admitted the request.
+    admission: Cell<Option<Result<(), Unproven>>>,
 }
 
 impl<'a> SnapshotView<'a> {
     pub(crate) fn new(checks: &'a CheckService, guard: PinnedSnapshot<'a>, origin: RequestOrigin<'a>, started: BootTime) -> Self {
-        Self { checks, guard, origin, now: checks.source().decision_now(), started }
+        Self { checks, guard, origin, now: checks.source().decision_now(), started, admission: Cell::new(None) }
     }
 
     pub(crate) fn catalog(&self) -> &Catalog {
         self.guard.snapshot().catalog()
+    }
+
+    pub(crate) fn rules(&self) -> Rules<'_> {
+        Rules::of(&*self.guard, self.now)
+    }
+
+    /// Fails if every product that the request asked about has refused it. The response must then be dropped.
+    pub(crate) fn admission(&self) -> Result<(), Unproven> {
+        self.admission.get().unwrap_or(Ok(()))
+    }
+
+    fn admits(&self, product: &str, device: Option<&str>) -> bool {
+        let verdict = self.rules().admit_request(product, device, &self.origin.device_token());
+        self.admission.update(|earlier| Some(earlier.unwrap_or(verdict).or(verdict)));
+        verdict.is_ok()
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
@@ -61,6 +81,9 @@ impl<'a> SnapshotView<'a> {
     pub(crate) fn decide(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
         let request = BorrowedRequest::from(request);
         let verdict = tidegate_check::decide_query(&*self.guard, &request.as_request(), query, self.now);
+        if !self.admits(request.as_request().product, request.as_request().device) {
+            return Verdict { offer: None, reason: Reason::UnknownDevice, ..verdict };
+        }
         Verdict { offer: verdict.offer.map(|offer| offer.with_base_url(|| self.origin.base_url())), ..verdict }
     }
 
@@ -74,6 +97,7 @@ impl<'a> SnapshotView<'a> {
 
     /// Decides what a cohort offers to a reader that identifies no device.
     pub(crate) fn feed<'v>(&'v self, cohort: &'v Cohort) -> Feed<'v> {
+        self.admits(cohort.product.as_str(), None);
         Feed::decide(&*self.guard, cohort, self.now)
     }
 }

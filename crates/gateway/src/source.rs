@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tidegate_check::SnapshotGuard;
 use tidegate_eligibility::Request;
-use tidegate_model::{Catalog, Invalid, Outcomes, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, Invalid, Outcomes, PublicKey, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportResponse};
 
@@ -110,6 +110,11 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// Opens a hosted file; `None` if it does not exist. The caller has checked that it may be downloaded.
     fn payload(&self, _sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
         Box::pin(std::future::ready(Ok(None)))
+    }
+
+    /// Signs with a node's key that is one of `keys`. Edges cannot.
+    fn sign(&self, _keys: Vec<PublicKey>, _message: String) -> BoxFuture<'_, Option<(PublicKey, bytes::Bytes)>> {
+        Box::pin(std::future::ready(None))
     }
 
     /// The node name in responses.

@@ -296,8 +296,8 @@ async fn the_examples_succeed_with_the_documented_responses() {
         }
         let response = send_example(&gateway, &document, path, &method, None).await;
         assert_listed(&document, path, &method, &response);
-        // The test catalog has no hosted file and no consent hold.
-        let is_absent = path.contains("/payloads/") || path.contains("confirmationBase/{action}");
+        // The test catalog has no hosted file, consent hold, enrolment token or TUF repository.
+        let is_absent = ["/payloads/", "confirmationBase/{action}", "/enrol/", "/tuf/"].iter().any(|part| path.contains(part));
         assert_eq!(response.status.as_u16() >= 400, is_absent, "{method} {path}: {response:?}");
     }
 }

@@ -13,6 +13,21 @@ pub struct Guard {
 }
 
 impl Guard {
+    /// Reads the list `allow` of a configuration file.
+    ///
+    /// # Errors
+    /// An entry is neither an address nor a network.
+    pub fn parse(allow: &[String]) -> Result<Self, String> {
+        let network = |text: &String| {
+            let address = || text.parse::<IpAddr>().ok().map(IpNet::from);
+            text.parse()
+                .ok()
+                .or_else(address)
+                .ok_or_else(|| format!("allow: {text:?} must be an address or a network such as 10.1.0.0/16"))
+        };
+        Ok(Self { allowed: allow.iter().map(network).collect::<Result<_, _>>()? })
+    }
+
     pub(crate) fn check(&self, address: IpAddr, is_https: bool) -> io::Result<()> {
         if self.allowed.iter().any(|network| network.contains(&address.to_canonical())) || is_https && is_public(address) {
             return Ok(());

@@ -5,18 +5,18 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus};
+use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, TrustChange};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
-use crate::commands;
 use crate::edit::Edit;
 use crate::limits;
 use crate::outcome::Outcome;
-use crate::rejection::{Cause, Rejection};
+use crate::rejection::{Cause, Code, Rejection};
 use crate::replaced::Replaced;
 use crate::requests::RequestRecord;
 use crate::settings::{CONTROLLER, is_for_the_controller, role_needed};
 use crate::state::State;
+use crate::{commands, readiness, review, scope};
 
 /// The result of applying one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub struct Applied {
 }
 
 /// Applies the entry at `index`. Deterministic, and never panics. A rejection changes only log time, the request table and the
-/// audit head.
+/// audit head; REVIEW_REQUIRED also stores a proposal.
 pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     state.applied_index = index;
     state.log_time = state.log_time.max(entry.proposed_at);
@@ -46,7 +46,7 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
         Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
         Ok(Admitted::Replay(result)) => (result, Changes::default(), true),
         Ok(Admitted::New) => {
-            let (result, changes) = match execute(state, index, entry) {
+            let (result, changes) = match execute_guarded(state, index, entry) {
                 Ok((outcome, changes)) => (Ok(outcome), changes),
                 Err(cause) => (Err(refusal(state, cause)), Changes::default()),
             };
@@ -111,6 +111,9 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
         let (changed, admitted) = (token.auth_epoch, entry.auth_epoch);
         return Err(Cause::CredentialsChanged { principal: principal.clone(), changed, admitted });
     }
+    if let Some(at) = state.trust.terms.get(principal).and_then(|terms| terms.expired_at(state.log_time)) {
+        return Err(Cause::Trust(Code::Forbidden, format!("token {principal} expired at {at}")));
+    }
     match state.requests.get(principal, &entry.request_id) {
         Some(record) if record.digest == digest => Ok(Admitted::Replay(record.result.clone())),
         Some(_) => Err(Cause::RequestIdReused { principal: principal.clone(), request_id: entry.request_id.clone() }),
@@ -122,11 +125,46 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
 /// Changes, and the previous state of each object.
 pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
-/// Executes the command atomically.
+/// Executes the command if it stays within the caller's scope and needs no review.
+fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
+    let Entry { principal, command, .. } = entry;
+    let (edit, result) = attempt(state, index, entry);
+    if let Some(terms) = state.trust.terms.get(principal) {
+        scope::check(&edit, command, (principal, terms), result.as_ref().err())?;
+    }
+    result?;
+    if principal.as_str() != CONTROLLER && review::needs_review(state, &edit, command) {
+        return Err(review::propose(state, &edit, entry));
+    }
+    Ok(commit(state, edit))
+}
+
+/// Executes the command regardless of its caller.
 pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
-    let config_version = state.genesis.version_base.saturating_add(index);
-    let mut edit = Edit::new(state, config_version, entry);
-    commands::execute(&mut edit, &entry.command)?;
+    let (edit, result) = attempt(state, index, entry);
+    result.map(|()| commit(state, edit))
+}
+
+/// Applies an entry as if it had been approved. Use it only on a copy of the state.
+///
+/// # Errors
+/// The command is not legal.
+pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<CatalogChange>), Box<Rejection>> {
+    state.log_time = state.log_time.max(entry.proposed_at);
+    let (outcome, (changes, _)) =
+        execute(state, state.applied_index + 1, entry).map_err(|cause| cause.into_rejection(|_| None))?;
+    Ok((outcome, changes))
+}
+
+fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result<(), Cause>) {
+    let mut edit = Edit::new(state, state.genesis.version_base.saturating_add(index), entry);
+    let result = commands::execute(&mut edit, &entry.command).and_then(|()| readiness::check_new_uses(&edit));
+    (edit, result)
+}
+
+fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
+    review::lapse_with_objects(&mut edit);
+    let config_version = edit.config_version;
     let done = edit.finish();
     let replaced = done.changes.iter().map(|change| Replaced::by(&state.catalog, change)).collect();
     if !done.changes.is_empty() {
@@ -140,9 +178,10 @@ pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(O
     state.settings = done.settings;
     state.fleet_limits = done.fleet_limits;
     state.tokens = done.tokens;
+    state.trust = done.trust;
     state.auth_epoch = done.auth_epoch;
     let outcome = Outcome { config_version: state.config_version, objects: done.objects, warnings: done.warnings };
-    Ok((outcome, (done.changes, replaced)))
+    (outcome, (done.changes, replaced))
 }
 
 fn write_audit(
@@ -155,6 +194,12 @@ fn write_audit(
 ) -> AuditRecord {
     let objects: Vec<_> = changes.iter().map(CatalogChange::reference).collect();
     let Description { action, reason } = Description::of(entry, objects.iter().zip(replaced), state.settings.cluster_version);
+    let reason = match entry.command.as_trust() {
+        Some(TrustChange::Approve(id) | TrustChange::Reject(id)) if result.is_ok() => {
+            state.trust.proposals.get(id).map(|proposal| format!("{} proposed: {}", proposal.proposer, proposal.action))
+        }
+        _ => reason,
+    };
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index: state.applied_index,

@@ -69,10 +69,23 @@ impl AuditHead {
     }
 }
 
+/// `COUNT:HASH`.
+impl std::fmt::Display for AuditHead {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}:{}", self.count, self.head)
+    }
+}
+
 impl AuditRecord {
     /// The head of the chain with this record on top of `previous`.
     #[must_use]
     pub fn chain(&self, previous: Digest) -> Digest {
+        self.chain_with(previous, self.objects.iter().map(ToString::to_string))
+    }
+
+    /// Likewise with its objects as text, as in an export.
+    #[must_use]
+    pub fn chain_with(&self, previous: Digest, objects: impl Iterator<Item = String>) -> Digest {
         let mut out = previous.0.to_vec();
         let mut text = |text: &str| {
             out.extend((text.len() as u64).to_be_bytes());
@@ -87,7 +100,7 @@ impl AuditRecord {
             AuditResult::Done(config_version) => config_version.to_string(),
             AuditResult::Refused(code) => code.clone(),
         });
-        self.objects.iter().for_each(|object| text(&object.to_string()));
+        objects.for_each(|object| text(&object));
         out.extend(self.number.to_be_bytes());
         out.extend(self.index.to_be_bytes());
         out.extend(self.at.as_millis().to_be_bytes());

@@ -18,6 +18,7 @@ use crate::outcome::{Effect, ObjectOutcome, Warning, WarningCode};
 use crate::settings::{Settings, Token};
 use crate::stages;
 use crate::state::State;
+use crate::trust::Trust;
 
 /// The uncommitted changes of a command.
 pub(crate) struct Edit {
@@ -42,6 +43,7 @@ pub(crate) struct Edit {
     pub(crate) settings: Settings,
     pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) tokens: OrdMap<Principal, Token>,
+    pub(crate) trust: Arc<Trust>,
     pub(crate) auth_epoch: u64,
 }
 
@@ -59,6 +61,7 @@ pub(crate) struct Done {
     pub(crate) settings: Settings,
     pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) tokens: OrdMap<Principal, Token>,
+    pub(crate) trust: Arc<Trust>,
     pub(crate) auth_epoch: u64,
 }
 
@@ -88,7 +91,43 @@ impl Edit {
             settings: state.settings,
             fleet_limits: state.fleet_limits.clone(),
             tokens: state.tokens.clone(),
+            trust: Arc::clone(&state.trust),
             auth_epoch: state.auth_epoch,
+        }
+    }
+
+    pub(crate) fn trust_mut(&mut self) -> &mut Trust {
+        Arc::make_mut(&mut self.trust)
+    }
+
+    /// The catalog before the command.
+    pub(crate) fn before(&self) -> &Catalog {
+        &self.before
+    }
+
+    /// The objects that the command has named or written.
+    pub(crate) fn touched(&self) -> impl Iterator<Item = &ObjectRef> {
+        self.named.iter().chain(self.slots.keys().filter(|name| !self.is_named.contains(name)))
+    }
+
+    /// The objects that it has changed, each before and after.
+    pub(crate) fn changed(&self) -> impl Iterator<Item = (&ObjectRef, Option<&Object>, Option<&Object>)> {
+        self.slots.iter().map(|(name, slot)| (name, slot.before.as_ref(), slot.after.as_ref())).filter(|slot| match slot {
+            (_, Some(before), Some(after)) => !before.has_body_of(after),
+            (_, before, after) => before.or(*after).is_some(),
+        })
+    }
+
+    /// The product of an object before the command and now, where it exists. `None` stands for the cluster.
+    pub(crate) fn products_of(&self, name: &ObjectRef) -> impl Iterator<Item = Option<ProductId>> + use<> {
+        let before = self.before.get(name).map(|object| self.before.product_of(&object));
+        before.into_iter().chain(self.get(name).map(|object| self.product_of(&object)))
+    }
+
+    fn product_of(&self, object: &Object) -> Option<ProductId> {
+        match object.owner()? {
+            ObjectRef::Product(id) => Some(id),
+            owner => self.product_of(&self.get(&owner)?),
         }
     }
 
@@ -261,6 +300,7 @@ impl Edit {
             settings: self.settings,
             fleet_limits: self.fleet_limits,
             tokens: self.tokens,
+            trust: self.trust,
             auth_epoch: self.auth_epoch,
         }
     }

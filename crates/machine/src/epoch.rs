@@ -3,6 +3,8 @@
 //! No follower may see one config version with two contents. So the version base jumps by [`VERSION_LEAP`] per epoch, more than
 //! the old cluster can have used since the backup, and the change table is cleared.
 
+use std::sync::Arc;
+
 use thiserror::Error;
 use tidegate_model::{CatalogChange, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp};
 
@@ -12,6 +14,7 @@ use crate::changes::ChangeTable;
 use crate::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
 use crate::outcome::Outcome;
 use crate::precautions::Precautions;
+use crate::settings::TRUST;
 use crate::state::State;
 
 /// The source of a new epoch's state.
@@ -94,6 +97,8 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
     next.applied_index = index;
     next.config_version = config_version;
     next.log_time = state.log_time.max(new.as_of.min(new.at));
+    // They may have been rejected since.
+    Arc::make_mut(&mut next.trust).proposals.clear();
     let (changes, replaced) = take_precautions(&mut next, new.precautions.commands(state, new.epoch), new)?;
     next.log_time = state.log_time.max(new.at);
     next.changes = ChangeTable::starting_at(config_version);
@@ -105,8 +110,9 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
     let frozen = new.precautions.freeze.then(|| "froze all products".to_owned());
     let created = new.precautions.admin_token.iter().map(|(name, _)| format!("created token {name}"));
     let revoked = new.precautions.revoked_tokens.iter().map(|name| format!("revoked token {name}"));
+    let head = (state.settings.cluster_version >= TRUST).then(|| format!("continues audit head {}", state.audit));
     let reasons: Vec<String> =
-        std::iter::once(new.reason.clone()).chain(paused).chain(frozen).chain(created).chain(revoked).collect();
+        std::iter::once(new.reason.clone()).chain(paused).chain(frozen).chain(created).chain(revoked).chain(head).collect();
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index,

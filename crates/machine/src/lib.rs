@@ -25,15 +25,18 @@ mod readiness;
 pub mod rejection;
 mod replaced;
 pub mod requests;
+mod review;
 mod roster;
+mod scope;
 #[cfg(test)]
 mod scripts;
 pub mod settings;
 pub mod stages;
 mod state;
 pub mod state_parts;
+mod trust;
 
-pub use apply::{Applied, apply, record_operation, skip};
+pub use apply::{Applied, apply, preview, record_operation, skip};
 pub use audit::{AuditHead, AuditRecord, AuditResult};
 pub use changes::{ChangeTable, Compacted};
 pub use epoch::{EpochError, NewEpoch, Origin, begin_epoch};
@@ -47,3 +50,4 @@ pub use settings::{Settings, Token, role_needed};
 pub use stages::{SubStatus, sub_status};
 pub use state::{Genesis, State};
 pub use state_parts::{InvalidState, StateParts};
+pub use trust::Trust;

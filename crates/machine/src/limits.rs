@@ -49,3 +49,30 @@ pub const AUDIT_RECORDS_MAX: u64 = 100_000_000;
 pub const AUDIT_NAMES_MAX: usize = 8;
 /// Most characters of free text in an audit record; the rest is cut off.
 pub const AUDIT_REASON_CHARS_MAX: usize = 256;
+
+/// Login rules, and the issuers or enrolment tokens of a product.
+pub const TRUST_ENTRIES_MAX: usize = 256;
+/// Products with guards.
+pub const GUARDED_PRODUCTS_MAX: usize = 10_000;
+/// Revoked devices, batches and issuers of a product together.
+pub const REVOCATIONS_MAX: usize = 10_000;
+/// Roots of a TUF repository.
+pub const ROOTS_MAX: usize = 100;
+/// Tokens from logins. It leaves room for other tokens.
+pub const LOGIN_TOKENS_MAX: usize = TOKENS_MAX / 2;
+/// Those of one owner. Beyond it, a login revokes the one that expires first.
+pub const LOGIN_TOKENS_PER_OWNER_MAX: usize = 500;
+/// Used JWTs that have not expired.
+pub const USED_JWTS_MAX: usize = 100_000;
+/// How long an expired token is kept, so that its holder learns why it is refused.
+pub const EXPIRED_TOKEN_AGE: Span = Span::from_days(30);
+/// Likewise for a token from a login.
+pub const EXPIRED_LOGIN_AGE: Span = Span::from_secs(3_600);
+/// How long a proposal stays open.
+pub const PROPOSAL_LIFETIME: Span = Span::from_days(1);
+/// How long an approved operation can be retried after its first attempt.
+pub const PERMIT_RETRY_TIME: Span = Span::from_secs(600);
+/// Open proposals of one owner.
+pub const PROPOSALS_PER_OWNER_MAX: usize = 64;
+/// Stored proposals. The oldest closed one makes room.
+pub const PROPOSALS_MAX: usize = 512;

@@ -4,8 +4,8 @@
 //! cluster, by which time devices are being answered; precautions close that gap. They are ordinary commands.
 
 use tidegate_model::{
-    Command, Digest, Document, HoldId, HoldKind, HoldScope, HoldSpec, Principal, ProductId, Role, RolloutState, Spec, Timestamp,
-    TokenChange, Transition, Verb,
+    Command, Digest, Document, HoldId, HoldKind, HoldScope, HoldSpec, Owner, Principal, ProductId, Role, RolloutState, Spec,
+    Timestamp, TokenChange, TokenGrant, TokenTerms, Transition, TrustChange, Verb,
 };
 
 use crate::state::State;
@@ -42,6 +42,11 @@ impl Precautions {
         let granted = self.admin_token.iter().map(|(name, hash)| (name, Some((*hash, Role::Admin))));
         let changes = granted.chain(self.revoked_tokens.iter().map(|name| (name, None)));
         commands.extend(changes.map(|(name, grant)| Command::Token(TokenChange { name: name.clone(), grant })));
+        // Under review, a lost admin can only be replaced by a person.
+        commands.extend(self.admin_token.iter().filter(|_| state.trust().reviews(None)).map(|(name, _)| {
+            let terms = TokenTerms { owner: Some(Owner { name: name.to_string(), is_person: true }), ..TokenTerms::default() };
+            TrustChange::Token(TokenGrant { name: name.clone(), hash: None, role: Role::Admin, terms }).into()
+        }));
         commands
     }
 }

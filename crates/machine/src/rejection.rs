@@ -19,7 +19,7 @@ pub struct Rejection {
     pub code: Code,
     /// The object that the refusal is about, if it is about one.
     pub subject: Option<ObjectRef>,
-    /// The subject's revision, if it exists.
+    /// The subject's revision, if it exists. With REVIEW_REQUIRED, the id of the proposal.
     pub current_version: Option<u64>,
     /// Broken rules, one per field; at most [`crate::limits::FIELD_ERRORS_MAX`].
     pub fields: Vec<FieldError>,
@@ -95,6 +95,8 @@ named_enum! {
         IdenticalLatest = "IDENTICAL_LATEST",
         /// The version is used in the other cohort.
         VersionUsed = "VERSION_USED",
+        /// The command was stored as a proposal, which a second person must approve.
+        ReviewRequired = "REVIEW_REQUIRED",
     }
 }
 
@@ -133,6 +135,10 @@ pub(crate) enum Cause {
     IllegalStep { release: ReleaseId, step: &'static str, why: Cow<'static, str> },
     #[error("{object}: {rule}")]
     Guard { code: Code, object: ObjectRef, rule: String },
+    #[error("{message}")]
+    AwaitsReview { id: u64, message: String },
+    #[error("{1}")]
+    Trust(Code, String),
     #[error("{object} is referenced by {user}")]
     InUse { object: ObjectRef, user: String },
     #[error("product {product} has {count} devices")]
@@ -151,18 +157,21 @@ impl Cause {
             Self::Invalid(_) => Code::InvalidObject,
             Self::Immutable { .. } => Code::Immutable,
             Self::IllegalTransition { .. } | Self::IllegalNow { .. } | Self::IllegalStep { .. } => Code::IllegalTransition,
-            Self::Guard { code, .. } => *code,
+            Self::Guard { code, .. } | Self::Trust(code, _) => *code,
             Self::InUse { .. } | Self::HasDevices { .. } => Code::InUse,
+            Self::AwaitsReview { .. } => Code::ReviewRequired,
         }
     }
 
-    fn subject(&self) -> Option<ObjectRef> {
+    pub(crate) fn subject(&self) -> Option<ObjectRef> {
         match self {
             Self::Forbidden { .. }
             | Self::CredentialsChanged { .. }
             | Self::ControllerOnly { .. }
             | Self::RequestIdReused { .. }
             | Self::RequestTableFull { .. }
+            | Self::Trust(..)
+            | Self::AwaitsReview { .. }
             | Self::SettingsConflict { .. } => None,
             Self::Invalid(fields) => fields.first().and_then(|field| field.object.clone()),
             Self::NotFound { object }
@@ -181,8 +190,11 @@ impl Cause {
     /// `version_of` looks up the subject's revision before the command.
     pub(crate) fn into_rejection(self, version_of: impl FnOnce(&ObjectRef) -> Option<u64>) -> Rejection {
         let (code, subject, sentence) = (self.code(), self.subject(), self.to_string());
-        let current_version =
-            if let Self::SettingsConflict { current, .. } = self { Some(current) } else { subject.as_ref().and_then(version_of) };
+        let current_version = if let Self::SettingsConflict { current, .. } | Self::AwaitsReview { id: current, .. } = self {
+            Some(current)
+        } else {
+            subject.as_ref().and_then(version_of)
+        };
         let mut fields = if let Self::Invalid(fields) = self { fields } else { Vec::new() };
         fields.truncate(crate::limits::FIELD_ERRORS_MAX);
         Rejection { code, subject, current_version, fields, message: sentence }

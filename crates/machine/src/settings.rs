@@ -1,9 +1,9 @@
 //! Cluster-wide settings, API tokens and authorization.
 
-use tidegate_model::{Command, Digest, Principal, Role};
+use tidegate_model::{Command, Digest, Principal, ProductChange, Role, TrustChange};
 
 /// Newest cluster version that this build knows.
-pub const CLUSTER_VERSION_MAX: u32 = 6;
+pub const CLUSTER_VERSION_MAX: u32 = 7;
 /// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which versions in manifests are normalized.
@@ -30,6 +30,8 @@ pub const FLEET_LIMITS: u32 = 6;
 pub const CASCADE_DELETE: u32 = 6;
 /// The cluster version from which devices can be added to the device list of the current stage.
 pub const GROWING_DEVICE_LISTS: u32 = 6;
+/// The cluster version from which tokens have terms, and products have review, device identity and signed bundles.
+pub const TRUST: u32 = 7;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,8 +81,9 @@ pub(crate) fn is_reserved(name: &Principal) -> bool {
 pub(crate) fn is_for_the_controller(command: &Command) -> bool {
     match command {
         Command::ControllerStep(_) => true,
+        Command::Settings(_) => matches!(command.as_trust(), Some(TrustChange::Login(_))),
         Command::Batch(commands) => commands.iter().any(|command| matches!(command, Command::ControllerStep(_))),
-        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) => false,
+        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Token(_) => false,
     }
 }
 
@@ -89,11 +92,42 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
 pub fn role_needed(command: &Command) -> Role {
     match command {
         Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) => Role::Operate,
-        Command::Settings(_) | Command::Token(_) => Role::Admin,
+        Command::Settings(_) | Command::Token(_) => command.as_trust().map_or(Role::Admin, role_for_trust),
         Command::Batch(commands) => {
             // Nested batches are rejected later, so their content is ignored.
             let parts = commands.iter().filter(|command| !matches!(command, Command::Batch(_)));
             parts.map(role_needed).max().unwrap_or(Role::Operate)
         }
+    }
+}
+
+fn role_for_trust(change: &TrustChange) -> Role {
+    match change {
+        TrustChange::Logout => Role::Read,
+        // A proposal may need more.
+        TrustChange::Login(_) | TrustChange::Approve(_) | TrustChange::Reject(_) => Role::Operate,
+        TrustChange::Token(_) | TrustChange::PutRule(_) | TrustChange::DeleteRule(_) | TrustChange::RequireEdgeRole(_) => {
+            Role::Admin
+        }
+        TrustChange::Permit(permit) => permit.role.max(Role::Operate),
+        TrustChange::Product { change, .. } if is_routine(change) => Role::Operate,
+        TrustChange::Product { .. } => Role::Admin,
+    }
+}
+
+/// Whether a change only revokes, or is vouched for by the repository's keys. One operator may make it.
+pub(crate) fn is_routine(change: &ProductChange) -> bool {
+    match change {
+        ProductChange::RevokeIssuer(_)
+        | ProductChange::RevokeBatch(_)
+        | ProductChange::RevokeDevices(_)
+        | ProductChange::CloseEnrolment(_) => true,
+        ProductChange::Metadata(update) => update.expected_version > 0,
+        ProductChange::Review(_)
+        | ProductChange::Identity(_)
+        | ProductChange::AddIssuer(_)
+        | ProductChange::OpenEnrolment { .. }
+        | ProductChange::StopSigning
+        | ProductChange::ReinstateDevices(_) => false,
     }
 }

@@ -1,5 +1,7 @@
 //! The replicated state.
 
+use std::sync::Arc;
+
 use imbl::OrdMap;
 use tidegate_model::{Catalog, Command, Digest, FleetLimits, Principal, ProductId, Role, SettingsChange, Timestamp};
 
@@ -9,6 +11,7 @@ use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::requests::RequestTable;
 use crate::settings::{CONTROLLER, Settings, Token};
+use crate::trust::Trust;
 
 /// The fixed parameters of a cluster's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +37,7 @@ pub struct State {
     pub(crate) fleet_limits: FleetLimitTable,
     pub(crate) auth_epoch: u64,
     pub(crate) tokens: OrdMap<Principal, Token>,
+    pub(crate) trust: Arc<Trust>,
     pub(crate) requests: RequestTable,
     pub(crate) changes: ChangeTable,
     pub(crate) audit: AuditHead,
@@ -54,6 +58,7 @@ impl State {
             fleet_limits: FleetLimitTable::default(),
             auth_epoch: 0,
             tokens: OrdMap::new(),
+            trust: Arc::default(),
             requests: RequestTable::default(),
             changes: ChangeTable::starting_at(genesis.version_base),
             audit: AuditHead::empty(),
@@ -129,6 +134,12 @@ impl State {
         &self.tokens
     }
 
+    /// Token terms, login rules, product guards and proposals. Changing them does not change the config version.
+    #[must_use]
+    pub fn trust(&self) -> &Trust {
+        &self.trust
+    }
+
     /// Incremented by each token change. Each entry carries the value at which its caller was authenticated.
     #[must_use]
     pub fn auth_epoch(&self) -> u64 {
@@ -164,6 +175,7 @@ impl State {
             index: self.index.clone(),
             fleet_limits: self.fleet_limits.clone(),
             tokens: self.tokens.clone(),
+            trust: Arc::clone(&self.trust),
             requests: self.requests.counted(),
             changes: self.changes.clone(),
             ..*self

@@ -13,6 +13,7 @@ use crate::index::{Index, cohort_of};
 use crate::requests::{RequestEntry, RequestTable};
 use crate::settings::{Settings, Token};
 use crate::state::{Genesis, State};
+use crate::trust::Trust;
 
 /// The contents of a snapshot. They are shared with the state, at the cost of one pointer per stored response.
 #[derive(Clone, Debug)]
@@ -33,6 +34,8 @@ pub struct StateParts {
     pub auth_epoch: u64,
     /// API tokens.
     pub tokens: OrdMap<Principal, Token>,
+    /// Token terms, login rules, product guards and proposals.
+    pub trust: Trust,
     /// Audit count and chain head.
     pub audit: AuditHead,
     /// All objects. To make one, put the objects in the order in which [`Catalog::objects`] gives them.
@@ -131,6 +134,7 @@ impl State {
             fleet_limits: self.fleet_limits.clone(),
             auth_epoch: self.auth_epoch,
             tokens: self.tokens.clone(),
+            trust: Trust::clone(&self.trust),
             audit: self.audit,
             catalog: self.catalog.clone(),
             requests: self.requests.iter().cloned().collect(),
@@ -171,6 +175,10 @@ impl State {
             settings: parts.settings,
             fleet_limits: parts.fleet_limits,
             auth_epoch,
+            trust: Arc::new(Trust {
+                token_names: parts.tokens.iter().map(|(name, token)| (token.hash, name.clone())).collect(),
+                ..parts.trust
+            }),
             tokens: parts.tokens,
             audit: parts.audit,
         })

@@ -98,6 +98,17 @@ macro_rules! catalog {
                 }
             }
 
+            /// The objects of some products, and the cluster-wide ones. It takes linear time, but hashes nothing.
+            #[must_use]
+            pub fn restricted(&self, keeps: impl Fn(&ProductId) -> bool) -> Self {
+                let trees = self.trees.iter().filter(|(product, _)| product.as_ref().is_none_or(&keeps));
+                let mut own = Self { trees: trees.map(|(product, tree)| (product.clone(), tree.clone())).collect(), ..Self::default() };
+                for object in self.objects().filter(|object| self.product_of(object).as_ref().is_none_or(&keeps)) {
+                    own.store(object);
+                }
+                own
+            }
+
             /// Number of objects of all kinds.
             #[must_use]
             pub fn len(&self) -> usize {

@@ -7,10 +7,11 @@ use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 use crate::fleet_limits::FleetLimitsChange;
 use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ProductId, ReleaseId, RequestId};
-use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::Timestamp;
 
+pub use crate::role::Role;
+use crate::trust::TrustChange;
 // The path in the first release.
 #[doc(hidden)]
 pub use crate::{AttestationSpec, HoldSpec, OverrideSpec, ReleaseSpec, Spec};
@@ -67,6 +68,18 @@ pub enum Command {
 }
 
 impl Command {
+    /// The commands of a batch, or else this one.
+    #[must_use]
+    pub fn parts(&self) -> &[Self] {
+        if let Self::Batch(commands) = self { commands } else { std::slice::from_ref(self) }
+    }
+
+    /// The trust change, if the command is one.
+    #[must_use]
+    pub fn as_trust(&self) -> Option<&TrustChange> {
+        if let Self::Settings(change) = self { change.trust.as_deref() } else { None }
+    }
+
     /// The cascading deletion, if the command is that and nothing else.
     #[must_use]
     pub fn as_cascade_delete(&self) -> Option<&CascadeDelete> {
@@ -199,6 +212,12 @@ pub struct CascadeDelete {
     pub expected_version: Option<u64>,
 }
 
+impl From<TrustChange> for Command {
+    fn from(change: TrustChange) -> Self {
+        Self::Settings(SettingsChange { trust: Some(Box::new(change)), ..SettingsChange::default() })
+    }
+}
+
 impl From<CascadeDelete> for Command {
     fn from(delete: CascadeDelete) -> Self {
         Self::Settings(SettingsChange { cascade_delete: Some(delete), ..SettingsChange::default() })
@@ -221,32 +240,8 @@ pub struct SettingsChange {
     /// Excludes the other fields. It is here because a new variant of [`Command`] or field of [`Delete`] would break released
     /// programs.
     pub cascade_delete: Option<CascadeDelete>,
-}
-
-named_enum! {
-    /// A caller's permissions. Each role includes the earlier ones, except that only `Admin` includes `Backup`.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-    pub enum Role {
-        /// Take backups, and nothing else.
-        Backup = "backup",
-        /// Read only.
-        Read = "read",
-        /// Move rollouts and change objects.
-        Operate = "operate",
-        /// Settings, tokens and membership.
-        Admin = "admin",
-    }
-}
-
-impl Role {
-    /// Whether this role has the permissions of `needed`.
-    #[must_use]
-    pub fn includes(self, needed: Self) -> bool {
-        match needed {
-            Self::Backup => matches!(self, Self::Backup | Self::Admin),
-            Self::Read | Self::Operate | Self::Admin => self >= needed,
-        }
-    }
+    /// Excludes the other fields, and is here for the same reason.
+    pub trust: Option<Box<TrustChange>>,
 }
 
 /// Creates, replaces or revokes an API token. Only its hash is stored.

@@ -84,6 +84,7 @@ id!(/** Id of a release, of its rollout and of its policy; unique in the cluster
 id!(/** Id of a hold; unique in the cluster. */ HoldId);
 id!(/** Id of an override; unique in the cluster. */ OverrideId);
 id!(/** Id of an exclusion; unique in the cluster. */ ExclusionId);
+id!(/** A group of device credentials that can be revoked together. */ BatchId);
 id!(/** Kind of an attestation, such as `qa`. */ AttestationKind);
 id!(
     /** Who acted: the name of an API token, `anonymous`, or a component such as `controller`. */

@@ -37,13 +37,16 @@ pub mod policy;
 pub mod position;
 pub mod presence;
 pub mod product;
+mod proposal;
 pub mod protocol;
 pub mod release;
 pub mod requirement;
+mod role;
 pub mod rollout;
 pub mod selector;
 pub mod share;
 pub mod time;
+mod trust;
 pub mod validate;
 pub mod version;
 
@@ -52,7 +55,7 @@ pub use attributes::Attributes;
 pub use bundle::{Artifact, Bundle, BundleState, Digests, PAYLOADS, Provides, Signature};
 pub use catalog::{Catalog, CatalogChange};
 pub use cohort::Cohort;
-pub use command::{CascadeDelete, Command, Delete, Document, Entry, Role, Seed, SettingsChange, TokenChange, Transition, Verb};
+pub use command::{CascadeDelete, Command, Delete, Document, Entry, Seed, SettingsChange, TokenChange, Transition, Verb};
 pub use controller_step::{ControllerStep, LATE_TROUBLE, Lack, StepAction, memory_id};
 pub use default_policy::DefaultPolicy;
 pub use device::{Device, DeviceState};
@@ -65,8 +68,8 @@ pub use gate::{Gate, SequentialTest};
 pub use held::{Held, HeldCause};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{
-    AttestationKind, BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, Principal, ProductId,
-    ReleaseId, RequestId,
+    AttestationKind, BatchId, BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, Principal,
+    ProductId, ReleaseId, RequestId,
 };
 pub use invalid::Invalid;
 pub use kind::{ObjectBody, ObjectSpec};
@@ -76,12 +79,18 @@ pub use overrides::{Override, OverrideSpec, OverrideTarget};
 pub use policy::{DomainOrder, Domains, OnGateFail, Policy, Stage, Trigger};
 pub use position::{Position, Ppm, Salt};
 pub use product::{Product, Retry};
+pub use proposal::{Proposal, ProposalState};
 pub use protocol::Protocol;
 pub use release::{GraphPlacement, InstallMode, Release, ReleaseSpec, Urgency};
 pub use requirement::{Framework, Requirement};
+pub use role::Role;
 pub use rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigin, StageState};
 pub use selector::{DeviceFacts, Selector};
 pub use time::{Span, Timestamp};
+pub use trust::{
+    Enrolment, IdentityMode, Login, LoginRule, MetadataUpdate, OnlineMetadata, Owner, Permit, ProductChange, ProductTrust,
+    PublicKey, Repository, SignedTargets, TokenGrant, TokenTerms, TrustChange, TrustTable, target_id,
+};
 pub use version::{DottedVersion, Version, VersionRequirement, VersionScheme, VersionText};
 // Names in the first release.
 #[doc(hidden)]

@@ -71,3 +71,5 @@ pub const FORGOTTEN_DEVICES_MAX: usize = 1_000;
 
 /// Devices that a cluster forgets in 90 days. Further ones are refused.
 pub const ERASURES_MAX: usize = 1_000_000;
+/// Products in the scope of a token.
+pub const SCOPE_PRODUCTS_MAX: usize = 256;

@@ -8,6 +8,7 @@ mod held;
 mod quota;
 mod reboots;
 mod storage;
+mod trust;
 
 pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 pub use cluster::{NodeProbe, of_cluster, of_members};
@@ -17,6 +18,7 @@ pub use held::of_held;
 pub use quota::{of_quota, used_percent};
 pub use reboots::of_reboot_groups;
 pub use storage::of_storage;
+pub use trust::{of_reviewers, of_trust};
 
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.
 pub const START_NODES: &str = "start the stopped nodes first: tidegate explain nodes-down";

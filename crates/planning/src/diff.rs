@@ -5,6 +5,10 @@ use std::fmt;
 use tidegate_manifest::print::{Value, view};
 use tidegate_model::Object;
 
+/// Fields that depend on when a write is committed, so a preview cannot know them.
+const BOOKKEEPING: [&str; 5] =
+    ["status.version", "status.created", "status.salt", "status.activated_at", "status.stage_opened_at"];
+
 /// Write-only fields: they are never stored, so there is nothing to compare.
 const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];
 /// Fields that keep their stored value if a manifest omits them.
@@ -40,6 +44,20 @@ impl fmt::Display for Field {
     }
 }
 
+impl Field {
+    /// The field as YAML in three parts with their signs: the lines before the first difference, the old lines, and the new lines.
+    #[must_use]
+    pub fn hunks(&self) -> [(char, String); 3] {
+        let [old, new] = [&self.before, &self.after]
+            .map(|value| value.clone().map(|value| Value::Map(vec![(self.name.clone(), value)]).to_yaml()).unwrap_or_default());
+        let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+        let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
+        let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
+        [(' ', &old[..head]), ('-', &old[head..old.len() - tail]), ('+', &new[head..new.len() - tail])]
+            .map(|(sign, lines)| (sign, lines.join("\n")))
+    }
+}
+
 /// The fields that applying `wanted` changes.
 pub fn fields(current: Option<&Value>, wanted: &Value) -> Vec<Field> {
     let (current, wanted) = (current.map_or(&[][..], entries), entries(wanted));
@@ -65,7 +83,7 @@ pub fn between(before: Option<&Object>, after: Option<&Object>) -> Vec<Field> {
             *if is_after { &mut fields[index].after } else { &mut fields[index].before } = Some(value.clone());
         }
     }
-    fields.retain(|field| field.before != field.after && field.name != "status.version");
+    fields.retain(|field| field.before != field.after && !BOOKKEEPING.contains(&field.name.as_str()));
     fields
 }
 

@@ -15,6 +15,8 @@ pub struct Inventory {
     pub tokens: Vec<(String, String)>,
     /// Number of devices that have a token.
     pub device_tokens: usize,
+    /// Login rules, and each product's issuers, enrolment tokens and root.
+    pub credentials: Vec<String>,
 }
 
 impl Inventory {
@@ -28,12 +30,16 @@ impl Inventory {
         };
         let overrides = catalog.overrides().values().map(|stored| &stored.body);
         let unexpired = overrides.filter(|it| it.ends_at.is_none_or(|end| state.log_time() < end));
-        let tokens = state.tokens().iter().map(|(name, token)| (name.to_string(), format!("{:?}", token.role).to_lowercase()));
+        let tokens = state
+            .tokens()
+            .iter()
+            .map(|(name, token)| (name.to_string(), state.trust().terms_of(name).role_name(token.role).to_owned()));
         Self {
             active_rollouts: ids(|release| release.rollout.state == RolloutState::Active),
             completed_releases: ids(|release| release.rollout.state == RolloutState::Completed && !release.disabled),
             overrides: unexpired.map(|it| it.id.to_string()).collect(),
             tokens: tokens.collect(),
+            credentials: credentials(state),
             device_tokens: catalog.devices().values().filter(|stored| stored.body.token_sha256.is_some()).count(),
         }
     }
@@ -42,4 +48,22 @@ impl Inventory {
     pub fn has_unpausable_offers(&self) -> bool {
         !self.completed_releases.is_empty() || !self.overrides.is_empty()
     }
+}
+
+fn credentials(state: &State) -> Vec<String> {
+    let mut all: Vec<_> = state.trust().rules.keys().map(|name| format!("login rule {name}")).collect();
+    for (product, trust) in &state.trust().products {
+        let revoked = trust.revoked_devices.len() + trust.revoked_batches.len() + trust.revoked_issuers.len();
+        let review = if trust.review { "on" } else { "off" };
+        all.push(format!("{product}: review {review}, device identity {}, revocations: {revoked}", trust.identity.as_str()));
+        all.extend(trust.issuers.iter().map(|key| format!("{product}: issuer {key}")));
+        all.extend(trust.enrolments.iter().map(|token| format!("{product}: enrolment token of batch {}", token.batch)));
+        all.extend(trust.repository.iter().map(|repository| {
+            format!(
+                "{product}: TUF root {}; agents may install nothing until you run `tidegate trust rotate`",
+                repository.roots.len()
+            )
+        }));
+    }
+    all
 }

@@ -8,6 +8,7 @@ pub mod backoff;
 pub mod causes;
 pub mod clock;
 pub mod connection_workers;
+pub mod csv;
 pub mod escape;
 pub mod freshness;
 mod handshake;

@@ -1,5 +1,12 @@
 //! Decoding of user-written text files.
 
+/// Decodes UTF-8 or UTF-16, and drops a byte-order mark.
+#[must_use]
+pub fn decode(content: &[u8]) -> Option<String> {
+    let text = decode_utf16(content).or_else(|| String::from_utf8(content.to_vec()).ok())?;
+    Some(text.trim_start_matches('\u{feff}').to_owned())
+}
+
 /// Decodes UTF-16, detected by its byte-order mark or zero bytes; `None` for other encodings.
 #[must_use]
 pub fn decode_utf16(content: &[u8]) -> Option<String> {

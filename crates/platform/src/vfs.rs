@@ -69,6 +69,26 @@ pub trait Vfs: Send + Sync + Debug + 'static {
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
     /// Makes the entries of a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
+
+    /// Creates or replaces a file, atomically and durably.
+    fn replace(&self, path: &Path, content: &[u8]) -> io::Result<()> {
+        let temporary = path.with_added_extension("new");
+        if self.exists(&temporary)? {
+            self.remove_file(&temporary)?;
+        }
+        let file = self.open(&temporary, OpenMode::CreateNew)?;
+        file.write_at(0, content)?;
+        file.sync_data()?;
+        self.rename(&temporary, path)?;
+        self.sync_dir(path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")))
+    }
+
+    /// Reads a text file of at most `bytes_max` bytes, in UTF-8 or UTF-16.
+    fn read_text(&self, path: &Path, bytes_max: u64) -> io::Result<String> {
+        crate::text::decode(&self.read_bounded(path, bytes_max)?)
+            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "not UTF-8 text"))
+    }
+
     /// Removes group and other permissions, recursively, from the entries for which `is_ours`, and from `dir` itself if it has no
     /// others. Best effort; skips files of other users.
     fn make_private(&self, dir: &Path, is_ours: &dyn Fn(&str) -> bool) {

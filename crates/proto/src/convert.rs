@@ -13,6 +13,7 @@ mod object;
 mod oneof;
 mod rollout;
 mod selector;
+mod trust;
 
 pub use command::role;
 pub(crate) use fields::{array, inner, must, text};

@@ -27,7 +27,15 @@ use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
 /// Fields that are newer than some samples, with the value that those imply. The texts list only other values.
-const OMITTED_DEFAULTS: [&str; 4] = ["adaptive: false,", "manual: false,", "fleet_limits: None,", "cascade_delete: None,"];
+const OMITTED_DEFAULTS: [&str; 7] = [
+    "trust: None,",
+    "unproven: 0,",
+    "last_cause: \"\",",
+    "adaptive: false,",
+    "manual: false,",
+    "fleet_limits: None,",
+    "cascade_delete: None,",
+];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -44,7 +52,7 @@ fn made<T: std::fmt::Debug>(strategy: BoxedStrategy<T>, encode: impl Fn(&T) -> V
 }
 
 /// The frozen messages of a file; `make` makes them if there is none yet.
-fn frozen(name: &str, make: impl FnOnce() -> Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+pub fn frozen(name: &str, make: impl FnOnce() -> Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     let path = path(&format!("{name}.bin"));
     if is_freezing() && !path.exists() {
         let mut bytes = Vec::new();
@@ -170,6 +178,7 @@ fn counts_of_discarded_reports_are_read() {
         unauthenticated_checks: 3,
         last_device: "d1".to_owned(),
         last_at_ms: 1_700_000_000_000,
+        ..Default::default()
     };
     let messages = frozen("discarded-reports-v1", || vec![counts.encode_to_vec()]);
     check_text("discarded-reports-v1", &[storage::DiscardedReports::decode(messages[0].as_slice()).unwrap()]);

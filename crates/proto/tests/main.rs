@@ -2,5 +2,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod frozen_samples;
+mod frozen_trust;
 mod generators;
 mod round_trip;

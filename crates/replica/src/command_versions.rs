@@ -6,7 +6,7 @@
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
     ADAPTIVE_GATES, BACKUP_TOKENS, CASCADE_DELETE, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, FLEET_LIMITS, IDENTIFYING_VERSIONS,
-    PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE,
+    PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE, TRUST,
 };
 use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Gate, Role, Spec, Stage, StepAction, TokenChange};
 
@@ -101,6 +101,7 @@ fn version_needed(command: &Command) -> u32 {
     };
     // The first match wins, so the arms of each command are in descending order of version.
     match command {
+        Command::Settings(change) if change.trust.is_some() => TRUST,
         Command::Settings(change) if change.cascade_delete.is_some() => CASCADE_DELETE,
         Command::Settings(change) if change.fleet_limits.is_some() => FLEET_LIMITS,
         Command::Apply(documents) if documents.iter().any(uses_adaptive_fields) => ADAPTIVE_GATES,

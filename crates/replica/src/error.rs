@@ -27,6 +27,9 @@ pub enum RequestError {
         /// The required role.
         needs: Role,
     },
+    /// The caller's scope or a guard forbids it.
+    #[error("{0}")]
+    Denied(String),
     /// The request itself is malformed.
     #[error("{}", fields_message(.0))]
     Invalid(Vec<FieldViolation>),
@@ -194,8 +197,11 @@ pub enum Unauthenticated {
     #[error("authorization must be `Bearer TOKEN`")]
     Malformed,
     /// No such token.
-    #[error("the token is unknown")]
+    #[error("the token is unknown: it is incomplete or revoked, or its login has ended")]
     Unknown,
+    /// Its expiry has passed.
+    #[error("the token expired at {0}; run `tidegate login` again, or ask an admin for a new token")]
+    Expired(tidegate_model::Timestamp),
 }
 
 impl RequestError {
@@ -227,7 +233,7 @@ impl RequestError {
                 _ => ErrorClass::FailedPrecondition,
             },
             Self::Unauthenticated(_) => ErrorClass::Unauthenticated,
-            Self::Forbidden { .. } => ErrorClass::PermissionDenied,
+            Self::Denied(_) | Self::Forbidden { .. } => ErrorClass::PermissionDenied,
             Self::Invalid(_) | Self::TooLarge { .. } => ErrorClass::InvalidArgument,
             Self::NotFound(..) | Self::UnknownProduct(_) => ErrorClass::NotFound,
             Self::UnknownOutcome { .. } | Self::UnknownChange => ErrorClass::Unknown,
@@ -256,7 +262,7 @@ impl RequestError {
         match self {
             Self::Rejected(rejection) => &rejection.code,
             Self::Unauthenticated(_) => "UNAUTHENTICATED",
-            Self::Forbidden { .. } => "FORBIDDEN",
+            Self::Denied(_) | Self::Forbidden { .. } => "FORBIDDEN",
             Self::Invalid(_) => "INVALID_REQUEST",
             Self::NotFound(..) => "NOT_FOUND",
             Self::UnknownProduct(_) => "UNKNOWN_PRODUCT",

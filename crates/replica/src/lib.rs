@@ -25,6 +25,7 @@ mod replicated_state;
 pub mod sabotage;
 mod selectors;
 mod service;
+mod signing;
 mod tasks;
 mod verify;
 mod windows;

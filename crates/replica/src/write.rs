@@ -10,8 +10,9 @@ use bytes::Bytes;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
 use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
 use tidegate_eligibility::Snapshot;
+use tidegate_machine::Code;
 use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{Catalog, CatalogChange, Command, Entry, Principal, RequestId, Seed, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, Command, Entry, Principal, RequestId, Seed, Timestamp, TrustChange};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
@@ -19,6 +20,7 @@ use tokio::time::Instant;
 use crate::error::{RequestError, Result};
 use crate::limits::{LEADER_TIMEOUT, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE_RETRY_DELAY};
 use crate::peer::invalid;
+use crate::published::Published;
 use crate::replica::Replica;
 use crate::{authorship, codec, selectors, windows};
 
@@ -48,6 +50,8 @@ pub struct DryRun {
     pub at: Timestamp,
     /// The difference.
     pub changes: Arc<[CatalogChange]>,
+    /// Whether all this would happen only after a second person's approval.
+    pub needs_review: bool,
 }
 
 impl Write {
@@ -94,12 +98,32 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
         }
-        let (mut state, before) = (published.state, published.snapshot);
-        let index = state.applied_index() + 1;
-        let applied = tidegate_machine::apply(&mut state, index, &entry);
-        let mut outcome = outcome(codec::result_out(&applied.result))?;
-        outcome.config_version = config_version;
-        Ok(DryRun { outcome, before, after: state.catalog().clone(), at: state.log_time(), changes: applied.changes })
+        let mut state = published.state.clone();
+        let applied = tidegate_machine::apply(&mut state, published.state.applied_index() + 1, &entry);
+        if applied.result.as_ref().is_err_and(|rejection| rejection.code == Code::ReviewRequired) {
+            return as_approved(&published, &entry);
+        }
+        let outcome = types::Outcome { config_version, ..outcome(codec::result_out(&applied.result))? };
+        let (after, at) = (state.catalog().clone(), state.log_time());
+        Ok(DryRun { outcome, before: published.snapshot, after, at, changes: applied.changes, needs_review: false })
+    }
+
+    /// Returns what a proposed command would do if it were approved now.
+    pub fn preview_proposal(&self, published: &Published, principal: Principal, command: Command) -> Result<DryRun> {
+        // Every reviewer sees the same draw.
+        let seed = Seed(command.digest().0);
+        as_approved(
+            published,
+            &Entry { seed, ..self.entry(Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command }) },
+        )
+    }
+
+    /// Executes a trust change that no caller's token stands behind: a login, or a renewal of metadata.
+    pub async fn write_as_node(&self, change: TrustChange) -> Result<()> {
+        let principal = Principal::new(CONTROLLER).expect("the reserved name is an id");
+        self.write(Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command: change.into() })
+            .await
+            .map(drop)
     }
 
     /// The write with its caller as the author of its approvals and attestations.
@@ -171,7 +195,7 @@ impl Replica {
         let published = self.published()?;
         let allowed = match self.config.command_versions.check(&write.command, &published, || self.consensus.status()) {
             Ok(()) => match self.precondition.get().and_then(Weak::upgrade) {
-                Some(precondition) => precondition.check(&write.command).await,
+                Some(precondition) => precondition.check(published.state.trust().effective(&write.command)).await,
                 None => Err(RequestError::NotReady),
             },
             refused => refused,
@@ -238,7 +262,7 @@ impl Replica {
             request_id: RequestId::new(&write.request_id).map_err(invalid)?,
             command: codec::command_in(command).map_err(invalid)?,
         };
-        if write.principal.as_str() == CONTROLLER {
+        if write.principal.as_str() == CONTROLLER && write.command.as_trust().is_none() {
             return Err(invalid("controller steps cannot be forwarded"));
         }
         // The forwarding node may run an older build.
@@ -256,6 +280,23 @@ impl Replica {
             Err(AttemptError::Final(error)) => Ok(wire::answer::Kind::Refused(codec::error_out(error))),
         }
     }
+}
+
+fn as_approved(published: &Published, entry: &Entry) -> Result<DryRun> {
+    let mut state = published.state.clone();
+    let (result, changes) = match tidegate_machine::preview(&mut state, entry) {
+        Ok((outcome, changes)) => (Ok(outcome), changes.into()),
+        Err(rejection) => (Err(*rejection), Arc::default()),
+    };
+    let outcome = types::Outcome { config_version: published.state.config_version(), ..outcome(codec::result_out(&result))? };
+    Ok(DryRun {
+        outcome,
+        before: published.snapshot.clone(),
+        after: state.catalog().clone(),
+        at: state.log_time(),
+        changes,
+        needs_review: true,
+    })
 }
 
 /// Encodes an entry, unless it exceeds the log's size limit.
@@ -287,7 +328,9 @@ impl From<RequestError> for AttemptError {
 /// When disk space is low, only commands that stop rollouts or free space are accepted.
 fn priority(command: &Command) -> Priority {
     let frees_space = matches!(command, Command::Delete(_));
-    if command.only_stops() || frees_space { Priority::Emergency } else { Priority::Ordinary }
+    // A person may have to log in before pausing.
+    let is_login = matches!(command.as_trust(), Some(TrustChange::Login(_)));
+    if command.only_stops() || frees_space || is_login { Priority::Emergency } else { Priority::Ordinary }
 }
 
 fn outcome(result: types::Result) -> Result<types::Outcome> {

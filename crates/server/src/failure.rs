@@ -17,6 +17,9 @@ pub enum StartFailure {
     /// The file with the receivers of webhooks cannot be used.
     #[error("cannot use webhooks.file")]
     Webhooks(#[from] FileError),
+    /// The file with the identity providers cannot be used.
+    #[error("cannot use auth.providers: {0}")]
+    Providers(String),
     /// A key for signing Omaha responses cannot be used.
     #[error("cannot use protocols.cup_keys")]
     CupKey(#[from] CupKeyError),

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tidegate_admin::Backups;
@@ -93,6 +94,7 @@ pub(crate) struct Metrics {
     staleness: Gauge<f64, AtomicU64>,
     rollouts: RolloutMetrics,
     fleet: FleetMetrics,
+    expiries: Family<[(&'static str, String); 2], Gauge>,
     files: FileMetrics,
 }
 
@@ -110,7 +112,13 @@ impl Metrics {
         registry.register_collector(Box::new(rollouts.clone()));
         registry.register_collector(Box::new(fleet.clone()));
         registry.register("tidegate_staleness_seconds", "Proven age of the snapshot; -1 if unknown", staleness.clone());
-        Self { values, staleness, rollouts, fleet, files: FileMetrics::register(registry) }
+        let expiries = Family::default();
+        registry.register(
+            "tidegate_metadata_expires_timestamp_seconds",
+            "Unix time at which a product's TUF metadata expires, by role",
+            expiries.clone(),
+        );
+        Self { expiries, values, staleness, rollouts, fleet, files: FileMetrics::register(registry) }
     }
 
     /// Samples all values. Called about once per second.
@@ -119,6 +127,14 @@ impl Metrics {
         self.rollouts.refresh(state.catalog(), &events.evidence(), replica.now());
         self.fleet.refresh(events.fleet_usage());
         self.files.refresh(payloads);
+        self.expiries.clear();
+        for (product, trust) in &state.trust().products {
+            for (role, at) in trust.repository.iter().flat_map(|repository| repository.expiries()) {
+                self.expiries
+                    .get_or_create(&[("product", product.to_string()), ("role", role.to_owned())])
+                    .set(at.as_millis() / 1_000);
+            }
+        }
         self.staleness.set(replica.staleness().map_or(-1.0, |age| age.as_secs_f64()));
         let (raft, event_raft, counters) = (replica.consensus.status(), events.log.status(), replica.consensus.counters());
         let sample =

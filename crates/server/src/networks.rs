@@ -1,5 +1,6 @@
 //! The TLS configuration of each listener, and the check of the files that a configuration refers to.
 
+use tidegate_admin::{ProviderFile, Providers};
 use tidegate_platform::access::check_writable;
 use tidegate_platform::tls::Part;
 use tidegate_platform::{ClientCertificates, ConnectTls, KeyPair, ListenTls, Platform};
@@ -45,6 +46,7 @@ pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> V
         .into_iter()
         .map(|error| merged.problem("node.data_dir", format!("cannot be created or written to: {error}")))
         .collect();
+    problems.extend(providers(config, platform).err().map(|error| merged.problem("auth.providers", error)));
     let webhooks = config.webhooks_file.as_ref().and_then(|file| Webhooks::read(&*platform.vfs, file).err());
     problems.extend(webhooks.map(|error| merged.problem("webhooks.file", error.to_string())));
     for ListenerTls { name: listener, listen, connect } in tls_listeners(&config.tls) {
@@ -59,4 +61,10 @@ pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> V
         }
     }
     problems
+}
+
+/// The identity providers of `auth.providers`.
+pub(crate) fn providers(config: &Config, platform: &Platform) -> Result<Providers, String> {
+    let Some(file) = &config.providers_file else { return Ok(Providers::default()) };
+    Providers::new(ProviderFile::read(&*platform.vfs, file)?, platform)
 }

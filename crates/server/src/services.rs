@@ -59,6 +59,7 @@ impl Services {
     pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &Arc<L>) -> Result<Self, StartFailure> {
         let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
+        let providers = crate::networks::providers(config, &platform).map_err(StartFailure::Providers)?;
         let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
         let home =
             if L::HAS_THREADS { Arc::new(tidegate_platform::RuntimeSpawner::current()) } else { Arc::clone(&platform.spawner) };
@@ -106,8 +107,11 @@ impl Services {
                 repairs: Repairs::default(),
                 scans: Scans::new(Arc::clone(&replica), Arc::clone(&events)),
                 certificates,
+                providers,
+                scoped: Default::default(),
             },
             &config_peers,
+            &tasks,
         ));
         if !is_fleet_large {
             let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
@@ -151,6 +155,7 @@ fn replica_config(config: &Config, command_versions: CommandVersions) -> Replica
         max_staleness: config.max_staleness,
         read_timeout: config.limits.read_timeout,
         write_timeout: config.limits.write_timeout,
+        signing_key: config.data_dir.join("signing.key"),
         command_versions,
     }
 }

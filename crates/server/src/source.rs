@@ -14,7 +14,7 @@ use tidegate_gateway::{
     DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, Payload, PayloadUnavailable, PinnedSnapshot,
     ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
-use tidegate_model::{BundleId, Catalog, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Outcomes, ProductId, PublicKey, ReleaseId, Timestamp, TrustTable};
 use tidegate_pieces::PieceCache;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
@@ -45,6 +45,10 @@ struct HeldState<'a> {
 }
 
 impl SnapshotGuard for HeldState<'_> {
+    fn trust(&self) -> &TrustTable {
+        &self.published.state.trust().products
+    }
+
     fn snapshot(&self) -> &Snapshot {
         &self.published.snapshot
     }
@@ -133,6 +137,10 @@ impl SnapshotSource for Source {
 
     fn payload(&self, sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
         tidegate_process::open_payload(&self.pieces, sha256)
+    }
+
+    fn sign(&self, keys: Vec<PublicKey>, message: String) -> BoxFuture<'_, Option<(PublicKey, bytes::Bytes)>> {
+        Box::pin(async move { self.replica.sign(keys.into_iter(), message.as_bytes()).await })
     }
 
     fn node(&self) -> &str {

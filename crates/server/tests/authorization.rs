@@ -1,5 +1,7 @@
 //! Every path of the admin listener, with every role, against a running node.
 
+mod scope;
+
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -25,14 +27,14 @@ const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttest
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
     FinishUpload PutProduct DeleteProduct PutReleaseConfig DeleteRelease TransitionRolloutState PutRolloutPolicy
-    DeleteRolloutPolicy ForgetDevices apply";
+    DeleteRolloutPolicy ForgetDevices PushMetadata apply";
 const READ: &str =
     "GetObject ListObjects GetHistory Export ListAudit TailAudit GetBundle ListBundles ListAttestations GetStatus GetSettings
     ListWebhooks Verify GetCohort ListCohorts GetDevice ListDevices CheckForUpdate ListEvents TailEvents GetExclusion
     ListExclusions ListKnownDevices GetKnownDevice CountVersions CountOutcomes ListReboots GetHold ListHolds GetOverride
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
     ListRolloutPolicies GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
-    ServerReflectionInfo objects events openapi.json";
+    GetTrust ChangeTrust ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.
 fn allowed(path: &str) -> &'static [&'static str] {
@@ -87,6 +89,7 @@ fn openapi_paths() -> serde_json::Map<String, serde_json::Value> {
     document["paths"].as_object().unwrap().clone()
 }
 
+/// All paths that need a token.
 fn paths() -> Vec<String> {
     let mut paths: Vec<String> = openapi_paths().keys().cloned().collect();
     paths.extend(["v1", "v1alpha"].map(|version| format!("/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo")));
@@ -96,6 +99,7 @@ fn paths() -> Vec<String> {
             paths.extend(service.method.iter().map(|method| format!("/{}.{}/{}", file.package(), service.name(), method.name())));
         }
     }
+    paths.retain(|path| !["/Login", "/login", "/ListProviders"].iter().any(|public| path.ends_with(public)));
     paths
 }
 

@@ -1,9 +1,10 @@
 //! The web console, over HTTP.
 
 mod actions;
-mod browser;
+pub mod browser;
 mod guards;
 mod pages;
+mod trust;
 
 use sha2::{Digest as _, Sha256};
 use tidegate_model::{Command, Digest, Principal, Role, TokenChange};

@@ -13,6 +13,7 @@ mod events;
 mod fleet_backup;
 mod fleet_loading;
 mod keep_alive;
+mod login;
 mod new_epoch;
 mod nodes;
 mod released_data;

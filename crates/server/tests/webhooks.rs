@@ -149,3 +149,20 @@ async fn addresses_outside_the_allow_list_are_blocked() {
     assert!(receiver.received.lock().unwrap().is_empty());
     node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_audit_head_is_sent() {
+    let ((receiver, url), dir, port) = (Receiver::listen(0).await, tempfile::tempdir().unwrap(), free_port());
+    std::fs::write(dir.path().join("webhooks.toml"), "").unwrap();
+    let node = started(dir.path(), port).await;
+    Clients::to(&node).await.apply(product(1), "").await.unwrap();
+    node.shutdown().await;
+    let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+    let file =
+        format!("allow = ['127.0.0.1']\n[[webhook]]\nid = 'a'\nurl = '{url}'\nsecret = '{secret}'\nevents = ['audit.head']");
+    std::fs::write(dir.path().join("webhooks.toml"), file).unwrap();
+    let node = started(dir.path(), port).await;
+    let message: serde_json::Value = receiver.received(1).await[0].1.parse().unwrap();
+    assert_eq!(message["data"]["head"], node.services().replica.snapshots.load().state.audit().to_string());
+    node.shutdown().await;
+}

@@ -26,7 +26,7 @@ use crate::snapshot::Snapshots;
 
 /// Whether a node created this directory entry.
 fn is_ours(name: &str) -> bool {
-    matches!(name, "lock" | "server.lock" | "identity" | "identity.tmp" | "events" | "archive")
+    matches!(name, "lock" | "server.lock" | "identity" | "identity.tmp" | "events" | "archive" | "signing.key")
         || ["group-", "journal"].iter().any(|part| name.starts_with(part))
 }
 

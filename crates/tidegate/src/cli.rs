@@ -1,7 +1,10 @@
 //! Definitions of all commands, flags and environment variables. Doc comments here are the `--help` texts.
 
+pub mod audit;
 pub mod backup;
 pub mod bundle;
+pub mod callers;
+pub mod credential;
 pub mod device;
 pub mod edge;
 pub mod events;
@@ -12,13 +15,16 @@ pub mod release;
 pub mod rollout;
 mod shared;
 pub mod simulate;
+pub mod trust;
 
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+pub use self::audit::Audit;
 use self::backup::{Backup, Recover, Restore};
 use self::bundle::{Bucket, Bundle, Deploy};
+pub use self::callers::Token;
 use self::device::Device;
 use self::edge::Edge;
 use self::events::Events;
@@ -100,7 +106,23 @@ pub enum Command {
     /// Limit how many machines reboot at once (FleetLock)
     #[command(subcommand)]
     Reboot(Reboot),
-    /// Read the audit log
+    /// Log in with OpenID Connect, as a person or a CI job
+    Login(callers::Login),
+    /// End the login, and revoke its token
+    Logout,
+    /// Manage who gets which role by logging in
+    #[command(subcommand)]
+    LoginRule(callers::LoginRule),
+    /// Turn on signed bundles, device identity and two-person review
+    #[command(subcommand)]
+    Trust(trust::Trust),
+    /// Issue and revoke device credentials
+    #[command(subcommand)]
+    Credential(credential::Credential),
+    /// Review the changes that wait for a second person
+    #[command(subcommand)]
+    Change(trust::Change),
+    /// Read, export and verify the audit log
     #[command(subcommand)]
     Audit(Audit),
     /// Read and export install events
@@ -374,16 +396,6 @@ pub struct Explain {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum Audit {
-    /// Show the latest audit records
-    Tail {
-        /// Number of records
-        #[arg(long, default_value_t = 20)]
-        lines: u32,
-    },
-}
-
-#[derive(Debug, Subcommand)]
 pub enum Cluster {
     /// Bootstrap a cluster from running, uninitialized nodes
     Init {
@@ -454,31 +466,6 @@ pub enum Cluster {
     /// Manage API tokens
     #[command(subcommand)]
     Token(Token),
-}
-
-#[derive(Debug, Subcommand)]
-pub enum Token {
-    /// Create a token and print its secret, which is shown only once
-    Create {
-        /// Token name, which identifies the caller in the audit log
-        name: String,
-        /// Role: read, operate, admin, or backup (may only take backups)
-        #[arg(long)]
-        role: String,
-        /// Write the secret to this new private file instead of printing it. Refuses an existing token without --replace
-        #[arg(long, value_name = "FILE")]
-        secret_file: Option<PathBuf>,
-        /// Replace an existing token, whose old secret stops working. Without this flag a terminal prompts, and a script gets a warning
-        #[arg(long)]
-        replace: bool,
-    },
-    /// Revoke a token
-    Revoke {
-        /// Token name
-        name: String,
-    },
-    /// List tokens, without their secrets
-    List,
 }
 
 #[cfg(test)]

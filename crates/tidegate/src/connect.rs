@@ -11,16 +11,21 @@ use tidegate_platform::{Network, Platform, TcpNetwork};
 
 use crate::cli::{self, Global};
 use crate::exit::{Failure, Outcome};
-use crate::files;
+use crate::{files, saved_login};
 
 /// A larger file is assumed not to be a token.
 const TOKEN_FILE_BYTES_MAX: usize = 64 * 1024;
 
 /// Creates a client, which connects lazily.
 pub fn client(global: &Global) -> Outcome<Client> {
+    client_with(global, token(global)?.or_else(|| saved_login::read(&global.endpoint)))
+}
+
+/// Creates a client that sends this token.
+pub fn client_with(global: &Global, token: Option<Token>) -> Outcome<Client> {
     let mut options = Options::new(&global.endpoint).map_err(Failure::usage)?;
     options.deadline = Duration::from_secs(global.timeout.max(1));
-    options.token = token(global)?;
+    options.token = token;
     let network = network(global, options.is_tls())?;
     Ok(Client::new(options, &Platform::system(), network))
 }

@@ -16,7 +16,8 @@ pub const CODES: &str = "Exit codes:
   2  invalid flag, file or manifest
   3  cluster unreachable
   4  outcome unknown: retry with the printed --request-id
-  5  `deploy` or `rollout wait` stopped waiting; the rollout continues";
+  5  `deploy` or `rollout wait` stopped waiting; the rollout continues
+  6  the change awaits a second person's approval";
 
 /// Why a command failed; decides the exit code.
 #[derive(Debug)]
@@ -31,6 +32,8 @@ pub enum Failure {
     Unknown(String),
     /// A wait timed out or was interrupted (5).
     TimedOut(String),
+    /// The write is stored as the proposal with this ID.
+    AwaitsReview(u64, String),
     /// A local error: a file, a port, a child process (1).
     Local(anyhow::Error),
 }
@@ -57,6 +60,7 @@ impl Failure {
             Self::Unreachable(_) => 3,
             Self::Unknown(_) => 4,
             Self::TimedOut(_) => 5,
+            Self::AwaitsReview(..) => 6,
         })
     }
 }
@@ -64,9 +68,12 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(text) | Self::Usage(text) | Self::Unreachable(text) | Self::Unknown(text) | Self::TimedOut(text) => {
-                f.write_str(text)
-            }
+            Self::Refused(text)
+            | Self::Usage(text)
+            | Self::Unreachable(text)
+            | Self::Unknown(text)
+            | Self::TimedOut(text)
+            | Self::AwaitsReview(_, text) => f.write_str(text),
             Self::Local(error) => f.write_str(&causes(error.as_ref())),
         }
     }
@@ -75,6 +82,13 @@ impl fmt::Display for Failure {
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
         match &error {
+            ClientError::Refused(refusal) if refusal.code == "REVIEW_REQUIRED" => {
+                Self::AwaitsReview(refusal.current_version.unwrap_or_default(), refusal.to_string())
+            }
+            // The message repeats the only field.
+            ClientError::Refused(refusal) if matches!(&refusal.fields[..], [field] if field.document.is_none() && refusal.message.contains(&field.rule)) => {
+                Self::Refused(format!("{}: {}", refusal.code, refusal.message))
+            }
             ClientError::Refused(refusal) => Self::Refused(refusal.to_string()),
             ClientError::Unreachable(_) => Self::Unreachable(format!("UNREACHABLE: {error}")),
             ClientError::UnknownOutcome { request_id: Some(id), detail } => Self::Unknown(format!(

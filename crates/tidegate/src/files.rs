@@ -128,6 +128,18 @@ pub fn bytes(path: &Path, max: usize) -> Outcome<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Reads a key, a JWT or TUF metadata as text.
+pub fn secret_text(path: &Path) -> Outcome<String> {
+    const BYTES_MAX: usize = 4 * 1024 * 1024;
+    tidegate_manifest::text::read(&bytes(path, BYTES_MAX)?).map_err(|error| not_text(&path.display().to_string(), &error))
+}
+
+/// Creates or replaces a private file atomically.
+pub fn write_private(path: &Path, content: &str) -> Outcome {
+    let written = tidegate_platform::Platform::system().vfs.replace(path, content.as_bytes());
+    Ok(written.map_err(|error| anyhow::anyhow!("cannot write {}: {error}", path.display()))?)
+}
+
 /// The error for a file that is not text, with the line if known.
 pub fn not_text(name: &str, error: &NotText) -> Failure {
     let line = error.line().map(|line| format!(":{line}")).unwrap_or_default();

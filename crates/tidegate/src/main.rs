@@ -4,6 +4,9 @@
 // Must come first: its macros shadow the standard print macros in all later modules.
 #[macro_use]
 mod stdio;
+mod audit_file;
+mod saved_login;
+mod signer;
 
 mod cli;
 mod commands;
@@ -92,7 +95,14 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Test(arguments) => commands::test::test(output, arguments),
         Command::Simulate(arguments) => commands::simulate::simulate(output, arguments),
         Command::Import(command) => commands::import::import(&client()?, output, command).await,
-        Command::Audit(arguments) => commands::audit::audit(&client()?, output, arguments).await,
+        Command::Login(arguments) => commands::login::login(&cli.global, arguments).await,
+        Command::Logout => commands::login::logout(&cli.global).await,
+        Command::LoginRule(command) => commands::login_rule::login_rule(&client()?, output, command).await,
+        Command::Trust(command) => commands::trust::trust(&client()?, output, command).await,
+        Command::Credential(command) => commands::credential::credential(client, output, command).await,
+        Command::Change(command) => commands::change::change(&client()?, output, command).await,
+        Command::Cluster(cli::Cluster::Token(cli::Token::Secret { file })) => commands::token::secret(file),
+        Command::Audit(arguments) => commands::audit::audit(client, output, arguments).await,
         Command::Reboot(arguments) => commands::reboot::reboot(&client()?, output, arguments).await,
         Command::Events(arguments) => commands::events::events(&client()?, output, arguments).await,
         Command::Cluster(cli::Cluster::Backup(arguments)) if arguments.verify => commands::backup::verify(output, arguments),

@@ -86,8 +86,10 @@ impl Manifests {
 
     /// Adds the file and line of each rejected document to an error.
     pub fn locate_error(&self, error: ClientError) -> Failure {
-        let ClientError::Refused(refusal) = error else { return error.into() };
-        let mut refusal = *refusal;
+        let mut refusal = match error {
+            ClientError::Refused(refusal) if refusal.code != "REVIEW_REQUIRED" => *refusal,
+            other => return other.into(),
+        };
         let lines = self.lines(&mut refusal);
         Failure::Refused(format!("{refusal}{lines}"))
     }

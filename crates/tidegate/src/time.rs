@@ -26,3 +26,11 @@ pub fn parse_instant(flag: &str, text: &str) -> Outcome<Timestamp> {
     tidegate_manifest::instant(text)
         .ok_or_else(|| Failure::usage(format!("--{flag}: {text:?} must be an RFC 3339 time, e.g. 2026-01-01T00:00:00Z")))
 }
+
+/// Parses `--expires`: a duration from now, or a time.
+pub fn expiry(text: &str) -> Outcome<Timestamp> {
+    let at = tidegate_manifest::instant(text).or_else(|| Some(now().plus(tidegate_manifest::span(text)?)));
+    at.ok_or_else(|| {
+        Failure::usage(format!("--expires: {text:?} must be a duration such as 90d, or a time such as 2030-01-01T00:00:00Z"))
+    })
+}

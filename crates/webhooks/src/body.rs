@@ -1,12 +1,12 @@
 //! Message bodies: a CloudEvent in JSON, or a line of text.
 
 use tidegate_check::json_writer as json;
-use tidegate_model::{Release, Timestamp};
+use tidegate_model::{Digest, Release, Timestamp};
 use tidegate_platform::escape;
 use tidegate_proto::device::v1::InstallEvent;
 
 use crate::event::RolloutEvent;
-use crate::file::{DEVICE_EVENTS, Format, Webhook};
+use crate::file::{AUDIT_HEAD, DEVICE_EVENTS, Format, Webhook};
 
 /// The sender of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +32,19 @@ pub struct Message {
 }
 
 impl Message {
+    /// The number of audit records and the head of their chain.
+    pub(crate) fn of_audit(webhook: &Webhook, source: &Source, (count, head): (u64, Digest), at: Timestamp) -> Self {
+        let (id, head) = (format!("{}-audit-{count}-{}", source.epoch, at.as_millis()), format!("{count}:{head}"));
+        let body = match webhook.format {
+            Format::Text => text(&format!("audit head {head}")),
+            Format::CloudEvent => cloud_event(source, &id, AUDIT_HEAD, "audit", at, |out| {
+                json::open(out, "head");
+                json::text(out, &head);
+            }),
+        };
+        Self { id, kind: AUDIT_HEAD, subject: "audit".to_owned(), at, body }
+    }
+
     /// The message for a rollout's change at `config_version`.
     #[must_use]
     pub fn of_rollout(

@@ -12,12 +12,13 @@ use tidegate_replica::{Replica, TaskGroup};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use crate::body::Message;
+use crate::body::{Message, Source};
 use crate::dispatcher::Dispatcher;
 use crate::due::Due;
 use crate::file::{Webhook, Webhooks};
 use crate::limits::{
-    ATTEMPTS_MIN, CHECKPOINT_INTERVAL, MESSAGE_AGE_MAX, PARKED_MAX, POLL_INTERVAL, RETRY_DELAY_MAX, RETRY_DELAY_MIN,
+    ATTEMPTS_MIN, AUDIT_HEAD_INTERVAL, CHECKPOINT_INTERVAL, MESSAGE_AGE_MAX, PARKED_MAX, POLL_INTERVAL, RETRY_DELAY_MAX,
+    RETRY_DELAY_MIN,
 };
 use crate::send::{SendError, Sender};
 
@@ -58,7 +59,27 @@ async fn deliver_all(dispatcher: &Dispatcher, webhooks: &Webhooks) {
             return tracing::error!(error, "cannot send webhooks: set `ca` in the webhooks file to the receivers' CA");
         }
     };
-    join_all(webhooks.webhooks.iter().map(|webhook| deliver(dispatcher, &sender, webhook))).await;
+    let heads =
+        webhooks.webhooks.iter().filter(|webhook| webhook.has_audit_head).map(|webhook| send_heads(dispatcher, &sender, webhook));
+    tokio::join!(join_all(webhooks.webhooks.iter().map(|webhook| deliver(dispatcher, &sender, webhook))), join_all(heads));
+}
+
+/// Sends the head of the audit chain at an interval, changed or not, so that silence means trouble. The next head replaces a lost one.
+async fn send_heads(Dispatcher { replica, .. }: &Dispatcher, sender: &Sender, webhook: &Webhook) {
+    loop {
+        let Ok((epoch, audit)) =
+            replica.read_linearizable().await.map(|published| (published.state.epoch(), published.state.audit()))
+        else {
+            sleep(POLL_INTERVAL).await;
+            continue;
+        };
+        let (source, now) = (Source { cluster: replica.config.cluster_name.clone(), epoch }, replica.now());
+        if let Err(error) = sender.send(webhook, &Message::of_audit(webhook, &source, (audit.count, audit.head), now), now).await
+        {
+            tracing::warn!(webhook = webhook.id, %error, "cannot send the audit head");
+        }
+        sleep(AUDIT_HEAD_INTERVAL).await;
+    }
 }
 
 /// Delivers to one receiver.

@@ -35,7 +35,11 @@ impl Dispatcher {
         admin::WebhookStatus {
             id: webhook.id.clone(),
             receiver: format!("{scheme}://{host}"),
-            events: events.chain(webhook.has_device_events.then_some("device.events")).map(str::to_owned).collect(),
+            events: events
+                .chain(webhook.has_device_events.then_some("device.events"))
+                .chain(webhook.has_audit_head.then_some(crate::file::AUDIT_HEAD))
+                .map(str::to_owned)
+                .collect(),
             product: webhook.product.clone(),
             state: self.events.records.webhook_state(&webhook.id),
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use http::Uri;
 use ipnet::IpNet;
 use serde::Deserialize;
-use tidegate_http::Url;
+use tidegate_http::{Guard, Url};
 use tidegate_platform::Vfs;
 
 use crate::event::RolloutEvent;
@@ -17,6 +17,8 @@ const BYTES_MAX: u64 = 1024 * 1024;
 const WEBHOOKS_MAX: usize = 100;
 /// The event type for batches of install events.
 pub(crate) const DEVICE_EVENTS: &str = "device.events";
+/// The event with the head of the audit chain.
+pub(crate) const AUDIT_HEAD: &str = "audit.head";
 
 /// All webhooks of a node.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +42,8 @@ pub struct Webhook {
     pub events: Vec<RolloutEvent>,
     /// Whether it subscribes to install events.
     pub has_device_events: bool,
+    /// Whether it receives the head of the audit chain.
+    pub has_audit_head: bool,
     /// Restricts events to this product.
     pub product: Option<String>,
     /// The message format.
@@ -116,12 +120,7 @@ impl Webhooks {
             FileError { place: format!("{name}:{line}"), rule: error.message().replace('\n', " ") }
         })?;
         let failed = |rule: String| FileError { place: name.to_owned(), rule };
-        let network = |text: &String| {
-            let address = || text.parse::<std::net::IpAddr>().ok().map(IpNet::from);
-            let rule = || failed(format!("allow: {text:?} must be an address or a network such as 10.1.0.0/16"));
-            text.parse().ok().or_else(address).ok_or_else(rule)
-        };
-        let allow = raw.allow.iter().map(network).collect::<Result<_, _>>()?;
+        let allow = Guard::parse(&raw.allow).map_err(failed)?.allowed;
         if raw.webhooks.len() > WEBHOOKS_MAX {
             return Err(failed(format!("{} webhooks must be <= {WEBHOOKS_MAX}", raw.webhooks.len())));
         }
@@ -149,8 +148,9 @@ fn webhook(raw: RawWebhook) -> Result<Webhook, String> {
     let origin = endpoint.origin().parse().map_err(|_| invalid)?;
     let secret = Secret::parse(&secret)
         .ok_or("secret: must be whsec_ and 24 to 64 bytes in base64, as in: echo whsec_$(openssl rand -base64 32)")?;
+    let has_audit_head = events.iter().flatten().any(|name| name == AUDIT_HEAD);
     let (events, has_device_events) = subscriptions(events.as_deref())?;
-    Ok(Webhook { id, origin, endpoint, events, has_device_events, product, format, secret })
+    Ok(Webhook { id, origin, endpoint, events, has_audit_head, has_device_events, product, format, secret })
 }
 
 /// The subscribed events; by default all rollout events.
@@ -160,17 +160,21 @@ fn subscriptions(names: Option<&[String]>) -> Result<(Vec<RolloutEvent>, bool), 
     for name in names {
         match name.as_str() {
             "rollout.*" => events.extend(RolloutEvent::ALL),
+            AUDIT_HEAD => {}
             DEVICE_EVENTS => has_device_events = true,
             name => match RolloutEvent::ALL.into_iter().find(|event| event.as_str() == name) {
                 Some(found) => events.push(found),
                 None => {
                     let known: Vec<&str> = RolloutEvent::ALL.into_iter().map(RolloutEvent::as_str).collect();
-                    return Err(format!("events: {name:?} must be one of rollout.*, {}, {DEVICE_EVENTS}", known.join(", ")));
+                    return Err(format!(
+                        "events: {name:?} must be one of rollout.*, {}, {DEVICE_EVENTS}, {AUDIT_HEAD}",
+                        known.join(", ")
+                    ));
                 }
             },
         }
     }
-    if events.is_empty() && !has_device_events {
+    if names.is_empty() {
         return Err("events: must name at least one".to_owned());
     }
     Ok((events, has_device_events))

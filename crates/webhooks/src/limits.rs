@@ -16,3 +16,5 @@ pub const ATTEMPTS_MIN: u32 = 3;
 pub const MESSAGE_AGE_MAX: tidegate_model::Span = tidegate_model::Span::from_days(1);
 /// Parked messages listed per receiver. Older ones are dropped from the list.
 pub const PARKED_MAX: usize = 100;
+/// How often the head of the audit chain is sent.
+pub const AUDIT_HEAD_INTERVAL: Duration = Duration::from_secs(60);

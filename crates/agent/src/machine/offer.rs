@@ -15,6 +15,8 @@ const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
 const NO_ANSWER: &str = "NO_ANSWER";
 /// The error code of a check that names a product which does not exist.
 const UNKNOWN_PRODUCT: &str = "UNKNOWN_PRODUCT";
+/// The error code of a refused credential or enrolment token.
+const UNAUTHENTICATED: &str = "UNAUTHENTICATED";
 /// The version of a device that has none. It is valid in every version scheme.
 const OLDEST: &str = "0";
 
@@ -87,6 +89,36 @@ impl Machine {
         self.record_error(UNKNOWN_PRODUCT, message, now);
     }
 
+    /// The upstream has refused the credential. An operator can fix that at any time, so the backoff stays short too.
+    pub fn unauthenticated(&mut self, message: &str, now: i64, random: u64) {
+        self.product_unknown(message, now, random);
+        self.record_error(UNAUTHENTICATED, message, now);
+    }
+
+    /// An enrolment has assigned the device key.
+    pub fn set_device(&mut self, key: &str) {
+        self.state.device = Some(key.to_owned());
+    }
+
+    /// A response has failed its verification: it counts as one without an offer. The failure is reported once per release and code.
+    pub fn check_untrusted(&mut self, context: &CheckContext, response: &CheckResponse, error: &tidegate_tuf::Error, now: i64) {
+        let (reason, retry_after_s) = (response.reason.clone(), response.retry_after_s);
+        self.check_succeeded(context, &CheckResponse { reason, retry_after_s, ..CheckResponse::default() }, now);
+        let target = response.target().filter(|_| error.code != tidegate_tuf::Error::UNAVAILABLE);
+        let refusal = (target.clone().or_else(|| self.untrusted.clone()?.0), error.code);
+        if self.untrusted.replace(refusal.clone()) != Some(refusal)
+            && let Some(target) = target
+        {
+            self.report(Kind::Failed, &target, error.code, &error.message, now);
+        }
+        self.record_error(error.code, &error.message, now);
+    }
+
+    /// A response has passed its verification.
+    pub fn check_trusted(&mut self) {
+        self.state.last_error.take_if(|error| error.code.starts_with("METADATA_"));
+    }
+
     /// No upstream responded to a check: backs off.
     pub fn check_failed(&mut self, message: &str, retry_after_ms: Option<i64>, now: i64, random: u64) {
         let failures = self.state.checks.failures.saturating_add(1);
@@ -106,7 +138,12 @@ impl Machine {
             reason: Some(response.reason.clone()),
             announcement: None,
         };
-        if self.state.last_error.as_ref().is_some_and(|last_error| [NO_ANSWER, UNKNOWN_PRODUCT].contains(&&*last_error.code)) {
+        if self
+            .state
+            .last_error
+            .as_ref()
+            .is_some_and(|last_error| [NO_ANSWER, UNKNOWN_PRODUCT, UNAUTHENTICATED].contains(&&*last_error.code))
+        {
             self.state.last_error = None;
         }
         self.checked_ms = Some(now);

@@ -88,6 +88,8 @@ fn parse(name: &str, content: &[u8], directory: &Path, flags: &RunArguments, roo
         upstream: flags.upstream.clone(),
         device: own.device.or_else(|| flags.device.clone()),
         device_token_file: own.device_token_file.map(|path| directory.join(path)).or_else(|| flags.device_token_file.clone()),
+        enrol_token_file: own.enrol_token_file.map(|path| directory.join(path)),
+        root: own.root.map(|path| directory.join(path)),
         attributes: [flags.attributes.clone(), own.attributes].concat(),
         tags: [flags.tags.clone(), own.tags].concat(),
         ..own

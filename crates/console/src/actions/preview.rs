@@ -95,6 +95,9 @@ impl Preview {
 
     fn describe(&mut self, run: &DryRun, counts_consequence: bool) {
         self.changed = run.changes.len();
+        self.plan
+            .effects
+            .extend(run.needs_review.then(|| "This takes effect only after a second person has approved it.".to_owned()));
         let warnings = run.outcome.warnings.iter().filter(|warning| warning.code != "NOTHING_TO_CLEAR");
         self.warnings = warnings.map(|warning| warning.message.clone()).collect();
         for name in run.changes.iter().take(PAGE_ROWS).map(CatalogChange::reference) {

@@ -7,6 +7,7 @@ use futures_util::{StreamExt as _, stream};
 use tidegate_admin::{Action, Admin, Caller, Confirmation};
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_model::{CatalogChange, ObjectRef, Timestamp};
+use tidegate_platform::csv;
 use tidegate_proto::admin::v1::{Consistency, GetHistoryRequest, ListAuditRequest};
 use tidegate_proto::storage::v1::{AuditRow, audit_row};
 use tidegate_replica::{RequestError, Result};
@@ -15,8 +16,8 @@ use super::rollouts::List;
 use crate::context::Context;
 use crate::limits::{AUDIT_SCAN_MAX, PAGE_ROWS};
 use crate::response::{Page, Reply, download};
+use crate::text;
 use crate::widgets::{Badge, Button, Cell, Diff, Form, Table, Tone};
-use crate::{csv, text};
 
 /// Records of a long read.
 const BATCH: u32 = 1_000;

@@ -6,11 +6,11 @@ use http::StatusCode;
 use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
 use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
 use tidegate_model::{ReleaseId, pairs};
+use tidegate_platform::csv;
 use tidegate_replica::{RequestError, Result};
 
 use super::summary::{device_link, release_cell};
 use crate::context::Context;
-use crate::csv;
 use crate::params::{invalid, link};
 use crate::response::{Page, Reply, download};
 use crate::text::{self, flag};

@@ -8,6 +8,7 @@ use tidegate_planning::diagnosis;
 use tidegate_proto::admin::v1::{GetStatusRequest, MemberState};
 use tidegate_replica::Result;
 
+use super::changes;
 use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
 use crate::limits::SUMMARY_ROWS;
@@ -54,6 +55,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let mut attention = cluster_items(cx).await?;
     let listed = failing.into_iter().chain(index.urgent.iter().map(|stored| &stored.body)).take(rows);
     attention.extend(listed.map(|release| rollout_item(cx, &overview, release)).chain(freeze_items(cx)));
+    attention.extend(change_items(cx)?);
 
     let mut rollouts = Table::new("Rollouts in progress", &ROLLOUT_COLUMNS, "No rollout is in progress.");
     index.active.iter().take(SUMMARY_ROWS).for_each(|stored| summary::add_rollout(&mut rollouts, cx, &stored.body));
@@ -90,6 +92,21 @@ fn rollout_item(cx: &Context<'_>, overview: &Overview, release: &Release) -> Ite
     let open = Button::link("Open", release.id.as_str(), href.clone());
     let buttons = summary::button(cx, release, Action::Pause, "Pause").into_iter().chain([open]).collect();
     Item { badge, subject: release.id.to_string(), href, text, buttons }
+}
+
+fn change_items(cx: &Context<'_>) -> Result<Vec<Item>> {
+    let items = cx.admin.known_proposals(cx.caller)?.into_iter().filter(changes::is_open).take(SUMMARY_ROWS).map(|change| {
+        let (subject, href) = (format!("Change {}", change.id), format!("/changes/{}", change.id));
+        let buttons = vec![Button::link("Review", &subject, href.clone())];
+        Item {
+            badge: changes::badge(&change),
+            subject,
+            href,
+            text: format!("{} proposes: {}.", change.owner, change.action),
+            buttons,
+        }
+    });
+    Ok(items.collect())
 }
 
 /// Freezes without an end, such as those of a restore.

@@ -1,7 +1,6 @@
 //! The fields of an object before and after a change.
 
 use askama::Template;
-use tidegate_manifest::print::Value;
 use tidegate_model::{Object, ObjectRef};
 use tidegate_planning::diff;
 
@@ -17,21 +16,15 @@ pub struct Diff {
 
 impl Diff {
     pub fn of(object: &ObjectRef, before: Option<&Object>, after: Option<&Object>) -> Self {
+        Self::cut_at(DIFF_CHARS_MAX, object, before, after)
+    }
+
+    /// Shows at most `chars_max` characters of each field.
+    pub fn cut_at(chars_max: usize, object: &ObjectRef, before: Option<&Object>, after: Option<&Object>) -> Self {
         let mut lines = Vec::new();
-        for field in diff::between(before, after) {
-            let yaml = |value: Option<Value>| {
-                value.map(|value| Value::Map(vec![(field.name.clone(), value)]).to_yaml()).unwrap_or_default()
-            };
-            let [old, new] = [field.before, field.after].map(yaml);
-            let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
-            let head = old.iter().zip(&new).take_while(|(a, b)| a == b).count();
-            let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(|(a, b)| a == b).count();
-            for (sign, part) in [(' ', &old[..head]), ('-', &old[head..old.len() - tail]), ('+', &new[head..new.len() - tail])] {
-                let text = part.join("\n");
-                let text =
-                    text.char_indices().nth(DIFF_CHARS_MAX).map_or_else(|| text.clone(), |(end, _)| format!("{}…", &text[..end]));
-                lines.extend(text.lines().map(|line| (sign, line.to_owned())));
-            }
+        for (sign, text) in diff::between(before, after).iter().flat_map(diff::Field::hunks) {
+            let text = text.char_indices().nth(chars_max).map_or_else(|| text.clone(), |(end, _)| format!("{}…", &text[..end]));
+            lines.extend(text.lines().map(|line| (sign, line.to_owned())));
         }
         let suffix = match after {
             None => " (deleted)",

@@ -46,15 +46,18 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let found = handler.with_snapshot(http, |view| {
         let product = handler.product(view.catalog(), product.as_str(), Protocol::Ddi)?;
         let token = DeviceToken::from_headers(http.headers);
-        let admission = admission::admit(view.catalog(), product.id.as_str(), key.as_str(), Sender::Device(&token));
+        let admission = admission::admit(view.rules(), product.id.as_str(), key.as_str(), Sender::Device(&token));
         Some((product.id.clone(), product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000), admission))
     });
     let Some((product, sleep_s, admission)) = found.await.map_err(|_| BUSY)? else {
         return Ok(not_found("no such product, or its `protocols` lack ddi"));
     };
-    if admission == Err(Discard::Unauthenticated) {
+    if let Err(Discard::Unauthenticated(cause)) = admission {
         // DDI clients expect an empty 401 body.
-        return Ok(respond(StatusCode::UNAUTHORIZED, JSON, ""));
+        let mut response = respond(StatusCode::UNAUTHORIZED, JSON, "");
+        let challenge = format!("TargetToken error_description=\"{cause}\"").parse().ok();
+        response.headers_mut().extend(challenge.map(|value| (http::header::WWW_AUTHENTICATE, value)));
+        return Ok(response);
     }
     let register = ["ddi/", product.as_str(), "/", key.as_str()].concat();
     let is_unknown = admission == Err(Discard::UnknownDevice);

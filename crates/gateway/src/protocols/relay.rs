@@ -40,7 +40,7 @@ fn to_relay_request(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -
     }
 }
 
-fn to_http(relayed: RelayResponse) -> Response<Body> {
+pub(crate) fn to_http(relayed: RelayResponse) -> Response<Body> {
     let mut response = Response::new(Body::full(relayed.body));
     let status = u16::try_from(relayed.status).unwrap_or_default();
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);

@@ -26,10 +26,13 @@ impl Description {
         cluster_version: u32,
     ) -> Self {
         let command = &entry.command;
+        if let Some(change) = command.as_trust() {
+            return Self { action: change.to_string(), reason: None };
+        }
         if cluster_version < DETAILED_AUDIT {
             return Self { action: brief(command), reason: reason(command) };
         }
-        let commands = if let Command::Batch(commands) = command { commands } else { std::slice::from_ref(command) };
+        let commands = command.parts();
         let mut summary = Summary { author: &entry.principal, changed: changed.into_iter().collect(), verbs: Vec::new() };
         commands.iter().for_each(|command| summary.add_command(command));
         let action = if summary.verbs.is_empty() { brief(command) } else { summary.text() };
@@ -132,6 +135,7 @@ fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
         cluster_version,
         fleet_limits: _,
         cascade_delete: _,
+        trust: _,
     } = *change;
     let values = [
         ("history_versions_max", history_versions_max.map(u64::from)),

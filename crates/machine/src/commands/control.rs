@@ -1,14 +1,11 @@
-//! Cluster-wide settings and API tokens.
+//! Cluster-wide settings.
 
-use tidegate_model::{
-    FleetLimitOverrides, FleetLimitsChange, ObjectRef, ProductId, Retention, Role, SettingsChange, TokenChange,
-};
+use tidegate_model::{FleetLimitOverrides, FleetLimitsChange, ObjectRef, ProductId, Retention, SettingsChange};
 
 use super::rule;
 use crate::edit::Edit;
 use crate::limits;
 use crate::rejection::Cause;
-use crate::settings::{self, Token};
 
 /// Updates the given settings.
 pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Result<(), Cause> {
@@ -69,34 +66,4 @@ fn check_fleet_limits(edit: &Edit, FleetLimitsChange { product, overrides }: &Fl
         })?;
     }
     Ok(())
-}
-
-/// Creates, replaces or revokes a token. An admin token must remain, which prevents both lockout and reopening the cluster.
-pub(super) fn change_token(edit: &mut Edit, change: &TokenChange) -> Result<(), Cause> {
-    let name = &change.name;
-    rule(!settings::is_reserved(name), "name", name, || {
-        "must not be controller or anonymous: these names are reserved".to_owned()
-    })?;
-    let current = edit.tokens.get(name).copied();
-    match change.grant {
-        Some((hash, role)) => {
-            if current.is_some_and(|token| token.hash == hash && token.role == role) {
-                return Ok(());
-            }
-            let is_taken = edit.tokens.iter().any(|(other, token)| other != name && token.hash == hash);
-            rule(!is_taken, "hash", hash, || "must not be the secret of another token".to_owned())?;
-            let fits = current.is_some() || edit.tokens.len() < limits::TOKENS_MAX;
-            rule(fits, "name", name, || format!("would exceed the limit of {} tokens", limits::TOKENS_MAX))?;
-            edit.auth_epoch = edit.auth_epoch.saturating_add(1);
-            let version = current.map_or(0, |token| token.version).saturating_add(1);
-            edit.tokens.insert(name.clone(), Token { hash, role, auth_epoch: edit.auth_epoch, version });
-        }
-        None => {
-            rule(current.is_some(), "name", name, || "must be the name of a token".to_owned())?;
-            edit.auth_epoch = edit.auth_epoch.saturating_add(1);
-            edit.tokens.remove(name);
-        }
-    }
-    let has_admin = edit.tokens.values().any(|token| token.role == Role::Admin);
-    rule(has_admin, "role", name, || "must leave a token of role admin".to_owned())
 }

@@ -5,19 +5,25 @@ mod cascade_delete;
 mod control;
 mod controller_step;
 mod delete;
+mod product_trust;
 mod stage_change;
+mod tokens;
 mod transition;
 
-use tidegate_model::{Command, Invalid};
+use tidegate_model::{Command, Invalid, TrustChange};
 
 use crate::edit::Edit;
-use crate::limits;
-use crate::rejection::Cause;
+use crate::rejection::{Cause, Code};
+use crate::{limits, review};
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     if let Some(delete) = command.as_cascade_delete() {
         return cascade_delete::execute(edit, delete);
+    }
+    if let Some(change) = command.as_trust() {
+        rule(*command == change.clone().into(), "trust", change, || "must not be combined with other settings".to_owned())?;
+        return change_trust(edit, change);
     }
     match command {
         Command::Batch(commands) => {
@@ -26,6 +32,7 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
             for command in commands {
                 let is_nested = matches!(command, Command::Batch(_));
                 rule(!is_nested, "batch", "batch", || "must not contain batches".to_owned())?;
+                rule(command.as_trust().is_none(), "batch", "trust", || "must not contain trust changes".to_owned())?;
                 // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
                 let is_allowed = commands.len() == 1 || command.as_cascade_delete().is_none();
                 rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
@@ -37,9 +44,34 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
         Command::Transition(transition) => transition::execute(edit, transition),
         Command::Delete(delete) => delete::execute(edit, delete),
         Command::Settings(change) => control::change_settings(edit, change),
-        Command::Token(change) => control::change_token(edit, change),
+        Command::Token(change) => tokens::change(edit, change),
         Command::ControllerStep(command) => controller_step::execute(edit, command),
     }
+}
+
+fn change_trust(edit: &mut Edit, change: &TrustChange) -> Result<(), Cause> {
+    match change {
+        TrustChange::Token(grant) => tokens::grant(edit, grant)?,
+        TrustChange::PutRule(rule) => tokens::put_rule(edit, rule)?,
+        TrustChange::DeleteRule(name) => {
+            if !tokens::delete_rule(edit, name) {
+                return Err(Cause::Trust(Code::NotFound, format!("login rule {name} does not exist")));
+            }
+        }
+        TrustChange::Login(login) => tokens::login(edit, login)?,
+        TrustChange::Logout => tokens::logout(edit),
+        TrustChange::RequireEdgeRole(is_on) => {
+            if std::mem::replace(&mut edit.trust_mut().requires_edge_role, *is_on) != *is_on {
+                // Open streams are authorized again.
+                edit.auth_epoch = edit.auth_epoch.saturating_add(1);
+            }
+        }
+        TrustChange::Product { product, change } => product_trust::execute(edit, product, change)?,
+        TrustChange::Permit(permit) => review::use_permit(edit, permit),
+        TrustChange::Approve(id) => review::approve(edit, *id, execute)?,
+        TrustChange::Reject(id) => review::reject(edit, *id)?,
+    }
+    Ok(())
 }
 
 /// Validates a value that belongs to no document.

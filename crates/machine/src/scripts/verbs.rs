@@ -17,8 +17,7 @@ pub(super) fn command(verb: &str, args: &Args, expected_version: Option<u64>) ->
             history_versions_max: args.get("history").map(|text| text.parse().unwrap()),
             audit_records_max: args.get("audit").map(|text| text.parse().unwrap()),
             cluster_version: args.get("cluster_version").map(|text| text.parse().unwrap()),
-            fleet_limits: None,
-            cascade_delete: None,
+            ..SettingsChange::default()
         }),
         "grant" => {
             let role = Role::parse(args.word(1)).unwrap_or(Role::Admin);

@@ -43,6 +43,10 @@ impl Canonical for SettingsChange {
             out.push(3);
             delete.encode(out);
         }
+        if let Some(change) = &self.trust {
+            out.push(4);
+            change.encode(out);
+        }
         if let Some(limits) = &self.fleet_limits {
             out.push(2);
             limits.encode(out);
@@ -54,6 +58,7 @@ impl Canonical for SettingsChange {
             cluster_version,
             fleet_limits: _,
             cascade_delete: _,
+            trust: _,
         } = self;
         expected_version.encode(out);
         history_versions_max.encode(out);

@@ -15,10 +15,15 @@ pub fn discards_summary(progress: &RolloutProgress) -> Option<String> {
 pub fn of_discards(total: &DiscardedReports) -> Finding {
     let DiscardedReports { product, release, unauthenticated, unauthenticated_checks: checks, last_device, .. } = total;
     let subject = if release.is_empty() { format!("product {product}") } else { format!("release {release}") };
-    let ignored = (*checks > 0).then(|| format!("checks without a valid device token, answered but not counted: {checks}"));
-    let counts: Vec<String> = events(*unauthenticated, total.decommissioned).into_iter().chain(ignored).collect();
+    let ignored = (*checks > 0).then(|| format!("checks without a valid device token, not counted: {checks}"));
+    let unproven = (total.unproven > 0).then(|| {
+        format!("reports without a valid credential, counted while device identity is only observed: {}", total.unproven)
+    });
+    let counts: Vec<String> = events(*unauthenticated, total.decommissioned).into_iter().chain(ignored).chain(unproven).collect();
     let at = Timestamp::from_secs(total.last_at_ms / 1_000);
-    let advice = if unauthenticated + checks > 0 {
+    let advice = if !total.last_cause.is_empty() {
+        &total.last_cause
+    } else if unauthenticated + checks + total.unproven > 0 {
         "make the devices send their token (agent: --device-token-file), and upgrade their edges"
     } else {
         "switch the devices off, or set their state to active"

@@ -136,10 +136,12 @@ impl From<&SettingsChange> for wire::SettingsChange {
             cluster_version,
             fleet_limits,
             cascade_delete,
+            trust,
         } = value.clone();
         let fleet_limits = fleet_limits.as_ref().map(Into::into);
+        let trust = trust.as_deref().map(Into::into);
         let cascade_delete = cascade_delete.as_ref().map(Into::into);
-        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete }
+        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete, trust }
     }
 }
 
@@ -154,10 +156,20 @@ impl TryFrom<wire::SettingsChange> for SettingsChange {
             cluster_version,
             fleet_limits,
             cascade_delete,
+            trust,
         } = value;
         let fleet_limits = fleet_limits.map(|limits| inner("fleet_limits", limits)).transpose()?;
+        let trust = trust.map(|change| inner("trust", change).map(Box::new)).transpose()?;
         let cascade_delete = cascade_delete.map(|delete| inner("cascade_delete", delete)).transpose()?;
-        Ok(Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete })
+        Ok(Self {
+            expected_version,
+            history_versions_max,
+            audit_records_max,
+            cluster_version,
+            fleet_limits,
+            cascade_delete,
+            trust,
+        })
     }
 }
 

@@ -235,6 +235,9 @@ pub struct FollowOpen {
     /// The caller's name, for status pages.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
+    /// Whether the follower enforces product guards. If not, it is refused while a product needs that.
+    #[prost(bool, tag = "4")]
+    pub enforces_trust: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Have {
@@ -252,7 +255,7 @@ pub struct FollowProbe {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FollowResponse {
-    #[prost(oneof = "follow_response::Message", tags = "1, 2, 3, 4, 5, 6")]
+    #[prost(oneof = "follow_response::Message", tags = "1, 2, 3, 4, 5, 6, 7")]
     pub message: ::core::option::Option<follow_response::Message>,
 }
 /// Nested message and enum types in `FollowResponse`.
@@ -274,6 +277,9 @@ pub mod follow_response {
         /// Travels ahead of deltas.
         #[prost(message, tag = "6")]
         StopList(super::StopList),
+        /// Sent only to a follower that enforces guards, before the changes and probe responses that follow from the same state.
+        #[prost(message, tag = "7")]
+        Trust(super::TrustUpdate),
     }
 }
 /// From one stamp to the next.
@@ -334,6 +340,16 @@ pub mod stop {
         #[prost(string, tag = "2")]
         Bundle(::prost::alloc::string::String),
     }
+}
+/// Changed guards. The first update of a stream has all of them. It may take several messages, and applies with the last.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TrustUpdate {
+    /// Absent in the last message.
+    #[prost(message, optional, tag = "1")]
+    pub product: ::core::option::Option<super::super::types::v1::GuardedProduct>,
+    /// In the last message: the upstream's cluster and epoch.
+    #[prost(message, optional, tag = "2")]
+    pub stamp: ::core::option::Option<Stamp>,
 }
 /// Generated client implementations.
 pub mod snapshot_service_client {

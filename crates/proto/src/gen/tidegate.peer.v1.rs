@@ -4,7 +4,7 @@
 pub struct Question {
     #[prost(
         oneof = "question::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30, 31, 32"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30, 31, 32, 33"
     )]
     pub kind: ::core::option::Option<question::Kind>,
 }
@@ -56,6 +56,8 @@ pub mod question {
         /// Drains the receiver, or ends that. The response is `changed`.
         #[prost(bool, tag = "32")]
         Drain(bool),
+        #[prost(message, tag = "33")]
+        Sign(super::SignQuestion),
     }
 }
 /// A forwarded write of an authenticated caller.
@@ -238,7 +240,7 @@ pub struct ProgressQuestion {
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 31")]
+    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 31, 33")]
     pub kind: ::core::option::Option<answer::Kind>,
 }
 /// Nested message and enum types in `Answer`.
@@ -280,6 +282,8 @@ pub mod answer {
         FleetDigests(super::FleetDigestsAnswer),
         #[prost(message, tag = "31")]
         Status(super::super::super::admin::v1::GetStatusResponse),
+        #[prost(message, tag = "33")]
+        Signed(super::SignAnswer),
     }
 }
 /// Some bytes of a piece.
@@ -363,6 +367,22 @@ pub struct TakenIn {
     /// From the event log: one result byte per event, in order, then one per register.
     #[prost(bytes = "bytes", tag = "4")]
     pub answers: ::prost::bytes::Bytes,
+}
+/// Asks a node to sign a message, if its key is one of these. Otherwise the response has only its key.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SignQuestion {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub message: ::prost::bytes::Bytes,
+}
+/// A node's public key and its signature.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SignAnswer {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub signature: ::prost::bytes::Bytes,
 }
 /// The sender and target of a call.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -601,6 +601,12 @@ pub struct DiscardedReports {
     pub last_device: ::prost::alloc::string::String,
     #[prost(int64, tag = "7")]
     pub last_at_ms: i64,
+    /// Checks and events that counted, but would not if the product enforced device identity.
+    #[prost(uint64, tag = "8")]
+    pub unproven: u64,
+    /// What was wrong with the last credential.
+    #[prost(string, tag = "9")]
+    pub last_cause: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -661,7 +667,7 @@ impl DdiActionState {
 /// One record.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StateRecord {
-    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<state_record::Kind>,
 }
 /// Nested message and enum types in `StateRecord`.
@@ -685,6 +691,9 @@ pub mod state_record {
         /// From cluster version 6: the cluster's default and each product's overrides, where they set anything.
         #[prost(message, tag = "8")]
         FleetLimits(super::super::super::types::v1::FleetLimitsChange),
+        /// From cluster version 7. Older builds refuse a snapshot with such a record, so they cannot ignore a guard.
+        #[prost(message, tag = "9")]
+        Trust(super::TrustRecord),
     }
 }
 /// A piece of the encoding of one record that is too long for a snapshot file. Pieces follow one another directly.
@@ -789,6 +798,46 @@ pub struct ChangeRecord {
     pub config_version: u64,
     #[prost(message, repeated, tag = "2")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::ObjectRef>,
+}
+/// One row of the trust state.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TrustRecord {
+    #[prost(oneof = "trust_record::Kind", tags = "1, 2, 3, 4, 5, 6")]
+    pub kind: ::core::option::Option<trust_record::Kind>,
+}
+/// Nested message and enum types in `TrustRecord`.
+pub mod trust_record {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Terms(super::NamedTerms),
+        #[prost(message, tag = "2")]
+        Rule(super::super::super::types::v1::LoginRule),
+        #[prost(message, tag = "3")]
+        UsedJwt(super::UsedJwt),
+        #[prost(bool, tag = "4")]
+        RequiresEdgeRole(bool),
+        #[prost(message, tag = "5")]
+        Product(super::super::super::types::v1::GuardedProduct),
+        #[prost(message, tag = "6")]
+        Proposal(super::super::super::types::v1::Proposal),
+    }
+}
+/// The terms of a token.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NamedTerms {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub terms: ::core::option::Option<super::super::types::v1::TokenTerms>,
+}
+/// A JWT that cannot be used again.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UsedJwt {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub digest: ::prost::bytes::Bytes,
+    #[prost(int64, tag = "2")]
+    pub expires_at_ms: i64,
 }
 /// Consecutive events with one ingestion time.
 #[derive(Clone, PartialEq, ::prost::Message)]

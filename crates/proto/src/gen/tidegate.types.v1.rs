@@ -1633,6 +1633,273 @@ impl Effect {
         }
     }
 }
+/// Who holds a token.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Owner {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(bool, tag = "2")]
+    pub is_person: bool,
+}
+/// What limits a token besides its role.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TokenTerms {
+    /// Empty: all products, and the cluster itself.
+    #[prost(string, repeated, tag = "1")]
+    pub products: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "2")]
+    pub owner: ::core::option::Option<Owner>,
+    #[prost(int64, optional, tag = "3")]
+    pub expires_at_ms: ::core::option::Option<i64>,
+    /// Turns the role read into the role edge.
+    #[prost(bool, tag = "4")]
+    pub is_edge: bool,
+    /// The login rule that issued it.
+    #[prost(string, optional, tag = "5")]
+    pub rule: ::core::option::Option<::prost::alloc::string::String>,
+}
+/// Creates or changes a token.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TokenGrant {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Absent: the token keeps its secret.
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    pub sha256: ::core::option::Option<::prost::bytes::Bytes>,
+    #[prost(string, tag = "3")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "4")]
+    pub terms: ::core::option::Option<TokenTerms>,
+}
+/// Grants a token to the holders of certain JWTs.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct LoginRule {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub issuer: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub audience: ::prost::alloc::string::String,
+    #[prost(btree_map = "string, string", tag = "4")]
+    pub claims: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    #[prost(string, tag = "5")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "6")]
+    pub products: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "7")]
+    pub is_person: bool,
+    #[prost(uint64, tag = "8")]
+    pub lifetime_ms: u64,
+}
+/// A JWT that a node has verified, and the token for it.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Login {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<LoginRule>,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub sha256: ::prost::bytes::Bytes,
+    #[prost(string, tag = "4")]
+    pub subject: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub jwt_digest: ::prost::bytes::Bytes,
+    #[prost(int64, tag = "6")]
+    pub jwt_expires_at_ms: i64,
+}
+/// The guards of one product.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ProductTrust {
+    #[prost(uint64, tag = "1")]
+    pub revision: u64,
+    #[prost(bool, tag = "2")]
+    pub review: bool,
+    /// off, observe, reports or all.
+    #[prost(string, tag = "3")]
+    pub identity: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", repeated, tag = "4")]
+    pub issuers: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub revoked_issuers: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(string, repeated, tag = "6")]
+    pub revoked_batches: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Credentials that were issued until this Unix time in milliseconds are invalid.
+    #[prost(btree_map = "string, int64", tag = "7")]
+    pub revoked_devices: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        i64,
+    >,
+    #[prost(message, repeated, tag = "8")]
+    pub enrolments: ::prost::alloc::vec::Vec<Enrolment>,
+    #[prost(message, optional, tag = "9")]
+    pub repository: ::core::option::Option<Repository>,
+}
+/// A product with its guards.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GuardedProduct {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub trust: ::core::option::Option<ProductTrust>,
+}
+/// A token for which nodes issue device credentials.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Enrolment {
+    #[prost(string, tag = "1")]
+    pub batch: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub sha256: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
+    #[prost(int64, tag = "4")]
+    pub expires_at_ms: i64,
+}
+/// A TUF repository.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Repository {
+    /// Every root.json, from version 1.
+    #[prost(string, repeated, tag = "1")]
+    pub roots: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "2")]
+    pub targets: ::core::option::Option<SignedTargets>,
+    #[prost(message, optional, tag = "3")]
+    pub online: ::core::option::Option<OnlineMetadata>,
+}
+/// targets.json, and what nodes have read from it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SignedTargets {
+    #[prost(string, tag = "1")]
+    pub json: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub ids: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(int64, tag = "3")]
+    pub expires_at_ms: i64,
+    #[prost(int64, tag = "4")]
+    pub root_expires_at_ms: i64,
+}
+/// snapshot.json and timestamp.json.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OnlineMetadata {
+    #[prost(uint64, tag = "1")]
+    pub version: u64,
+    #[prost(string, tag = "2")]
+    pub snapshot: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub timestamp: ::prost::alloc::string::String,
+    #[prost(int64, tag = "4")]
+    pub expires_at_ms: i64,
+}
+/// Creates, changes or renews a repository.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MetadataUpdate {
+    #[prost(uint64, tag = "1")]
+    pub expected_version: u64,
+    #[prost(string, repeated, tag = "2")]
+    pub roots: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "3")]
+    pub targets: ::core::option::Option<SignedTargets>,
+    #[prost(message, optional, tag = "4")]
+    pub online: ::core::option::Option<OnlineMetadata>,
+}
+/// An operation that needs review but is not a command.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Permit {
+    #[prost(string, tag = "1")]
+    pub action: ::prost::alloc::string::String,
+    #[prost(string, optional, tag = "2")]
+    pub product: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, tag = "3")]
+    pub role: ::prost::alloc::string::String,
+}
+/// A change of tokens, guards or proposals.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TrustChange {
+    #[prost(oneof = "trust_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    pub kind: ::core::option::Option<trust_change::Kind>,
+}
+/// Nested message and enum types in `TrustChange`.
+pub mod trust_change {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        Token(super::TokenGrant),
+        #[prost(message, tag = "2")]
+        PutRule(super::LoginRule),
+        #[prost(string, tag = "3")]
+        DeleteRule(::prost::alloc::string::String),
+        /// Only nodes propose this.
+        #[prost(message, tag = "4")]
+        Login(super::Login),
+        #[prost(message, tag = "5")]
+        Logout(super::Unit),
+        #[prost(bool, tag = "6")]
+        RequireEdgeRole(bool),
+        #[prost(message, tag = "7")]
+        Product(super::ChangeProduct),
+        /// Only nodes propose this.
+        #[prost(message, tag = "8")]
+        Permit(super::Permit),
+        #[prost(uint64, tag = "9")]
+        Approve(u64),
+        #[prost(uint64, tag = "10")]
+        Reject(u64),
+    }
+}
+/// A product, and the change of its guards.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeProduct {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub change: ::core::option::Option<ProductChange>,
+}
+/// A change of one product's guards.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProductChange {
+    #[prost(oneof = "product_change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    pub kind: ::core::option::Option<product_change::Kind>,
+}
+/// Nested message and enum types in `ProductChange`.
+pub mod product_change {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(bool, tag = "1")]
+        Review(bool),
+        #[prost(string, tag = "2")]
+        Identity(::prost::alloc::string::String),
+        #[prost(bytes, tag = "3")]
+        AddIssuer(::prost::bytes::Bytes),
+        #[prost(bytes, tag = "4")]
+        RevokeIssuer(::prost::bytes::Bytes),
+        #[prost(string, tag = "5")]
+        RevokeBatch(::prost::alloc::string::String),
+        #[prost(message, tag = "6")]
+        RevokeDevices(super::StringSet),
+        #[prost(message, tag = "7")]
+        OpenEnrolment(super::OpenEnrolment),
+        #[prost(string, tag = "8")]
+        CloseEnrolment(::prost::alloc::string::String),
+        /// Only nodes propose this; see TrustService.PushMetadata.
+        #[prost(message, tag = "9")]
+        Metadata(super::MetadataUpdate),
+        #[prost(message, tag = "10")]
+        StopSigning(super::Unit),
+        #[prost(message, tag = "11")]
+        ReinstateDevices(super::StringSet),
+    }
+}
+/// Creates or replaces the enrolment token of a batch.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OpenEnrolment {
+    #[prost(message, optional, tag = "1")]
+    pub enrolment: ::core::option::Option<Enrolment>,
+    /// The node replaces these with the keys of the cluster's nodes.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub issuers: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
 /// A command is applied atomically.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Command {
@@ -1956,7 +2223,7 @@ pub struct CascadeDelete {
     pub expected_version: ::core::option::Option<u64>,
 }
 /// Changes of cluster-wide settings; what is left out stays.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SettingsChange {
     #[prost(uint64, optional, tag = "1")]
     pub expected_version: ::core::option::Option<u64>,
@@ -1972,6 +2239,9 @@ pub struct SettingsChange {
     /// Excludes the other fields. Older nodes ignore it, so prefer Command.cascade_delete.
     #[prost(message, optional, tag = "6")]
     pub cascade_delete: ::core::option::Option<CascadeDelete>,
+    /// Excludes the other fields. Clients send it with TrustService.ChangeTrust.
+    #[prost(message, optional, tag = "7")]
+    pub trust: ::core::option::Option<TrustChange>,
 }
 /// Replaces the fleet limits of one product, or the cluster's default.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2019,6 +2289,42 @@ pub struct Grant {
     pub sha256: ::prost::bytes::Bytes,
     #[prost(enumeration = "Role", tag = "2")]
     pub role: i32,
+}
+/// A command that was held back for review.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Proposal {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    /// Absent once it is closed, and in responses.
+    #[prost(message, optional, tag = "2")]
+    pub command: ::core::option::Option<Command>,
+    #[prost(string, tag = "3")]
+    pub action: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub proposer: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub owner: ::prost::alloc::string::String,
+    /// What approvers need; no products means the whole cluster.
+    #[prost(string, tag = "6")]
+    pub role: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "7")]
+    pub products: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// It lapses when one of these is edited.
+    #[prost(message, repeated, tag = "8")]
+    pub objects: ::prost::alloc::vec::Vec<ObjectRef>,
+    /// The token that each person used.
+    #[prost(btree_map = "string, string", tag = "9")]
+    pub approvals: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    #[prost(int64, tag = "10")]
+    pub expires_at_ms: i64,
+    /// open, approved, rejected or lapsed.
+    #[prost(string, tag = "11")]
+    pub state: ::prost::alloc::string::String,
+    #[prost(string, tag = "12")]
+    pub note: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

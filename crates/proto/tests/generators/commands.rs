@@ -147,8 +147,7 @@ fn single() -> BoxedStrategy<Command> {
                 history_versions_max,
                 audit_records_max,
                 cluster_version,
-                fleet_limits: None,
-                cascade_delete: None,
+                ..SettingsChange::default()
             })
         },
     );

@@ -5,6 +5,7 @@
 mod result;
 mod rows;
 mod state;
+mod trust;
 
 pub(crate) use result::result_out;
 pub(crate) use rows::{audit_row, history_row};

@@ -47,6 +47,7 @@ impl Frozen for FrozenState {
         for (name, token) in &parts.tokens {
             write(Kind::Token(token_out(name, token)))?;
         }
+        super::trust::records(&parts.trust).try_for_each(|record| write(Kind::Trust(record)))?;
         for object in parts.catalog.objects() {
             write(Kind::Object((&object).into()))?;
         }
@@ -108,6 +109,7 @@ impl Reader {
             Kind::FleetLimits(entry) => {
                 parts.fleet_limits.set(&FleetLimitsChange::try_from(entry).map_err(|error| error.to_string())?);
             }
+            Kind::Trust(record) => super::trust::add(&mut parts.trust, record).map_err(|error| error.to_string())?,
             Kind::Token(token) => {
                 let (name, token) = token_in(&token)?;
                 parts.tokens.insert(name, token);
@@ -178,6 +180,7 @@ fn meta_in(meta: &storage::StateMeta, cluster_id: u128) -> Result<StateParts, St
         fleet_limits: FleetLimitTable::default(),
         auth_epoch: meta.auth_epoch,
         tokens: OrdMap::new(),
+        trust: Default::default(),
         audit: AuditHead { count: meta.audit_count, head: Digest(array("audit_head", &meta.audit_head)?) },
         catalog: Catalog::default(),
         requests: Vec::new(),

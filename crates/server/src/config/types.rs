@@ -51,6 +51,8 @@ pub struct Config {
     pub payload_gc_grace: Duration,
     /// File with the receivers of webhooks.
     pub webhooks_file: Option<PathBuf>,
+    /// The file with the OpenID Connect providers.
+    pub providers_file: Option<PathBuf>,
     /// Whether products without `protocols` are served over all updater protocols.
     pub all_protocols: bool,
     /// The base URL of links for devices.

@@ -125,6 +125,7 @@ impl Validator<'_> {
             payload_bucket: self.get("payloads.bucket", value::bucket),
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,
+            providers_file: self.path("auth.providers"),
             webhooks_file: self.path("webhooks.file"),
             all_protocols: all_protocols?,
             public_url,

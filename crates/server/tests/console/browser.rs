@@ -81,7 +81,7 @@ impl Browser {
     }
 
     /// HTTP/1.0, so that the body ends with the connection.
-    async fn send(&mut self, method: &str, path: &str, content_type: &str, body: &str) -> Page {
+    pub async fn send(&mut self, method: &str, path: &str, content_type: &str, body: &str) -> Page {
         let (host, origin, length) = (self.address.to_string(), format!("http://{}", self.address), body.len().to_string());
         let cookies = self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("; ");
         let mut headers = BTreeMap::from([

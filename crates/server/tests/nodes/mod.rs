@@ -6,6 +6,8 @@ mod ports;
 use std::path::Path;
 use std::time::Duration;
 
+use sha2::{Digest as _, Sha256};
+use tidegate_model::{Digest, Principal, Role, TokenGrant, TokenTerms, TrustChange};
 use tidegate_platform::Platform;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
@@ -223,6 +225,25 @@ impl Cluster {
             clients.push(Clients::to(node).await);
         }
         Self { nodes, clients, _dirs: dirs }
+    }
+
+    /// Sends a change with the token whose secret is `NAME-secret`.
+    pub async fn change_trust(&self, name: &str, change: TrustChange) -> Result<(), String> {
+        let admin = &self.nodes[0].services().admin;
+        let caller = admin.authenticate(Some(format!("Bearer {name}-secret").as_bytes())).unwrap();
+        let result = admin
+            .change_trust(&caller, admin::ChangeTrustRequest { change: Some((&change).into()), request_id: String::new() })
+            .await;
+        self.nodes[0].services().replica.read_linearizable().await.unwrap();
+        result.map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Creates such a token. The first must be `root`.
+    pub async fn grant(&self, name: &str, role: Role, terms: TokenTerms) {
+        let hash = Some(Digest(Sha256::digest(format!("{name}-secret")).into()));
+        self.change_trust("root", TrustChange::Token(TokenGrant { name: Principal::new(name).unwrap(), hash, role, terms }))
+            .await
+            .unwrap();
     }
 
     pub async fn leader(&self) -> usize {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::release::{Deltas, InsertUnphased, Targets};
+use super::trust::{Keys, Sign, SignBundle};
 use super::{RequestId, Yes};
 use crate::complete;
 
@@ -12,6 +13,16 @@ use crate::complete;
 pub enum Bundle {
     /// Upload a file as a bundle that nodes and edges serve; run it again to resume an upload
     Push(Box<Push>),
+    /// Sign the files of a bundle, or change the versions that it may be reverted to
+    Sign(Box<SignBundle>),
+    /// Remove the signatures of versions, so that no agent with --root installs them
+    Unsign {
+        /// The versions
+        #[arg(value_name = "VERSION", required = true)]
+        numbers: Vec<String>,
+        #[command(flatten)]
+        keys: Keys,
+    },
     /// List bundles and the nodes that store their files
     List {
         /// Filter by product
@@ -141,6 +152,8 @@ pub struct Deploy {
     /// Exit after publishing, without waiting for the rollout
     #[arg(long)]
     pub no_wait: bool,
+    #[command(flatten)]
+    pub signing: Sign,
     #[command(flatten)]
     pub deltas: Deltas,
     #[command(flatten)]

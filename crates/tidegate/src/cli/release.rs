@@ -6,6 +6,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use tidegate_model::Protocol;
 
+use super::trust::Sign;
 use super::{RequestId, Yes};
 use crate::complete;
 
@@ -108,6 +109,8 @@ pub struct ReleaseCreate {
     pub id: Option<String>,
     #[command(flatten)]
     pub deltas: Deltas,
+    #[command(flatten)]
+    pub signing: Sign,
     /// Also publish the release
     #[arg(long)]
     pub publish: bool,

@@ -1,4 +1,6 @@
-//! `audit tail`.
+//! `audit`.
+
+mod export;
 
 use tidegate_client::Client;
 use tidegate_machine::limits::AUDIT_NAMES_MAX;
@@ -11,10 +13,19 @@ use crate::exit::Outcome;
 use crate::output::{map, number, print_documents, text};
 use crate::time::instant;
 
+/// Runs an audit command.
+pub async fn audit(client: impl Fn() -> Outcome<Client>, output: Output, command: &Audit) -> Outcome {
+    match command {
+        Audit::Tail { lines } => tail(&client()?, output, *lines).await,
+        Audit::Head => export::head(&client()?).await,
+        Audit::Export { file } => export::export(&client()?, file).await,
+        Audit::Verify { file, head } => export::verify(output, file, head),
+    }
+}
+
 /// Prints the latest records in chronological order.
-pub async fn audit(client: &Client, output: Output, arguments: &Audit) -> Outcome {
-    let Audit::Tail { lines } = arguments;
-    let mut rows = client.audit(None, usize::try_from(*lines).unwrap_or(usize::MAX)).await?;
+async fn tail(client: &Client, output: Output, lines: u32) -> Outcome {
+    let mut rows = client.audit(None, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
     rows.reverse();
     let values = rows
         .into_iter()

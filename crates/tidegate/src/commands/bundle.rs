@@ -29,6 +29,8 @@ const COLUMNS: [(&str, &str); 6] =
 pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcome {
     match command {
         Bundle::Push(arguments) => push(client, output, arguments).await,
+        Bundle::Sign(arguments) => super::sign::sign_bundle(client, arguments).await,
+        Bundle::Unsign { numbers, keys } => super::sign::unsign(client, keys, numbers).await,
         Bundle::List { product } => {
             let product = product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
             let mut rows = Vec::new();

@@ -55,7 +55,11 @@ pub async fn add(client: &Client, bundle: &mut Bundle, files: &[LocalFile], coun
 async fn add_for(client: &Client, bundle: &mut Bundle, (file, own): (&LocalFile, &Artifact), count: usize) {
     let installed = installed(client, &bundle.product, own.target()).await;
     let installed = installed.map_err(|failure| note(format!("warning: skipped the deltas: {failure}"))).unwrap_or_default();
-    for old in installed.iter().filter(|old| old.sha256 != own.sha256 && BYTES.contains(&old.size)).take(count) {
+    let mut bases =
+        Vec::from_iter(installed.iter().filter(|old| old.sha256 != own.sha256 && BYTES.contains(&old.size)).take(count));
+    // A repeated command must equal its open proposal, even if devices have updated meanwhile.
+    bases.sort_by_key(|old| &old.sha256);
+    for old in bases {
         let is_new = |delta: &Artifact| bundle.artifacts.iter().all(|other| other.name != delta.name);
         match generate(client, old, file).await {
             Ok(deltas) if bundle.artifacts.len() + deltas.len() <= ARTIFACTS_MAX && deltas.iter().all(is_new) => {

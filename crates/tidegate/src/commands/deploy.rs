@@ -2,20 +2,23 @@
 
 mod result;
 
+use std::time::{Duration, Instant};
+
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
 
+use super::change;
 use super::release::{Caller, Created, create};
 use super::rollout::wait;
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
 use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
-use crate::output::text;
+use crate::output::{note, text};
 
 /// Uploads the file, publishes a release, and waits until the last gate for its targets has passed. Repeating it resumes the wait.
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
-    let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
+    let mut timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let release = ReleaseCreate {
         number: arguments.number.clone(),
         product: Some(arguments.product.clone()),
@@ -34,6 +37,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         targets: arguments.targets.clone(),
         id: None,
         deltas: arguments.deltas,
+        signing: arguments.signing.clone(),
         publish: true,
         supersede: arguments.supersede,
         insert: arguments.insert,
@@ -41,7 +45,20 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         dry_run: arguments.dry_run,
         request: arguments.request.clone(),
     };
-    let Created { release, until, selector } = create(client, output, &release, Caller::Deploy).await?;
+    let Created { release, until, selector } = match create(client, output, &release, Caller::Deploy).await {
+        Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => {
+            note(format!("{message}; waiting (it stays open if this command ends)"));
+            let started = Instant::now();
+            tokio::select! {
+                approved = change::approved(client, id) => approved?,
+                () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => return Err(Failure::AwaitsReview(id, message)),
+            }
+            note(format!("change {id} was approved and executed; continuing with that release"));
+            timeout = timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
+            create(client, output, &release, Caller::Deploy).await?
+        }
+        created => created?,
+    };
     if arguments.dry_run || arguments.no_wait {
         return Ok(());
     }

@@ -147,7 +147,7 @@ fn chart(counts: &CountVersionsResponse, by: Option<&str>, since: Option<Timesta
         let line = format!("{label:<width$} {:>10} {percent:>5.1} %  {}", count.devices, bar('█', count.devices, total, WIDTH));
         out.push(line.trim_end().to_owned());
     }
-    out.push(format!("{total} devices"));
+    out.push(tidegate_planning::plural(total, "device"));
     let Some(since) = since else { return out };
     out.extend([String::new(), format!("since {since}")]);
     let max = counts.past.iter().map(|change| change.devices).max().unwrap_or_default();

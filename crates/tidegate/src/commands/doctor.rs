@@ -12,7 +12,7 @@ use tidegate_manifest::print::Value;
 use tidegate_model::{Hold, ObjectKind, Release, StoredBody as _};
 use tidegate_planning::diagnosis::{
     Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_reboot_groups,
-    of_storage,
+    of_storage, of_trust,
 };
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
@@ -38,8 +38,8 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             for member in status.members {
                 nodes.push(probe(client, member).await);
             }
-            let tokens = client.tokens().await.ok().map(|response| response.tokens.len());
-            findings.extend(of_cluster(&nodes, tokens, time::now()));
+            let tokens = client.tokens().await.ok().map(|response| response.tokens);
+            findings.extend(of_cluster(&nodes, tokens.as_ref().map(Vec::len), time::now()));
             findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings.extend(freezes(client).await);
@@ -49,8 +49,11 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             }
             // Without a quorum, this read would wait for its timeout.
             let reachable = nodes.iter().filter(|node| node.status.is_ok()).count();
-            if reachable * 2 > nodes.len() && status.leader.is_some() && status.fleet_state_unavailable.is_empty() {
-                findings.extend(client.reboots().await.ok().and_then(|groups| of_reboot_groups(groups.len())));
+            if reachable * 2 > nodes.len() && status.leader.is_some() {
+                if status.fleet_state_unavailable.is_empty() {
+                    findings.extend(client.reboots().await.ok().and_then(|groups| of_reboot_groups(groups.len())));
+                }
+                findings.extend(guards(client, &tokens.unwrap_or_default()).await.unwrap_or_default());
             }
             true
         }
@@ -102,6 +105,8 @@ async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
     for (member, response) in members.clone().zip(futures_util::future::join_all(members.map(&probe)).await) {
         match response {
             Ok(status) => statuses.push((member.id, status)),
+            // The token is limited to products.
+            Err(error) if error.to_string().starts_with("FORBIDDEN") => return Vec::new(),
             Err(error) => {
                 let found = format!("cannot check the storage of node {}: {error}", member.id);
                 findings.push(Finding::warning("files", found, "older builds lack this check: tidegate explain upgrade"));
@@ -110,6 +115,12 @@ async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
     }
     findings.extend(of_storage(&statuses));
     findings
+}
+
+/// Fails on nodes that are too old to have guards.
+async fn guards(client: &Client, tokens: &[tidegate_client::admin::v1::TokenInfo]) -> Outcome<Vec<Finding>> {
+    let (response, products) = (client.trust(None, true).await?, crate::lookup::list(client, ObjectKind::Product, None).await?);
+    Ok(of_trust(&response, &super::trust::status::table(&response)?, (&products, tokens), time::now()))
 }
 
 /// Reads from one node, so that it works without a quorum. If that fails, the node checks report why.

@@ -168,11 +168,6 @@ async fn change(client: &Client, arguments: &Limits) -> Outcome {
         };
         match client.cluster_update_settings(&change, &client.request_id()).await {
             Err(error) if error.code() == "CONFLICT" && arguments.expected_version.is_none() && attempts < ATTEMPTS_MAX => {}
-            // The message repeats the only field.
-            Err(tidegate_client::Error::Refused(refusal)) if matches!(&refusal.fields[..], [field] if refusal.message.contains(&field.rule)) =>
-            {
-                return Err(Failure::Refused(format!("{}: {}", refusal.code, refusal.message)));
-            }
             response => return Ok(response.map(drop)?),
         }
     }

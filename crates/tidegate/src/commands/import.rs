@@ -19,9 +19,18 @@ use crate::cli::Output;
 use crate::cli::import::Import;
 use crate::exit::{Failure, Outcome};
 use crate::files;
+use crate::output::note;
 
 /// Runs an import.
 pub async fn import(client: &Client, output: Output, command: &Import) -> Outcome {
+    let result = run(client, output, command).await;
+    if matches!(result, Err(Failure::AwaitsReview(..))) {
+        note("an import can take several changes: after each approval, repeat this command until it succeeds");
+    }
+    result
+}
+
+async fn run(client: &Client, output: Output, command: &Import) -> Outcome {
     let (files, options) = match command {
         Import::Fcos { stream, releases } => {
             let index = releases.as_deref().map(files::read).transpose()?;

@@ -23,12 +23,14 @@ use tidegate_planning::{graph, reach};
 use self::artifacts::Contents;
 use self::policy::Choice;
 use super::hosted::full_files;
-use super::{apply, deltas, rollout, upload};
+use super::{apply, deltas, rollout, sign, upload};
 use crate::cli::Output;
 use crate::cli::release::{Release, ReleaseCreate};
+use crate::cli::trust::Sign;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
+use crate::signer::Signer;
 use crate::{confirm, flags, lookup, names, time};
 
 /// Runs a release command.
@@ -228,8 +230,23 @@ impl Request<'_> {
         )))
     }
 
-    /// Uploads the files, or repairs them, and adds their deltas to a new bundle.
+    /// Signs the files if asked to, uploads or repairs them, and adds their deltas to a new bundle.
     async fn upload(&self, client: &Client, bundle: &mut Bundle) -> Outcome {
+        let Sign { sign: directory, signers } = &self.arguments.signing;
+        if let Some(directory) = directory {
+            let signer = Signer::open(&bundle.product, directory, signers)?;
+            let files = self.contents.artifacts.iter().map(|file| (file.size, file.sha256.clone())).collect();
+            let wanted = sign::Wanted {
+                version: &self.version,
+                scheme: self.environment.target.scheme,
+                files,
+                security_epoch: None,
+                revert_to: None,
+            };
+            sign::sign(client, &signer, std::slice::from_ref(bundle), &wanted).await?;
+        } else if !signers.commands.is_empty() {
+            return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
+        }
         for file in &self.contents.uploads {
             upload::upload(client, file).await?;
         }

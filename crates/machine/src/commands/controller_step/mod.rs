@@ -36,6 +36,9 @@ pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), C
         StepAction::OpenCells(domains) => open_cells(edit, &context, domains),
         StepAction::Settle { domain } => gate::settle(edit, &context, domain.as_deref()),
         StepAction::Doubt { domain, lack } => gate::mark_inconclusive(edit, &context, domain.as_deref(), *lack),
+        StepAction::Pass { .. } if edit.trust.distrusts_gates(&context.body().product) => {
+            Err(context.illegal("under review, reports of unproven devices pass no gate"))
+        }
         StepAction::Pass { domain, evidence } => gate::pass(edit, &context, domain.as_deref(), evidence),
         StepAction::Fail { domain, reason, evidence } => gate::fail(edit, &context, domain.as_deref(), reason, evidence),
         StepAction::Admit { devices, size } => roster::admit(edit, &context, devices, *size),

@@ -15,12 +15,13 @@ pub fn value(inventory: &Inventory) -> Value {
         ("completed_releases", list(&inventory.completed_releases)),
         ("overrides", list(&inventory.overrides)),
         ("tokens", Value::List(tokens.collect())),
+        ("credentials", list(&inventory.credentials)),
         ("device_tokens", number(inventory.device_tokens as u64)),
     ])
 }
 
 /// For table output.
-pub fn lines(inventory: &Inventory) -> [String; 5] {
+pub fn lines(inventory: &Inventory) -> Vec<String> {
     let line = |title: &str, items: String| format!("{title}: {}", if items.is_empty() { "none" } else { &items });
     let tokens: Vec<String> = inventory.tokens.iter().map(|(name, role)| format!("{name} ({role})")).collect();
     [
@@ -30,4 +31,7 @@ pub fn lines(inventory: &Inventory) -> [String; 5] {
         line("API tokens", tokens.join(", ")),
         line("device tokens", inventory.device_tokens.to_string()),
     ]
+    .into_iter()
+    .chain(inventory.credentials.iter().cloned())
+    .collect()
 }

@@ -136,8 +136,11 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
         state.push_str(&format!("; to pass the stage: tidegate rollout advance {}", view.release.id));
     }
     let waits = status.progress.iter().flat_map(|progress| &progress.waits).take(1);
-    let is_suspended =
-        |wait: &&String| view.release.rollout.frozen_since.is_some() || wait.starts_with("reports may have been refused");
+    let is_suspended = |wait: &&String| {
+        view.release.rollout.frozen_since.is_some()
+            || wait.starts_with("reports may have been refused")
+            || wait.starts_with("no gate passes")
+    };
     state.extend(waits.filter(|_| !view.release.disabled).filter(is_suspended).map(|wait| format!("; {wait}")));
     let counts = status.progress.as_ref().filter(|progress| progress.known > 0).map(|progress| {
         let counts = progress.counts.unwrap_or_default();

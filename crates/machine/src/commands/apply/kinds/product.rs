@@ -31,7 +31,7 @@ impl Rules for Product {
 
     fn warn(&self, edit: &mut Edit, name: &ObjectRef) {
         if !self.trusted_keys.is_empty() && !edit.bare_signatures {
-            let text = "this build cannot verify signatures: bundles of a product with trusted keys cannot be published";
+            let text = "no bundle of a product with trusted_keys can be published; use `tidegate trust init` instead";
             edit.warn(WarningCode::SignaturesNotVerified, name.clone(), text);
         }
     }

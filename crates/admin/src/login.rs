@@ -1,0 +1,78 @@
+//! Exchanges a provider's JWT for an API token. No other request depends on the provider.
+
+use tidegate_model::{Login, Principal, TokenGrant, TokenTerms, TrustChange};
+use tidegate_oidc::{CodeFlow, Error, Identity};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::{ErrorClass, RequestError, Result};
+use tidegate_signing::secret_hash;
+
+use crate::access::Admin;
+
+/// Characters of the subject in a token's name.
+const NAME_CHARS_MAX: usize = 64;
+
+impl Admin {
+    /// The providers with which people can log in.
+    #[must_use]
+    pub fn list_providers(&self) -> admin::ListProvidersResponse {
+        let providers = self.login_services().1.iter().filter_map(|provider| {
+            Some(admin::Provider {
+                issuer: provider.issuer.clone(),
+                client_id: provider.client_id.clone()?,
+                scopes: provider.scope(),
+            })
+        });
+        admin::ListProvidersResponse { providers: providers.collect() }
+    }
+
+    /// Issues a token for a JWT.
+    pub async fn login(&self, request: admin::LoginRequest) -> Result<admin::LoginResponse> {
+        let (replica, providers) = self.login_services();
+        self.issue(providers.verify(&request.jwt, replica.now()).await.map_err(refused)?, request.rule.as_deref()).await
+    }
+
+    /// The provider's page at which a browser signs in.
+    pub async fn begin_browser_login(&self, flow: CodeFlow<'_>) -> Result<String> {
+        self.login_services().1.begin(flow).await.map_err(refused)
+    }
+
+    /// Issues a token for the code and state with which the browser has returned.
+    pub async fn finish_browser_login(&self, flow: CodeFlow<'_>, response: (&str, &str)) -> Result<admin::LoginResponse> {
+        let (replica, providers) = self.login_services();
+        self.issue(providers.finish(flow, response, replica.now()).await.map_err(refused)?, None).await
+    }
+
+    async fn issue(&self, identity: Identity, wanted: Option<&str>) -> Result<admin::LoginResponse> {
+        let replica = self.login_services().0;
+        let published = replica.read_linearizable().await?;
+        let rules = published.state.trust().rules.values().filter(|rule| wanted.is_none_or(|name| rule.name.as_str() == name));
+        let rule = identity.rule(rules).map_err(refused)?.clone();
+        // The state machine decides this too, but a replay must not be able to fill the log.
+        if published.state.trust().used_jwts.contains_key(&identity.digest) {
+            return Err(refused(Error::Refused("this JWT has been used; each works once, so request a new one".to_owned())));
+        }
+        let mut secret = [0; 32];
+        replica.platform.random.fill(&mut secret);
+        let (token, name, role) = (format!("tidegate_{}", hex::encode(secret)), token_name(&identity), rule.role);
+        let Identity { subject, digest: jwt, expires_at: jwt_expires_at, .. } = identity;
+        let login = Login { rule, name: name.clone(), hash: secret_hash(token.as_bytes()), subject, jwt, jwt_expires_at };
+        replica.write_as_node(TrustChange::Login(login)).await?;
+        let terms = TokenTerms::clone(&replica.read_linearizable().await?.state.trust().terms_of(&name));
+        Ok(admin::LoginResponse { token, grant: Some((&TokenGrant { name, hash: None, role, terms }).into()) })
+    }
+}
+
+/// The subject as far as an id can hold it, so that the audit log is readable, and a suffix for this login.
+fn token_name(identity: &Identity) -> Principal {
+    let subject = identity.subject.replace(|letter: char| !letter.is_ascii_alphanumeric() && !"._@:".contains(letter), "-");
+    Principal::new(&format!("login:{subject:.NAME_CHARS_MAX$}:{:.10}", identity.digest.to_string()))
+        .expect("it has only the characters of an id")
+}
+
+fn refused(error: Error) -> RequestError {
+    let (code, class) = match error {
+        Error::Refused(_) => ("LOGIN_REFUSED", ErrorClass::Unauthenticated),
+        Error::Unavailable(_) => ("PROVIDER_UNAVAILABLE", ErrorClass::FailedPrecondition),
+    };
+    RequestError::Relayed { code: code.to_owned(), message: error.to_string(), class }
+}

@@ -1,0 +1,86 @@
+//! `POST /v1/enrol/{product}`: exchanges an enrolment token, or a valid credential, for a credential that a node has signed.
+
+use std::sync::Arc;
+
+use http::StatusCode;
+use tidegate_model::{Enrolment, ProductTrust};
+use tidegate_platform::Random;
+use tidegate_signing::{Claims, Credential, secret_hash};
+use tokio::sync::Mutex;
+
+use crate::admission::DeviceToken;
+use crate::check_service::CheckService;
+use crate::device_state::{ReadConsistency, RegisterWrite};
+use crate::problem::{HttpResult, Refusal};
+use crate::response::{JSON, respond};
+use crate::verified;
+
+/// Compare-and-set attempts against other nodes.
+const ATTEMPTS_MAX: usize = 32;
+
+pub(crate) struct Enroller {
+    pub(crate) random: Arc<dyn Random>,
+    /// Requests of this node take turns at the counter.
+    pub(crate) turn: Mutex<()>,
+}
+
+impl Enroller {
+    pub(crate) async fn handle(&self, checks: &CheckService, product: &str, token: &DeviceToken) -> HttpResult {
+        let trust = {
+            let (guard, _) = checks.pin_snapshot().await?;
+            // A stale node may have missed a revocation.
+            guard.staleness().filter(|age| *age <= checks.source().max_staleness()).ok_or_else(|| checks.not_ready())?;
+            guard.trust().get(product).cloned().unwrap_or_default()
+        };
+        let (secret, now) = (token.secret(), checks.source().decision_now());
+        if let Ok(credential) = Credential::parse(secret) {
+            verified::credential(&trust, product, None, secret, now)?;
+            return issue(checks, &trust, credential.claims()).await;
+        }
+        let hash = secret_hash(secret.as_bytes());
+        let enrolment = trust
+            .enrolments
+            .iter()
+            .find(|enrolment| enrolment.hash == hash)
+            .ok_or_else(|| refuse("is not one of this product"))?;
+        if enrolment.expires_at <= now {
+            return Err(refuse(&format!("of batch {} expired at {}", enrolment.batch, enrolment.expires_at)));
+        }
+        // The node draws the key, so that no device can claim another's.
+        let device = format!("{:016x}{:016x}", self.random.u64(), self.random.u64());
+        let response =
+            issue(checks, &trust, Claims { product, batch: enrolment.batch.as_str(), issued_at: now, device: &device }).await?;
+        self.count(checks, product, enrolment).await.map(|()| response)
+    }
+
+    async fn count(&self, checks: &CheckService, product: &str, enrolment: &Enrolment) -> Result<(), Refusal> {
+        let (key, retry_after_s, _turn) = (enrolment.register(product), checks.retry_soon_s(), self.turn.lock().await);
+        for _ in 0..ATTEMPTS_MAX {
+            let state = checks.source().device_state(ReadConsistency::Linearizable).await;
+            let (expected_revision, value) =
+                state.and_then(|state| state.register(&key)).ok_or(Refusal::EventsUnavailable { retry_after_s })?;
+            let used = Enrolment::used(&value);
+            if used >= enrolment.count {
+                return Err(refuse(&format!("of batch {} has reached its count of {}", enrolment.batch, enrolment.count)));
+            }
+            let write = RegisterWrite { key: key.clone(), expected_revision, value: (used + 1).to_be_bytes().to_vec().into() };
+            if checks.source().write_register(write).await.map_err(|_| Refusal::EventsUnavailable { retry_after_s })? {
+                return Ok(());
+            }
+        }
+        Err(Refusal::TooManyEvents { retry_after_s })
+    }
+}
+
+async fn issue(checks: &CheckService, trust: &ProductTrust, claims: Claims<'_>) -> HttpResult {
+    let Some((issuer, signature)) = checks.source().sign(trust.issuers.iter().copied().collect(), claims.message()).await else {
+        let why = "no node is an issuer of this product; `tidegate credential enrol` makes them issuers";
+        return Err(Refusal::NotReady { why: Some(why.to_owned()), retry_after_s: checks.retry_soon_s() });
+    };
+    let body = serde_json::json!({"device": claims.device, "credential": claims.with_signature(issuer, &signature)});
+    Ok(respond(StatusCode::OK, JSON, body.to_string()))
+}
+
+fn refuse(problem: &str) -> Refusal {
+    Refusal::Unauthenticated(format!("the enrolment token {problem}; create one with `tidegate credential enrol`"))
+}

@@ -1,0 +1,151 @@
+//! `credential`: issuers, enrolment tokens and revocations.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use tidegate_client::Client;
+use tidegate_machine::limits::REVOCATIONS_MAX;
+use tidegate_model::{BatchId, DeviceKey, Enrolment, IdentityMode, ProductChange, ProductId, PublicKey};
+use tidegate_platform::{OsRandom, Random as _, csv};
+use tidegate_signing::{Claims, SigningKey, parse_public_key};
+
+use super::token::with_secret_file;
+use super::trust::{change_product, status};
+use crate::cli::Output;
+use crate::cli::credential::{Batch, Credential, DeviceKeys};
+use crate::exit::{Failure, Outcome};
+use crate::fleet::keys;
+use crate::output::{map, note, print_item, text};
+use crate::{files, progress, time};
+
+/// Runs a credential command.
+pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, command: &Credential) -> Outcome {
+    match command {
+        Credential::Issue { issuer_key, batch, keys } => issue(output, issuer_key, batch, keys),
+        Credential::Enrol { batch: Batch { product, batch }, count, expires, secret_file } => {
+            let (client, batch, expires_at) = (client()?, batch_id(batch)?, time::expiry(expires)?);
+            let change = |hash| ProductChange::OpenEnrolment {
+                enrolment: Enrolment { batch, hash, count: *count, expires_at },
+                issuers: BTreeSet::new(),
+            };
+            with_secret_file(secret_file, async |hash| change_product(&client, product, change(hash)).await).await?;
+            note(format!("start new devices with: tidegate-agent --enrol-token-file {}", secret_file.display()));
+            Ok(())
+        }
+        Credential::Close(Batch { product, batch }) => {
+            let (client, id, batch) = (client()?, product_id(product)?, batch_id(batch)?);
+            if !status::table(&client.trust(Some(&id), false).await?)?
+                .values()
+                .flat_map(|trust| &trust.enrolments)
+                .any(|token| token.batch == batch)
+            {
+                note(format!("warning: product {product} has no enrolment token for batch {batch}"));
+            }
+            change_product(&client, product, ProductChange::CloseEnrolment(batch)).await
+        }
+        Credential::AddIssuer { file, product, generate } => {
+            if *generate && !file.exists() {
+                files::write_private(file, &SigningKey::generate(|seed| OsRandom.fill(seed)).1)?;
+                note(format!("created {}", file.display()));
+            }
+            change_product(&client()?, product, ProductChange::AddIssuer(public_key(file)?)).await
+        }
+        Credential::Reinstate { product, keys } => {
+            change_product(&client()?, product, ProductChange::ReinstateDevices(revocable(keys, &product_id(product)?)?)).await
+        }
+        Credential::Revoke { product, keys, batch, issuer } => {
+            let (client, id) = (client()?, product_id(product)?);
+            let change = match (batch, issuer) {
+                (Some(batch), _) => ProductChange::RevokeBatch(batch_id(batch)?),
+                (_, Some(issuer)) => {
+                    ProductChange::RevokeIssuer(parse_public_key(issuer).map_or_else(|| public_key(Path::new(issuer)), Ok)?)
+                }
+                (None, None) => ProductChange::RevokeDevices(revocable(keys, &id)?),
+            };
+            revoke(&client, &id, change).await
+        }
+    }
+}
+
+fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flags: &DeviceKeys) -> Outcome {
+    let issuer = SigningKey::from_pem(&files::secret_text(key_file)?)
+        .map_err(|error| Failure::usage(format!("{}: {error}", key_file.display())))?;
+    let (batch, keys, issued_at) = (batch_id(batch)?, device_keys(flags, &product_id(product)?)?, time::now());
+    let (is_list, mut report) = (flags.from_file.is_some() || keys.len() > 1, progress::Throttle::new());
+    if is_list && output == Output::Table {
+        println!("device,credential");
+    }
+    for (done, key) in keys.iter().enumerate() {
+        let credential = Claims { product, batch: batch.as_str(), issued_at, device: key.as_str() }.sign(&issuer);
+        match output {
+            Output::Table if is_list => println!("{},{credential}", csv_field(key.as_str())),
+            Output::Table => println!("{credential}"),
+            Output::Json | Output::Yaml => {
+                print_item(output, &map([("device", text(key.as_str())), ("credential", text(credential))]), &[])
+            }
+        }
+        if report.is_due() {
+            note(format!("{done} of {} devices", keys.len()));
+        }
+    }
+    Ok(())
+}
+
+/// Without quotes where that is safe, so that `cut` can read the list.
+fn csv_field(key: &str) -> String {
+    let mut quoted = String::new();
+    csv::record(&mut quoted, &[key]);
+    if BatchId::is_valid(key) { key } else { quoted.trim_end() }.to_owned()
+}
+
+fn revocable(flags: &DeviceKeys, product: &ProductId) -> Outcome<BTreeSet<DeviceKey>> {
+    let keys = BTreeSet::from_iter(device_keys(flags, product)?);
+    if keys.len() > REVOCATIONS_MAX {
+        return Err(Failure::usage(format!(
+            "{} devices: a product holds {REVOCATIONS_MAX} revocations; revoke a batch or an issuer instead",
+            keys.len()
+        )));
+    }
+    Ok(keys)
+}
+
+async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> Outcome {
+    let before = status::table(&client.trust(Some(product), false).await?)?.get(product).cloned().unwrap_or_default();
+    change_product(client, product.as_str(), change.clone()).await?;
+    match change {
+        ProductChange::RevokeBatch(batch) if before.enrolments.iter().all(|token| token.batch != batch) => note(format!(
+            "warning: the cluster has no record of batch {batch}; check the spelling against a credential, which begins with tgd1.{product}/BATCH/"
+        )),
+        ProductChange::RevokeDevices(keys) if before.revoked_devices.len() + keys.len() > REVOCATIONS_MAX / 10 * 9 => {
+            note(format!("warning: product {product} is near its limit of {REVOCATIONS_MAX} revocations"))
+        }
+        _ => {}
+    }
+    if before.identity < IdentityMode::All {
+        note(format!("warning: device identity is {}, so revoked devices still get updates", before.identity.as_str()));
+    }
+    Ok(())
+}
+
+fn device_keys(flags: &DeviceKeys, product: &ProductId) -> Outcome<Vec<DeviceKey>> {
+    let listed = flags.from_file.as_deref().map(|path| keys::read(path, product)).transpose()?.unwrap_or_default();
+    flags
+        .devices
+        .iter()
+        .map(|key| keys::typed(key).map_err(Failure::flag("--device")))
+        .chain(listed.into_iter().map(Ok))
+        .collect()
+}
+
+fn public_key(path: &Path) -> Outcome<PublicKey> {
+    parse_public_key(&files::secret_text(path)?)
+        .ok_or_else(|| Failure::usage(format!("{}: must be an Ed25519 key in PEM format", path.display())))
+}
+
+fn batch_id(name: &str) -> Outcome<BatchId> {
+    BatchId::new(name).map_err(Failure::flag("--batch"))
+}
+
+fn product_id(name: &str) -> Outcome<ProductId> {
+    ProductId::new(name).map_err(Failure::flag("--product"))
+}

@@ -1,0 +1,108 @@
+//! `bundle sign`, `bundle unsign` and `--sign`.
+
+use std::collections::BTreeSet;
+
+use tidegate_client::Client;
+use tidegate_model::{Bundle, ObjectKind, ObjectRef, Product, VersionScheme, VersionText};
+use tidegate_planning::release::version;
+use tidegate_tuf::{Statement, Target, Targets};
+
+use crate::cli::trust::{Keys, SignBundle};
+use crate::exit::{Failure, Outcome};
+use crate::local_file::LocalFile;
+use crate::lookup;
+use crate::output::note;
+use crate::signer::Signer;
+
+/// What the signer knows without the cluster. Only file names are taken from the bundle.
+pub struct Wanted<'a> {
+    pub version: &'a VersionText,
+    pub scheme: VersionScheme,
+    /// Size and SHA-256 of the local files.
+    pub files: BTreeSet<(u64, String)>,
+    pub security_epoch: Option<u64>,
+    pub revert_to: Option<BTreeSet<String>>,
+}
+
+/// Signs the files of these bundles of one version, unless they are signed already.
+pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: &Wanted<'_>) -> Outcome {
+    let reverts = std::cell::Cell::new(String::new());
+    let edit = |targets: &mut Targets| {
+        let before = targets.clone();
+        bundles.iter().try_for_each(|bundle| add(targets, bundle, wanted))?;
+        reverts.set(Vec::from_iter(targets.default_reverts(wanted.version.as_str())).join(", "));
+        Ok(*targets != before)
+    };
+    signer.update(client, edit).await?;
+    let reverts = Some(reverts.take()).filter(|list| !list.is_empty()).map(|list| format!("; it may be reverted to {list}"));
+    note(format!("version {} of {} is signed{}", wanted.version, signer.product, reverts.unwrap_or_default()));
+    Ok(())
+}
+
+fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>) -> Outcome {
+    let (id, version, epoch) = (&bundle.id, wanted.version.as_str(), bundle.security_epoch);
+    if epoch != wanted.security_epoch.or(targets.statement(version).map(|signed| signed.security_epoch)).unwrap_or(0) {
+        return Err(Failure::Refused(format!(
+            "UNSIGNED: bundle {id} has security epoch {epoch}; confirm it with `tidegate bundle sign --security-epoch {epoch}`"
+        )));
+    }
+    let revert_to = wanted.revert_to.clone().unwrap_or_else(|| targets.default_reverts(version));
+    let statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };
+    for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
+        let (path, content) = ((version.to_owned(), file.name.clone()), (file.size, file.sha256.clone()));
+        let is_signed = targets.files.get(&path).is_some_and(|signed| (signed.size, &signed.sha256) == (file.size, &file.sha256));
+        if !is_signed && !wanted.files.contains(&content) {
+            return Err(Failure::Refused(format!(
+                "UNSIGNED: bundle {id} has {} with SHA-256 {}, but none of the given files has that content",
+                file.name, file.sha256
+            )));
+        }
+        targets.files.insert(path, Target { size: content.0, sha256: content.1, statement: statement.clone() });
+    }
+    Ok(())
+}
+
+/// Signs the bundles of a version.
+pub async fn sign_bundle(client: &Client, arguments: &SignBundle) -> Outcome {
+    let signer = Signer::of(&arguments.keys)?;
+    let scheme = lookup::get::<Product>(client, &ObjectRef::Product(signer.product.clone())).await?.version_scheme;
+    let (number, mut bundles) =
+        (version(scheme, &arguments.number)?, lookup::list::<Bundle>(client, ObjectKind::Bundle, Some(&signer.product)).await?);
+    bundles.retain(|bundle| bundle.version.as_ref() == Some(&number) && !bundle.artifacts.is_empty());
+    if bundles.is_empty() {
+        return Err(Failure::Refused(format!(
+            "NOT_FOUND: product {} has no bundle with files and version {number}",
+            signer.product
+        )));
+    }
+    let files = arguments
+        .file
+        .iter()
+        .map(|path| LocalFile::read(path, &BTreeSet::new()).map(|file| (file.size, hex::encode(file.sha256))));
+    let reverts = arguments.revert_to.iter().filter(|text| *text != "none").map(|text| Ok(version(scheme, text)?.to_string()));
+    let revert_to = (!arguments.revert_to.is_empty()).then(|| reverts.collect::<Outcome<_>>()).transpose()?;
+    let wanted = Wanted {
+        version: &number,
+        scheme,
+        files: files.collect::<Result<_, _>>()?,
+        security_epoch: arguments.security_epoch,
+        revert_to,
+    };
+    sign(client, &signer, &bundles, &wanted).await
+}
+
+/// Removes versions from the targets.
+pub async fn unsign(client: &Client, keys: &Keys, versions: &[String]) -> Outcome {
+    let edit = |targets: &mut Targets| {
+        for unknown in versions.iter().filter(|version| targets.statement(version).is_none()) {
+            note(format!(
+                "warning: {unknown} was not signed; `tidegate trust status --product {}` lists the signed versions",
+                keys.product
+            ));
+        }
+        Ok(targets.files.extract_if(.., |(version, _), _| versions.contains(version)).count() > 0)
+    };
+    Signer::of(keys)?.update(client, edit).await?;
+    note(format!("not signed: {}. To stop offering a version too, recall its bundle", versions.join(", ")));
+    Ok(())
+}

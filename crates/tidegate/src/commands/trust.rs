@@ -1,0 +1,61 @@
+//! `trust`: a product's guards.
+
+mod roots;
+pub mod status;
+
+use tidegate_client::Client;
+use tidegate_model::{IdentityMode, ObjectRef, Product, ProductChange, ProductId, TrustChange};
+
+use super::change::commit;
+use crate::cli::Output;
+use crate::cli::trust::{SetTrust, Trust};
+use crate::exit::{Failure, Outcome};
+use crate::lookup;
+use crate::output::note;
+use crate::signer::Signer;
+
+/// Runs a trust command.
+pub async fn trust(client: &Client, output: Output, command: &Trust) -> Outcome {
+    match command {
+        Trust::Status { product } => status::status(client, output, product.as_deref()).await,
+        Trust::Set(flags) => set(client, flags).await,
+        Trust::Init(roles) => roots::init(client, roles).await,
+        Trust::Rotate { roles, replace } => roots::rotate(client, roles, replace).await,
+        Trust::Renew(keys) => {
+            Signer::of(keys)?.update(client, |_| Ok(true)).await.map(|()| note("signed the targets for another year"))
+        }
+    }
+}
+
+async fn set(client: &Client, flags: &SetTrust) -> Outcome {
+    let is_on = |state: &Option<String>| state.as_ref().map(|state| state == "on");
+    if let Some(is_on) = is_on(&flags.require_edge_role) {
+        return commit(client, &TrustChange::RequireEdgeRole(is_on)).await;
+    }
+    let (product, mode) =
+        (flags.product.as_deref().unwrap_or_default(), flags.device_identity.as_deref().and_then(IdentityMode::parse));
+    if mode >= Some(IdentityMode::Reports) {
+        for total in
+            client.cluster_status().await?.discarded_reports.iter().filter(|total| total.product == product && total.unproven > 0)
+        {
+            note(format!("warning: {}", tidegate_planning::diagnosis::of_discards(total).found));
+        }
+    }
+    let change = is_on(&flags.review).map(ProductChange::Review).or(mode.map(ProductChange::Identity));
+    change_product(client, product, change.unwrap_or(ProductChange::StopSigning)).await
+}
+
+/// Changes a guard.
+pub(super) async fn change_product(client: &Client, product: &str, change: ProductChange) -> Outcome {
+    let product = ProductId::new(product).map_err(Failure::flag("--product"))?;
+    warn_if_unknown(client, &product).await?;
+    commit(client, &TrustChange::Product { product, change }).await
+}
+
+/// Guards and tokens may precede their product, so a misspelled name only gets a warning.
+pub(super) async fn warn_if_unknown(client: &Client, product: &ProductId) -> Outcome {
+    if lookup::find::<Product>(client, &ObjectRef::Product(product.clone())).await?.is_none() {
+        note(format!("warning: product {product} does not exist yet"));
+    }
+    Ok(())
+}

@@ -1,0 +1,139 @@
+//! `trust init` and `trust rotate`.
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use tidegate_client::Client;
+use tidegate_model::{Bundle, BundleState, ObjectKind, PublicKey};
+use tidegate_platform::Platform;
+use tidegate_tuf::{Key, Role, Root};
+
+use crate::cli::trust::Roles;
+use crate::commands::backup::abridged;
+use crate::exit::{Failure, Outcome};
+use crate::output::note;
+use crate::signer::{Current, Signer};
+use crate::{files, lookup, time};
+
+/// Creates the keys and the repository. Repeated, it uploads what the cluster lacks.
+pub async fn init(client: &Client, flags: &Roles) -> Outcome {
+    let signer = Signer::of(&flags.keys)?;
+    let (product, directory) = (&signer.product, signer.directory.display());
+    if signer.directory.join("root.json").exists() {
+        signer.update(client, |_| Ok(false)).await?;
+        note(format!("product {product} is signed with the existing keys in {directory}"));
+        return Ok(());
+    }
+    if client.trust(Some(product), false).await?.products.pop().and_then(|row| row.trust?.repository).is_some() {
+        return Err(Failure::Refused(format!(
+            "ALREADY_EXISTS: product {product} has a root that is not in {directory}; `tidegate trust rotate` replaces keys"
+        )));
+    }
+    Platform::system().vfs.create_dir_all(&signer.directory).with_context(|| format!("cannot create {directory}"))?;
+    publish_root(client, &signer, None, flags, &[]).await?;
+    note(format!(
+        "give devices {directory}/root.json for `tidegate-agent --root`, and sign with `tidegate deploy --sign {directory}`"
+    ));
+    let bundles: Vec<Bundle> = lookup::list(client, ObjectKind::Bundle, Some(product)).await?;
+    let unsigned: Vec<_> =
+        bundles.iter().filter(|bundle| bundle.state == BundleState::Ready).map(|bundle| bundle.id.to_string()).collect();
+    if !unsigned.is_empty() {
+        note(format!(
+            "warning: agents with --root refuse the existing bundles until you run `tidegate bundle sign`: {}",
+            abridged(&unsigned)
+        ));
+    }
+    Ok(())
+}
+
+/// Appends a root, with new keys for the roles in `replace`.
+pub async fn rotate(client: &Client, flags: &Roles, replace: &[String]) -> Outcome {
+    let signer = Signer::of(&flags.keys)?;
+    publish_root(client, &signer, Some(signer.current(client).await?), flags, replace).await?;
+    note(format!(
+        "check the signed versions with `tidegate trust status --product {}`, and delete key files that it no longer lists",
+        signer.product
+    ));
+    Ok(())
+}
+
+async fn publish_root(client: &Client, signer: &Signer, previous: Option<Current>, flags: &Roles, replace: &[String]) -> Outcome {
+    let (nodes, mut created) = (node_keys(client, signer).await?, Vec::new());
+    let signed = sign_root(signer, previous, (flags, replace), &nodes, &mut created);
+    let (current, targets) = signed.inspect_err(|_| created.iter().for_each(|(_, path)| drop(std::fs::remove_file(path))))?;
+    // Saved first: after an interruption, the next command uploads this root instead of signing another one of the same version.
+    signer.save(&current.roots, &targets)?;
+    for (role, path) in created {
+        note(format!(
+            "created {}: {}",
+            path.display(),
+            if role == "root" { "keep it offline, with a copy" } else { "releases are signed with it" }
+        ));
+    }
+    signer.push(client, &current, &targets).await?;
+    note(format!("product {} has root {}, valid until {}", signer.product, current.root.version(), current.root.expires_at()));
+    Ok(())
+}
+
+/// The next root, and the targets signed under it. New key files are added to `created`.
+fn sign_root(
+    signer: &Signer,
+    previous: Option<Current>,
+    (flags, replace): (&Roles, &[String]),
+    nodes: &[PublicKey],
+    created: &mut Vec<(&'static str, PathBuf)>,
+) -> Outcome<(Current, String)> {
+    let old_root = previous.as_ref().map(|previous| previous.root.clone());
+    let mut role = |name: &'static str, public: &[PathBuf], count: Option<u8>, threshold: Option<u8>| -> Outcome<Role> {
+        let old = old_root.as_ref().map_or(Role { keys: Vec::new(), threshold: 1 }, |root| root.role(name));
+        let mut keys = public
+            .iter()
+            .map(|path| {
+                Key::parse(&files::secret_text(path)?)
+                    .ok_or_else(|| Failure::usage(format!("{}: must be an Ed25519, P-256 or RSA public key", path.display())))
+            })
+            .collect::<Outcome<Vec<_>>>()?;
+        if keys.is_empty() && (old.keys.is_empty() || count.is_some() || replace.iter().any(|role| role == name)) {
+            for _ in 0..count.map_or(old.keys.len().max(1), usize::from) {
+                let (key, path) = signer.generate(name)?;
+                keys.push(key);
+                created.push((name, path));
+            }
+        }
+        Ok(Role { keys: if keys.is_empty() { old.keys } else { keys }, threshold: threshold.map_or(old.threshold, usize::from) })
+    };
+    let (root, signers) = (
+        role("root", &flags.root_public_key, flags.root_keys, flags.root_threshold)?,
+        role("targets", &flags.targets_public_key, None, None)?,
+    );
+    if root.threshold > root.keys.len() {
+        return Err(Failure::usage(format!(
+            "--root-threshold: {} must be at most the number of root keys, {}",
+            root.threshold,
+            root.keys.len()
+        )));
+    }
+    let (mut roots, targets, stored_version) =
+        previous.map(|old| (old.roots, old.targets, old.stored_version)).unwrap_or_default();
+    let draft = Root::draft(signer.product.as_str(), old_root.as_ref(), &root, &signers, nodes, time::now());
+    roots.push(signer.sign("root", draft, |json| Root::verify(&[&roots[..], &[json.to_owned()]].concat()).map(drop))?);
+    let current = Current { root: Root::verify(&roots)?, roots, targets, stored_version };
+    signer.sign_targets(&current).map(|targets| (current, targets))
+}
+
+async fn node_keys(client: &Client, signer: &Signer) -> Outcome<Vec<PublicKey>> {
+    let mut keys = Vec::new();
+    for (node, key) in client.trust(Some(&signer.product), true).await?.node_keys {
+        match key[..].try_into() {
+            Ok(key) => keys.push(PublicKey(key)),
+            Err(_) => note(format!(
+                "warning: node {node} does not respond, so it cannot sign timestamps until the next `tidegate trust rotate`"
+            )),
+        }
+    }
+    if keys.is_empty() {
+        Err(Failure::Refused("NOT_READY: no node has a usable signing.key; see their logs".to_owned()))
+    } else {
+        Ok(keys)
+    }
+}

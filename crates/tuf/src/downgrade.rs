@@ -1,0 +1,61 @@
+//! TUF keeps metadata from going back. This keeps a device from going back to an old version that is still signed.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::Error;
+use crate::targets::{Statement, Targets};
+
+/// What a device remembers of the versions that it has run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    running: Option<String>,
+    /// Only its list allows a revert, so that reverts cannot be chained down to the first version.
+    highest: Option<Statement>,
+    security_epoch: u64,
+    /// The last version that was allowed, in case it is no longer signed when it runs.
+    allowed: Option<Statement>,
+}
+
+impl History {
+    /// Records the running version, if the device knows it.
+    pub fn record(&mut self, running: Option<&str>, targets: &Targets) {
+        self.running = running.map(str::to_owned).or(self.running.take());
+        let allowed = self.allowed.as_ref().filter(|allowed| Some(allowed.version.as_str()) == running);
+        let current = running.and_then(|version| targets.statement(version)).or(allowed);
+        // The signer may have changed the list.
+        let highest = self.highest.as_ref().map(|highest| targets.statement(&highest.version).unwrap_or(highest));
+        self.security_epoch = self.security_epoch.max(current.map_or(0, |current| current.security_epoch));
+        let is_higher = |current: &&Statement| highest.is_none_or(|highest| highest.is_below(&current.version) == Some(true));
+        self.highest = current.filter(is_higher).or(highest).cloned();
+    }
+
+    /// Allows the installation of a signed version.
+    ///
+    /// # Errors
+    /// It is a downgrade that the signer has not allowed.
+    pub fn allow(&mut self, offered: &Statement) -> Result<(), Error> {
+        let (version, refuse) = (&offered.version, |message| Err(Error { code: "DOWNGRADE_REFUSED", message }));
+        if offered.security_epoch < self.security_epoch {
+            return refuse(format!(
+                "{version} has security epoch {}, but this device has run {}",
+                offered.security_epoch, self.security_epoch
+            ));
+        }
+        // Only a version from before the first signed one may be unreadable.
+        if let Some(running) = self.running.as_ref().filter(|running| offered.is_below(running).unwrap_or(self.highest.is_some()))
+        {
+            let none = BTreeSet::new();
+            let (from, list) = self.highest.as_ref().map_or((running, &none), |highest| (&highest.version, &highest.revert_to));
+            if !list.contains(version) {
+                let all = Vec::from_iter(list.iter().chain([version]).map(String::as_str)).join(",");
+                return refuse(format!(
+                    "{version} is below {running}; to allow that, sign {from} with `tidegate bundle sign --revert-to {all}`"
+                ));
+            }
+        }
+        self.allowed = Some(offered.clone());
+        Ok(())
+    }
+}

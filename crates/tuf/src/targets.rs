@@ -1,0 +1,173 @@
+//! `targets.json`: the signed files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, json};
+use sigstore_tuf::Metadata;
+use tidegate_model::{SignedTargets, Span, Timestamp, Version, VersionScheme, target_id};
+
+use crate::envelope::{Unsigned, next_version};
+use crate::error::Error;
+use crate::root::Root;
+
+const LIFETIME: Span = Span::from_days(365);
+/// The file must fit one log entry.
+const FILES_MAX: usize = 1_000;
+/// The earlier versions to which a new one may be reverted by default.
+const REVERTS_DEFAULT: usize = 3;
+const SCHEMES: [(&str, VersionScheme); 3] =
+    [("semver", VersionScheme::SemVer), ("dotted", VersionScheme::Dotted), ("integer", VersionScheme::Integer)];
+
+/// What the signer states about a version. It is the `custom` field of each of its files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Statement {
+    /// The product.
+    pub product: String,
+    /// The version.
+    pub version: String,
+    /// How versions compare: `semver`, `dotted` or `integer`.
+    pub scheme: String,
+    /// A device never installs a lower one.
+    pub security_epoch: u64,
+    /// The lower versions that a device may go back to.
+    pub revert_to: BTreeSet<String>,
+}
+
+impl Statement {
+    /// A statement that allows no revert.
+    #[must_use]
+    pub fn new(product: &str, version: &str, scheme: VersionScheme, security_epoch: u64) -> Self {
+        let scheme = SCHEMES.iter().find(|known| known.1 == scheme).map_or("", |known| known.0).to_owned();
+        Self { product: product.to_owned(), version: version.to_owned(), scheme, security_epoch, revert_to: BTreeSet::new() }
+    }
+
+    /// Whether its version is lower than another; `None` if they cannot be compared.
+    pub(crate) fn is_below(&self, other: &str) -> Option<bool> {
+        let scheme = SCHEMES.iter().find(|known| known.0 == self.scheme)?.1;
+        Some(Version::read(scheme, &self.version)?.is_below(&Version::read(scheme, other)?))
+    }
+}
+
+/// A signed file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// Its size in bytes.
+    pub size: u64,
+    /// In hex.
+    pub sha256: String,
+    /// Its version.
+    pub statement: Statement,
+}
+
+/// The verified content of `targets.json`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Targets {
+    /// Of the metadata.
+    pub version: u64,
+    /// When the metadata expires.
+    pub expires_at: Timestamp,
+    /// By version and file name.
+    pub files: BTreeMap<(String, String), Target>,
+}
+
+impl Targets {
+    /// Verifies the signatures, but not the expiry: a signer renews expired targets.
+    ///
+    /// # Errors
+    /// The file is malformed, under-signed or of another product.
+    pub fn verify(root: &Root, product: &str, json: &str) -> Result<Self, Error> {
+        let metadata = Metadata::<sigstore_tuf::Targets>::from_slice(json.as_bytes())?;
+        let role = root.0.role("targets").ok_or_else(|| Error::invalid("root.json has no targets role"))?;
+        metadata.verify_threshold(&root.0.keys, role, "targets")?;
+        Self::read(metadata.signed(), product)
+    }
+
+    pub(crate) fn read(signed: &sigstore_tuf::Targets, product: &str) -> Result<Self, Error> {
+        let mut files = BTreeMap::new();
+        for (path, file) in &signed.targets {
+            let invalid = |rule: String| Error::invalid(format!("target {path}: {rule}"));
+            let statement: Statement = serde_json::from_value(file.custom.clone().unwrap_or_default())
+                .map_err(|error| invalid(format!("custom: {error}")))?;
+            if statement.product != product {
+                return Err(invalid(format!(
+                    "is signed for product {}, not {product}; use that product's keys and root.json",
+                    statement.product
+                )));
+            }
+            let name = path
+                .strip_prefix(&format!("{}/", statement.version))
+                .ok_or_else(|| invalid("must be named VERSION/FILE".to_owned()))?;
+            let sha256 = file.hashes.get("sha256").ok_or_else(|| invalid("must have a sha256".to_owned()))?.clone();
+            files.insert((statement.version.clone(), name.to_owned()), Target { size: file.length, sha256, statement });
+        }
+        Ok(Self { version: signed.version, expires_at: Timestamp::from_secs(signed.expires.as_second()), files })
+    }
+
+    /// What the cluster stores of the verified file `json`.
+    ///
+    /// # Errors
+    /// Devices could not use the repository.
+    pub fn stored(&self, root: &Root, json: String, now: Timestamp) -> Result<SignedTargets, Error> {
+        let (expires_at, root_expires_at) = (self.expires_at, root.expires_at());
+        if let Some((role, at)) = [("root", root_expires_at), ("targets", expires_at)].into_iter().find(|(_, at)| *at <= now) {
+            return Err(Error::expired(role, at));
+        }
+        if self.version > next_version(0, now.plus(Span::from_days(1))) {
+            return Err(Error::invalid(format!(
+                "targets version {} is ahead of the Unix time; correct the signer's clock",
+                self.version
+            )));
+        }
+        if root.0.consistent_snapshot || ["snapshot", "timestamp"].iter().any(|role| root.role(role).threshold != 1) {
+            return Err(Error::invalid(
+                "root.json must have no consistent snapshots, and a threshold of 1 for snapshot and timestamp",
+            ));
+        }
+        if self.files.len() > FILES_MAX {
+            return Err(Error::invalid(format!(
+                "at most {FILES_MAX} files can be signed; remove old versions with `tidegate bundle unsign`"
+            )));
+        }
+        let ids = self
+            .files
+            .iter()
+            .map(|((version, name), file)| target_id((version, file.statement.security_epoch), name, file.size, &file.sha256));
+        Ok(SignedTargets { json, ids: ids.collect(), expires_at, root_expires_at })
+    }
+
+    /// What is signed about a version.
+    #[must_use]
+    pub fn statement(&self, version: &str) -> Option<&Statement> {
+        self.files.values().map(|file| &file.statement).find(|statement| statement.version == version)
+    }
+
+    /// The versions to which one may be reverted unless its signer says otherwise: as before, or else the highest few below it.
+    #[must_use]
+    pub fn default_reverts(&self, version: &str) -> BTreeSet<String> {
+        if let Some(statement) = self.statement(version) {
+            return statement.revert_to.clone();
+        }
+        let mut chosen = BTreeSet::new();
+        for _ in 0..REVERTS_DEFAULT {
+            let lower = self.files.values().map(|file| &file.statement);
+            let lower = lower.filter(|other| other.is_below(version) == Some(true) && !chosen.contains(&other.version));
+            let highest = lower.reduce(|one, other| if one.is_below(&other.version) == Some(true) { other } else { one });
+            chosen.extend(highest.map(|statement| statement.version.clone()));
+        }
+        chosen
+    }
+
+    /// The next version of the metadata.
+    #[must_use]
+    pub fn draft(&self, root: &Root, now: Timestamp) -> Unsigned {
+        let files = self.files.iter().map(|((version, name), file)| {
+            (
+                format!("{version}/{name}"),
+                json!({"length": file.size, "hashes": {"sha256": file.sha256}, "custom": file.statement}),
+            )
+        });
+        let content = json!({"targets": Map::from_iter(files)});
+        Unsigned::new("targets", next_version(self.version, now), now.plus(LIFETIME), content, root.role("targets").keys)
+    }
+}

@@ -1,0 +1,90 @@
+//! Device identity, signing and review, with real nodes, edges and agents.
+
+mod identity;
+mod signing;
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use tidegate_harness::binary;
+use tidegate_harness::cluster::Cluster;
+
+use crate::console;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Runs a transcript in the cluster's folder. A command that ends with `# retry` is repeated until its output matches.
+async fn run(cluster: &Cluster, transcript: &str) {
+    let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("NODE", cluster.nodes[0].addresses.device.clone())];
+    let lines: Vec<_> = ["```console"].into_iter().chain(transcript.trim().lines().map(str::trim)).collect();
+    for step in console::steps(&lines.join("\n")) {
+        console::run("the transcript", &step, cluster.folder.path(), &variables, |command| command.ends_with("# retry")).await;
+    }
+}
+
+fn read(cluster: &Cluster, file: &str) -> String {
+    std::fs::read_to_string(cluster.folder.path().join(file)).expect(file).trim().to_owned()
+}
+
+/// One node with the product `app`, whose devices check every second.
+async fn start() -> Cluster {
+    let cluster = Cluster::start(1).await;
+    cluster.apply(&tidegate_harness::updaters::product("app").replace("protocols:", "poll_interval: 1s, protocols:")).await;
+    cluster
+}
+
+/// An agent with the directory `name`, which copies what it installs to `NAME.installed`.
+fn agent(cluster: &Cluster, name: &str, upstream: &str, flags: &str) -> tokio::process::Child {
+    let install = format!("cp \"$TIDEGATE_FILE\" {}/{name}.installed", cluster.folder.path().display());
+    tokio::process::Command::new(binary::path())
+        .current_dir(cluster.folder.path())
+        .args(
+            format!("agent --dir {name} --product app --upstream http://{upstream} --health true --probation 1s {flags}")
+                .split_whitespace(),
+        )
+        .args(["--install", &install])
+        .stderr(Stdio::null())
+        .kill_on_drop(true)
+        .spawn()
+        .expect("the agent starts")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
+    let cluster = start().await;
+    let steps = "
+        $ tidegate doctor 2>&1 | grep -cE 'warning +(signing|device identity|review|edge role) ' # retry
+        4
+        $ tidegate cluster token create a --role admin --person a --secret-file a
+        ...
+        $ tidegate --token-file a cluster token create b --role admin --person b --secret-file b
+        ...
+        $ tidegate --token-file b $(tidegate --token-file a trust set --product app --review on 2>&1 | grep -o 'change approve [0-9]*')
+        ...
+        $ echo 1 > f; tidegate --token-file a deploy f --product app --version 1.0.0 --for 60s > deploy.log 2>&1 &
+        $ tidegate --token-file b $(grep -o 'change approve [0-9]*' deploy.log) # retry
+        ...
+        approved and executed change [..]
+        $ grep -q 'was approved' deploy.log # retry
+        $ tidegate --token-file a rollout pause app-1.0.0
+        ...
+        $ echo '{kind: cohort, id: beta, product: app}' > cohort.yaml
+        $ grep -q 'is paused' deploy.log # retry";
+    run(&cluster, steps).await;
+    for operation in [
+        "reboot slots default 3",
+        "reboot release default m1",
+        "device forget d1 --product app --yes",
+        "cluster join $NODE",
+        "apply -f cohort.yaml",
+    ] {
+        run(&cluster, &format!("$ tidegate --token-file a {operation} > out 2>&1; test $? = 6 || cat out")).await;
+    }
+    let steps = "
+        $ tidegate --token-file a cluster token revoke b
+        warning: without b, fewer than two admins [..]
+        revoked token b
+        $ tidegate --token-file a audit export f
+        error: f already exists[..]";
+    run(&cluster, steps).await;
+}

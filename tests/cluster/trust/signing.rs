@@ -1,0 +1,160 @@
+//! Signed bundles.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use http::{Method, Request, Response};
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::Incoming;
+use sha2::{Digest as _, Sha256};
+use tidegate_harness::cluster::Cluster;
+use tidegate_harness::fleet;
+use tidegate_harness::http::{Device, fetch};
+use tidegate_harness::process::Build;
+use tidegate_model::{Command, MetadataUpdate, ProductChange, ProductId, TrustChange};
+use tidegate_proto::admin::v1::apply_service_client::ApplyServiceClient;
+use tidegate_proto::admin::v1::{BatchRequest, PushMetadataRequest};
+
+use super::{TIMEOUT, agent, run, start};
+
+async fn start_signed() -> Cluster {
+    let cluster = start().await;
+    let setup = "
+        $ printf good > f && tidegate trust init --product app --keys keys
+        ...
+        $ tidegate release create 1.0.0 --product app --file f --publish --yes
+        ...
+        error: UNSIGNED: [..]
+        ...
+        $ tidegate release create 1.0.0 --product app --file f --publish --yes --sign keys
+        ...";
+    run(&cluster, setup).await;
+    cluster
+}
+
+/// An upstream that serves the file `evil` for `good`, and on `paths` its digest too. It drops reports.
+async fn altered_upstream(cluster: &Cluster, paths: &'static [&str]) -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+    let (address, node) = (listener.local_addr().expect("it listens"), Arc::<str>::from(&*cluster.nodes[0].addresses.device));
+    let service = hyper::service::service_fn(move |request: Request<Incoming>| {
+        let (node, path, [good, evil]) =
+            (Arc::clone(&node), request.uri().path().to_owned(), ["good", "evil"].map(|file| hex::encode(Sha256::digest(file))));
+        async move {
+            let (status, body) = match path.split('/').nth(2) {
+                Some("payloads") => (200, "evil".to_owned()),
+                Some("events") => (202, r#"{"accepted": 1}"#.to_owned()),
+                Some("tuf") => fetch(&node, &path, &[], TIMEOUT)
+                    .await
+                    .map(|file| (file.status().as_u16(), String::from_utf8_lossy(file.body()).into_owned()))?,
+                _ => {
+                    let check = String::from_utf8(request.collect().await?.to_bytes().into())?;
+                    (
+                        200,
+                        Device::new(&*node)
+                            .send(Method::POST, &path, &[], check, TIMEOUT)
+                            .await?
+                            .body
+                            .to_string()
+                            .replace(&*node, &address.to_string()),
+                    )
+                }
+            };
+            let body = if paths.iter().any(|start| path.starts_with(start)) { body.replace(&good, &evil) } else { body };
+            anyhow::Ok(Response::builder().status(status).body(Full::<Bytes>::from(body))?)
+        }
+    });
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            tokio::spawn(
+                hyper::server::conn::http1::Builder::new()
+                    .serve_connection(hyper_util::rt::TokioIo::new(stream), service.clone()),
+            );
+        }
+    });
+    address.to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_altered_upstream_deceives_only_an_agent_without_a_root() {
+    let cluster = start_signed().await;
+    let _deceived = agent(&cluster, "naive", &altered_upstream(&cluster, &["/v1/check"]).await, "");
+    run(&cluster, "$ cat naive.installed # retry\nevil").await;
+    for (paths, code) in
+        [(&[][..], "WRONG_DIGEST"), (&["/v1/check"], "UNSIGNED"), (&["/v1/check", "/v1/tuf"], "METADATA_INVALID")]
+    {
+        let name = format!("agent-{}", paths.len());
+        let _agent = agent(&cluster, &name, &altered_upstream(&cluster, paths).await, "--root keys/root.json");
+        run(
+            &cluster,
+            &format!("$ tidegate agent status --dir {name} # retry\n...\n[..]{code}[..]\n...\n$ test ! -e {name}.installed"),
+        )
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_follows_a_rotation_and_reverts_only_as_signed() {
+    let cluster = start_signed().await;
+    let _agent = agent(&cluster, "agent", &cluster.nodes[0].addresses.device, "--root keys/1.root.json");
+    let steps = "
+        $ cmp f agent.installed # retry
+        $ tidegate rollout complete app-1.0.0 && cp -r keys stolen && tidegate trust rotate --product app --keys keys --replace root --replace targets
+        ...
+        $ echo two > g && tidegate release create 2.0.0 --product app --file g --publish --yes --sign stolen
+        ...
+        error: UNSIGNED: [..]
+        the targets keys are targets-[..]
+        ...
+        $ tidegate release create 2.0.0 --product app --file g --publish --yes --sign keys
+        ...
+        $ cmp g agent.installed && tidegate events tail --release app-2.0.0 | grep -q succeeded # retry
+        $ tidegate bundle sign 2.0.0 --product app --keys keys --revert-to none && tidegate rollout undo app-2.0.0 --revert
+        ...
+        $ tidegate agent status --dir agent | grep -q DOWNGRADE_REFUSED # retry
+        $ cmp g agent.installed && tidegate bundle sign 2.0.0 --product app --keys keys --revert-to 1.0.0
+        ...
+        $ cmp f agent.installed # retry";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_timestamp_is_renewed_after_a_day() {
+    let mut cluster = Cluster::start_build(1, "", Build::Commanded).await;
+    run(
+        &cluster,
+        "$ tidegate trust init --product app --keys keys\n...\n$ curl -sfo first $NODE/v1/tuf/app/timestamp.json # retry",
+    )
+    .await;
+    run(&cluster, "$ curl -s $NODE/metrics | grep -c ^tidegate_metadata_expires_timestamp_seconds # retry\n3").await;
+    cluster.nodes[0].set_clock(25 * 3_600_000);
+    run(&cluster, "$ curl -sfo second $NODE/v1/tuf/app/timestamp.json && ! cmp -s first second # retry").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_call_stores_an_unsigned_override_or_unverified_metadata() {
+    let cluster = start_signed().await;
+    let unsigned_override = "
+        $ echo two > g && tidegate release create 2.0.0 --product app --file g
+        ...
+        $ echo '{kind: override, id: o, product: app, devices: [d1], bundle: app-2.0.0}' | tidegate apply -f -
+        error: UNSIGNED: [..]
+        ...";
+    run(&cluster, unsigned_override).await;
+    let client = fleet::client(&cluster, &[0], TIMEOUT);
+    let row = client.trust(ProductId::new("app").ok().as_ref(), false).await.expect("it responds").products.remove(0);
+    let (product, trust) = row.into_row().expect("it is valid");
+    let stored = trust.repository.clone().expect("it is signed");
+    let expected_version =
+        stored.targets.json.parse::<serde_json::Value>().expect("JSON")["signed"]["version"].as_u64().expect("a number");
+    let targets = stored.targets.json.replace(&expected_version.to_string(), &(expected_version + 1).to_string());
+    let push = PushMetadataRequest { product: product.to_string(), roots: stored.roots, targets, expected_version };
+    assert_eq!(client.push_metadata(&push).await.expect_err("it was altered").code(), "UNSIGNED");
+
+    let update =
+        MetadataUpdate { expected_version: stored.online.version, roots: Vec::new(), targets: None, online: stored.online };
+    let change = TrustChange::Product { product, change: ProductChange::Metadata(update) };
+    assert_eq!(client.change_trust(&change, &client.request_id()).await.expect_err("only nodes may").code(), "FORBIDDEN");
+    let batch = BatchRequest { commands: vec![(&Command::from(change)).into()], ..BatchRequest::default() };
+    let channel = tonic::transport::Endpoint::from_shared(cluster.endpoints()).expect("a URL").connect_lazy();
+    assert!(ApplyServiceClient::new(channel).batch(batch).await.expect_err("only nodes may").message().contains("ChangeTrust"));
+}

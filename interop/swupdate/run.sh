@@ -34,7 +34,7 @@ boot() {
   for attribute in $2; do identify+="${identify:+,}{name = \"${attribute%=*}\"; value = \"${attribute#*=}\";}"; done
   cat > swupdate.cfg << END
 globals: {};
-suricatta: {url = "$public_url"; tenant = "$product"; id = "$1"; cafile = "$work/ca.pem";};
+suricatta: {url = "$public_url"; tenant = "$product"; id = "$1"; cafile = "$work/ca.pem"; ${token_setting:-}};
 identify: ($identify);
 END
   spawn swupdate env TMPDIR="$work" swupdate -l 5 -f swupdate.cfg -k signer.pem -H board:1 -u "${3:-}"
@@ -111,3 +111,18 @@ wait_for "a poll is refused" grep -q ' 429 .*/plain$' access.log
 start_node 2
 TIMEOUT=120 reports "a failure counts after a recall, and after a reboot without a majority" plain thermo-2.1.0 failed
 gets_nothing "a recalled release is not installed" late "model=T2 version=2.0.0"
+
+start_node 3
+change credential add-issuer factory.key --generate --product thermo
+change trust set --product thermo --device-identity all
+change rollout undo thermo-2.1.0
+release 2.2.0
+credential=$(tidegate credential issue --issuer-key factory.key --product thermo --batch b1 --device plain)
+token_setting="targettoken = \"$credential\";" boot plain "model=T2 version=2.0.0"
+wait_for "a credential that the configuration file cuts short is named" grep -aq 'credential is truncated' swupdate.log
+boot late "model=T2 version=2.0.0" "-k $credential"
+wait_for "another device's credential is refused" grep -aq 'for another device key' swupdate.log
+boot plain "model=T2 version=2.0.0" "-k $credential"
+installs "a device with a credential polls and downloads" 2.2.0
+boot plain "model=T2 version=2.2.0" "-c 2 -k $credential"
+reports "and its report counts" plain thermo-2.2.0 succeeded

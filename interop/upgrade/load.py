@@ -17,16 +17,20 @@ import urllib.request
 kind, file, *nodes = sys.argv[1:]
 content = pathlib.Path(file).read_bytes()
 tls = ssl.create_default_context(cafile="ca.pem")
+credentials = {}
 
 
-def send(url, body=None):
-    request = urllib.request.Request(url, body and json.dumps(body).encode(), {"content-type": "application/json"})
+def send(url, device, body=None):
+    if not credentials and pathlib.Path("credentials.csv").exists():
+        credentials.update(line.split(",") for line in pathlib.Path("credentials.csv").read_text().split())
+    headers = {"content-type": "application/json"} | ({"authorization": f"Bearer {credentials[device]}"} if credentials else {})
+    request = urllib.request.Request(url, body and json.dumps(body).encode(), headers)
     with urllib.request.urlopen(request, timeout=15, context=tls) as response:
         return response.read()
 
 
 def check(node, name):
-    response = json.loads(send(f"{node}/v1/check", {"product": "load", "device": name, "version": "0.9.0"}))
+    response = json.loads(send(f"{node}/v1/check", name, {"product": "load", "device": name, "version": "0.9.0"}))
     if response["reason"] == "SNAPSHOT_STALE":
         raise OSError("the node is not ready")
     assert response.get("target_release") == "load-1.0.0", response
@@ -34,12 +38,12 @@ def check(node, name):
 
 def report(node, name):
     event = {"event_id": name, "product": "load", "device": name, "release": "load-1.0.0", "kind": "succeeded"}
-    response = json.loads(send(f"{node}/v1/events", {"events": [event]}))
+    response = json.loads(send(f"{node}/v1/events", name, {"events": [event]}))
     assert response["accepted"] + response["duplicates"] == 1, response
 
 
-def download(node, _name):
-    assert send(f"{node}/v1/payloads/{hashlib.sha256(content).hexdigest()}") == content, f"{node} sent wrong bytes"
+def download(node, name):
+    assert send(f"{node}/v1/payloads/{hashlib.sha256(content).hexdigest()}", name) == content, f"{node} sent wrong bytes"
 
 
 # Checks and downloads need no leader, so one retry must suffice. A report may have to outlast a leader change.

@@ -14,7 +14,7 @@ start_edge() {
 }
 start_agent() {
   spawn agent env -u TIDEGATE_TOKEN_FILE -u TIDEGATE_CA "$1" agent --dir agent --product pump --device pump-1 --from-version 0.9.0 \
-    --upstream $edge --install "cp \"\$TIDEGATE_FILE\" $work/installed" --health true --probation 1s
+    --upstream $edge --install "cp \"\$TIDEGATE_FILE\" $work/installed" --health true --probation 1s "${@:2}"
 }
 write_devices() {
   local number=0
@@ -30,16 +30,23 @@ has_progressed() { [ "$(count "$1")" -ge "$2" ] || ! kill -0 "${pids[$1]}"; }
 has_reported() { tidegate -o json events tail --release "$1" --kind succeeded | jq -e 'length > 0'; }
 leads() { tidegate -o json cluster status | jq -e ".leader == $1" || { tidegate cluster transfer-leader --to "$1"; false; }; }
 
+# reviewed ARGUMENTS...: runs a command. Once there is a reviewer, it must become a proposal, which they approve.
+reviewed() {
+  [ -e reviewer.token ] || { quietly tidegate "$@"; return; }
+  ! tidegate "$@" > proposal.log 2>&1 || fail "$* needed no review"
+  quietly tidegate --token-file reviewer.token $(grep -o 'change approve [0-9]*' proposal.log)
+}
+
 # exercise DESCRIPTION: uploads a release, which the agent must install and report, while every load makes progress.
 # Then adds fleet state, through each node in turn, and checks all that exists.
 releases=0
 exercise() {
   local version=$((++releases)).0.0 load
   head -c 200K /dev/urandom > "pump-$version"
-  quietly tidegate release create $version --product pump --file "pump-$version" --publish --yes
+  reviewed release create $version --product pump --file "pump-$version" --publish --yes ${sign:-}
   wait_for "the agent installs $version" cmp installed "pump-$version"
   wait_for "the agent reports $version" has_reported "pump-$version"
-  quietly tidegate rollout complete "pump-$version"
+  reviewed rollout complete "pump-$version"
   for load in "${loads[@]}"; do
     wait_for "$load make progress" has_progressed "$load" $(($(count "$load") + 6))
     kill -0 "${pids[$load]}" || fail "$1: $(tail -5 "$load.log")"
@@ -96,6 +103,41 @@ exercise "the new CLI, and a new edge and agent on their old data"
 
 change cluster settings cluster_version=6
 exercise "cluster version 6"
+
+change cluster settings cluster_version=7
+change cluster token create edge --role edge --expires 1d --secret-file edge.token
+stop edge
+TIDEGATE_TOKEN_FILE=edge.token start_edge "$new"
+change trust set --require-edge-role on
+exercise "cluster version 7, and the role edge"
+
+for product in load pump; do change credential add-issuer factory.key --generate --product $product; done
+issue=(tidegate credential issue --issuer-key factory.key --batch fleet)
+printf '%s\n' checks-{0..100000} events-{0..20000} downloads-{0..5000} > devices.txt
+"${issue[@]}" --product load --from-file devices.txt > issued.csv
+mv issued.csv credentials.csv
+"${issue[@]}" --product pump --device pump-1 > pump.credential
+stop agent
+start_agent "$new" --device-token-file pump.credential
+for mode in observe reports all; do
+  for product in load pump; do change trust set --product $product --device-identity $mode; done
+  exercise "device identity $mode"
+done
+
+for product in load pump; do change trust init --product $product --keys $product-keys; done
+sign="--sign pump-keys"
+stop agent
+start_agent "$new" --device-token-file pump.credential --root pump-keys/root.json
+exercise "signing"
+
+change cluster token update ops --person alice
+change cluster token create reviewer --role admin --person bob --secret-file reviewer.token
+reviewed trust set --product pump --review on
+exercise "review"
+head=$(tidegate audit head)
+quietly tidegate audit export audit.jsonl
+expect "the audit chain is unbroken since the old build" "records 1 to" tidegate audit verify audit.jsonl --head "$head"
+
 for n in 1 2 3; do restart $n "$new"; done
 check_fleets
 pass "after a restart, every node has the devices, outcomes, event ids, reboot locks and hawkBit state of each step"
@@ -114,7 +156,8 @@ for n in 1 2 3; do
   wait_for "node $n has every write" lists writes id "$endpoint" get device --product load
   wait_for "node $n has every event" lists events event_id "$endpoint" events tail --product load --after 0
   for file in load.bin pump-*.0.0; do
-    quietly curl -sSf --cacert ca.pem -o downloaded "$(device_url $n)/v1/payloads/$(sha256sum < "$file" | cut -c1-64)"
+    credential=$("${issue[@]}" --product "${file:0:4}" --device any)
+    quietly curl -sSf --cacert ca.pem -H "Authorization: Bearer $credential" -o downloaded "$(device_url $n)/v1/payloads/$(sha256sum < "$file" | cut -c1-64)"
     quietly cmp downloaded "$file"
   done
   pass "node $n has every acknowledged write, event and file"

@@ -47,6 +47,7 @@ pub async fn compare(plan: Plan, cluster: &Cluster, devices: u64, skipped: &mut 
     for state in [FleetState::UpToDate, FleetState::Offered] {
         rows.extend(known_devices_row(plan, devices, state).await?);
     }
+    rows.extend(crate::credentials::compare(plan, devices).await?);
     if nginx::is_installed() {
         rows.extend(handshakes::compare(plan).await?);
         let nginx = Nginx::start(&vec![b' '; length], None).await?;

@@ -12,6 +12,7 @@ mod comparison;
 mod cost;
 mod counting_proxy;
 mod cpu_state;
+mod credentials;
 mod dialects;
 mod events;
 mod fleet;

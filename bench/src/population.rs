@@ -37,6 +37,22 @@ impl Population {
         Self { address: address.to_owned(), request: Template::new(request), devices, next: Arc::default() }
     }
 
+    /// Each device sends the header line that `header` returns for its number, as written in the request. All must have one length.
+    pub fn with_header(mut self, header: impl Fn(&str) -> String) -> Self {
+        let mut number = Template::new(NUMBER.into());
+        let headers: String = (0..self.devices).map(|device| header(&String::from_utf8_lossy(number.of(device)))).collect();
+        let (request, length) = (&self.request.bytes, headers.len() / self.devices as usize);
+        let at = request.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+        let template = Template::new([&request[..at], &headers.as_bytes()[..length], &request[at..]].concat());
+        self.request = Template { headers: Arc::new(headers.into_bytes()), header: at..at + length, ..template };
+        self
+    }
+
+    /// Whether [`Self::run`] has come to a device twice.
+    pub fn has_repeated(&self) -> bool {
+        self.next.load(Relaxed) > self.devices
+    }
+
     /// Repeats the first device's request until the response body is as expected, and returns that body.
     pub async fn wait_for_response(&self, is_expected: impl Fn(&str) -> bool) -> anyhow::Result<String> {
         let (mut sender, mut request, mut body) = (Sender::new(&self.address), self.request.clone(), String::new());
@@ -113,12 +129,15 @@ impl Client for DeviceClient {
 struct Template {
     bytes: Vec<u8>,
     offsets: Vec<usize>,
+    /// The header of each device, and its place in the request.
+    headers: Arc<Vec<u8>>,
+    header: std::ops::Range<usize>,
 }
 
 impl Template {
     fn new(bytes: Vec<u8>) -> Self {
         let offsets = (0..bytes.len()).filter(|&offset| bytes[offset..].starts_with(NUMBER.as_bytes())).collect();
-        Self { bytes, offsets }
+        Self { bytes, offsets, headers: Arc::default(), header: 0..0 }
     }
 
     /// The request of a device. The digits are reversed, so that consecutive devices are far apart in key order.
@@ -130,6 +149,8 @@ impl Template {
                 rest /= 10;
             }
         }
+        let length = self.header.len();
+        self.bytes[self.header.clone()].copy_from_slice(&self.headers[device as usize * length..][..length]);
         &self.bytes
     }
 }

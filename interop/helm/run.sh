@@ -42,6 +42,8 @@ address=(127.0.0.11 127.0.0.12 127.0.0.13)
 update_dns
 
 expect "helm lint passes" ' 0 chart\(s\) failed' helm lint --strict "$chart"
+render --set configSecret=files
+expect "configSecret is mounted" '^2$' grep -Ec 'mountPath: /config|secretName: "files"' rendered.yaml
 render
 scheme=http
 # Chart 0.1.0 numbered nodes by their pods, and kept no id file.

@@ -26,3 +26,5 @@ resources:
   requests: {cpu: 250m, memory: 256Mi}
 # Additional node settings, as environment variables: TIDEGATE_LOG_LEVEL: debug
 settings: {}
+# A secret that is mounted at /config, for files that settings name: TIDEGATE_AUTH_PROVIDERS: /config/providers.toml
+configSecret: ""

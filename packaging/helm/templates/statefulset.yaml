@@ -107,10 +107,17 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      {{- if .Values.tlsSecret }}
+            {{- if .Values.configSecret }}
+            - {name: config, mountPath: /config, readOnly: true}
+            {{- end }}
+      {{- if or .Values.tlsSecret .Values.configSecret }}
       volumes:
-        - name: tls
-          secret: {secretName: {{ .Values.tlsSecret | quote }}, defaultMode: 0440}
+        {{- range $volume, $secret := dict "tls" .Values.tlsSecret "config" .Values.configSecret }}
+        {{- if $secret }}
+        - name: {{ $volume }}
+          secret: {secretName: {{ $secret | quote }}, defaultMode: 0440}
+        {{- end }}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}

@@ -58,6 +58,27 @@ for n in $(seq 20); do TIMEOUT=180 wait_for "peer $n has installed the file" cmp
 at_most "bytes that 20 agents of a site downloaded together" "$(downloaded)" $((2 * 60 * 1024 * 1024))
 for n in $(seq 20); do stop "peer-$n"; done
 
+product guarded 1s > guarded.yaml
+change apply -f guarded.yaml
+change trust init --product guarded --keys keys
+change credential enrol --product guarded --batch shop --count 3 --secret-file enrol.token
+change trust set --product guarded --device-identity all
+head -c 60M /dev/urandom > guarded.bin
+change release create 1.0.0 --product guarded --file guarded.bin --sign keys --publish
+install_guarded() {
+  : > access.log
+  spawn "guarded-$1" "$TIDEGATE_BIN" agent --dir "guarded-$1" --product guarded --upstream $upstream --root keys/root.json --enrol-token-file enrol.token \
+    --share "10.0.0.$1:7420" --site shop --keep-file --health true --install "cp \"\$TIDEGATE_FILE\" $work/guarded-$1.installed"
+  wait_for "agent $1 has installed the signed file" cmp guarded.bin "guarded-$1.installed"
+}
+install_guarded 1
+install_guarded 2
+at_most "bytes from the upstream for an enrolled agent with a peer" "$(downloaded)" 10000
+for copy in guarded-[12]/files/"$(sha256sum < guarded.bin | cut -c-64)"; do echo altered | quietly dd of="$copy" conv=notrunc,nocreat; done
+install_guarded 3
+pass "an agent installs the signed bytes although its peers have altered ones"
+for n in 1 2 3; do stop "guarded-$n"; done
+
 mkdir services
 printf '#!/bin/sh\nexec sleep 3600\n' > idle
 for n in $(seq 100); do product "s$n" 4s; echo 'run = true' > "services/s$n.toml"; done > products.yaml

@@ -438,6 +438,7 @@ impl Agent {
                         self.machine.check_trusted();
                     }
                     self.machine.check_succeeded(&context, &response, now);
+                    self.enrol_failure.iter().for_each(|(error, _)| self.machine.enrolment_failed(&error.message, now));
                 }
                 Err(error) => {
                     tracing::warn!(error = error.message, "check failed");

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -98,6 +99,13 @@ pub async fn serve(platform: Platform, files: SharedFiles, sharing: Sharing, mut
         }
     };
     tracing::info!(address = %sharing.address, site = sharing.site, "sharing files with peers");
+    if !matches!(sharing.address.ip(), IpAddr::V4(ip) if ip.is_private())
+        && !matches!(sharing.address.ip(), IpAddr::V6(ip) if ip.is_unique_local())
+    {
+        tracing::warn!(
+            "the upstream names no peers, because --share is not in 10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16 or fc00::/7"
+        );
+    }
     let permits = Arc::new(Semaphore::new(SHARED_AT_ONCE_MAX));
     loop {
         let accepted = tokio::select! {

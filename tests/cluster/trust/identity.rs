@@ -164,7 +164,7 @@ async fn an_agent_that_cannot_enrol_updates_while_it_may_and_keeps_trying() {
         .await;
     let _agent = agent(&cluster, "agent", &cluster.nodes[0].addresses.device, "--enrol-token-file enrol");
     let steps = "
-        $ cmp f agent.installed # retry
+        $ cmp f agent.installed && tidegate agent status --dir agent | grep -q 'the enrolment token is not' # retry
         $ tidegate trust set --product app --device-identity all
         ...
         $ tidegate agent status --dir agent | grep -q 'the enrolment token is not' # retry

@@ -95,6 +95,13 @@ impl Machine {
         self.record_error(UNAUTHENTICATED, message, now);
     }
 
+    /// The agent works without a credential, because it cannot enrol. The next check clears this, and any other error comes first.
+    pub fn enrolment_failed(&mut self, message: &str, now: i64) {
+        if self.state.last_error.is_none() {
+            self.record_error(UNAUTHENTICATED, message, now);
+        }
+    }
+
     /// An enrolment has assigned the device key.
     pub fn set_device(&mut self, key: &str) {
         self.state.device = Some(key.to_owned());

@@ -81,6 +81,8 @@ async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
         run(&cluster, &format!("$ tidegate --token-file a {operation} > out 2>&1; test $? = 6 || cat out")).await;
     }
     let steps = "
+        $ for _ in 1 2; do tidegate --token-file a trust init --product app --keys keys; done 2>&1 | grep 'awaits review' | uniq | wc -l
+        1
         $ tidegate --token-file a cluster token revoke b
         warning: without b, fewer than two admins [..]
         revoked token b

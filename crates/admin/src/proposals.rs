@@ -180,7 +180,8 @@ fn caveats(state: &State, command: &Command, role: Role) -> Vec<String> {
         }
         (_, Some(TrustChange::Product { change: ProductChange::Metadata(update), .. })) => {
             let keys = |root: &Root, role: &'static str| {
-                root.role(role).keys.into_iter().map(move |key| format!("confirm {role} key {} with its holder", key.id))
+                let tidegate_tuf::Role { keys, threshold } = root.role(role);
+                keys.into_iter().map(move |key| format!("confirm {role} key {} with its holder ({threshold} must sign)", key.id))
             };
             Root::verify(&update.roots).iter().flat_map(|root| keys(root, "root").chain(keys(root, "targets"))).collect()
         }

@@ -21,7 +21,9 @@ use crate::state::State;
 pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry) -> Cause {
     let (owner, trust) = (state.trust.owner_of(&entry.principal), Arc::make_mut(&mut state.trust));
     let own: Vec<_> = trust.open_proposals(edit.now).filter(|other| other.owner == owner.name).collect();
-    if let Some(same) = own.iter().find(|other| other.command.as_ref() == Some(&entry.command)) {
+    if let Some(same) =
+        own.iter().find(|other| other.command.as_ref().is_some_and(|command| is_repetition(command, &entry.command)))
+    {
         return awaits_approval(same);
     }
     let oldest = trust.proposals.values().find(|other| other.state_at(edit.now) != ProposalState::Open).map(|other| other.id);
@@ -47,6 +49,17 @@ pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry) -> Cause {
     let response = awaits_approval(&proposal);
     trust.proposals.insert(proposal.id, Arc::new(proposal));
     response
+}
+
+/// A new TUF repository is identified by its roots, because the rest is signed again for each attempt.
+fn is_repetition(first: &Command, second: &Command) -> bool {
+    let roots = |command: &Command| match command.as_trust()? {
+        TrustChange::Product { product, change: ProductChange::Metadata(update) } => {
+            Some((product.clone(), update.roots.clone()))
+        }
+        _ => None,
+    };
+    first == second || roots(first).is_some() && roots(first) == roots(second)
 }
 
 fn awaits_approval(proposal: &Proposal) -> Cause {

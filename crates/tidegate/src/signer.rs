@@ -139,11 +139,13 @@ impl Signer {
         for command in &self.commands {
             draft.add_signature(&run(command, &draft.message).context("--signer failed")?);
         }
-        let names = std::collections::BTreeSet::from_iter(draft.keys.iter().map(|key| file_name(role, key)));
+        let names = std::collections::BTreeSet::from_iter(
+            draft.keys.iter().map(|key| file_name(role, key)).filter(|name| !self.directory.join(name).exists()),
+        );
         let (json, names, directory) = (draft.finish(), Vec::from_iter(names).join(", "), self.directory.display());
         verify(&json).map_err(|error| {
             Failure::Refused(format!(
-                "UNSIGNED: {error}\n  the {role} keys are {names}: put them in {directory}, or sign with them by --signer"
+                "UNSIGNED: {error}\n  the missing {role} keys are {names}: put them in {directory}, or sign with them by --signer"
             ))
         })?;
         Ok(json)

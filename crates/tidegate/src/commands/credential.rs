@@ -117,7 +117,7 @@ async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> 
             "warning: the cluster has no record of batch {batch}; check the spelling against a credential, which begins with tgd1.{product}/BATCH/"
         )),
         ProductChange::RevokeDevices(keys) if before.revoked_devices.len() + keys.len() > REVOCATIONS_MAX / 10 * 9 => {
-            note(format!("warning: product {product} is near its limit of {REVOCATIONS_MAX} revocations"))
+            note(format!("warning: product {product} is at or near its limit of {REVOCATIONS_MAX} revocations"))
         }
         _ => {}
     }

@@ -92,7 +92,9 @@ pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome 
 /// A stolen token must be revocable, so this only warns, and asks in a terminal.
 async fn confirm_lockout(client: &Client, name: &str) -> Outcome {
     let mut tokens = client.tokens().await?.tokens;
-    tokens.retain(|token| token.name != name);
+    if tokens.extract_if(.., |token| token.name == name).count() == 0 {
+        return Ok(());
+    }
     // Older nodes have no review.
     let Some(lockout) = client.trust(None, false).await.ok().and_then(|trust| of_reviewers(&trust, &tokens, time::now())) else {
         return Ok(());

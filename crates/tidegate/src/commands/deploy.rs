@@ -55,7 +55,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
             }
             note(format!("change {id} was approved and executed; continuing with that release"));
             timeout = timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
-            create(client, output, &release, Caller::Deploy).await?
+            create(client, output, &release, Caller::ApprovedDeploy).await?
         }
         created => created?,
     };

@@ -47,6 +47,8 @@ pub enum Caller {
     ReleaseCreate,
     /// Stages are always gated and automatic, and a missing product is created.
     Deploy,
+    /// Like `Deploy`, continuing after an approval has executed its write.
+    ApprovedDeploy,
 }
 
 /// A release that was created, or already existed.
@@ -77,7 +79,8 @@ struct Request<'a> {
 
 /// Creates the release, unless it exists with the same file. A failure changes no object, but an uploaded file is retained for a day.
 pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Created> {
-    let new_product = if caller == Caller::Deploy || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
+    let new_product =
+        if caller != Caller::ReleaseCreate || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
     let find_target = || target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product);
     let mut target = find_target().await?;
     let inputs = inputs::find(&arguments.file, &arguments.number)?;
@@ -92,7 +95,7 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     loop {
         let (catalog, config_version) = lookup::catalog(client, &target.product).await?;
         let version = version(target.scheme, &arguments.number)?;
-        let is_routed = caller == Caller::Deploy && arguments.cohort.is_none();
+        let is_routed = caller != Caller::ReleaseCreate && arguments.cohort.is_none();
         let own = is_routed.then(|| targeting::environment(&catalog, &target, &selector, &version, time::now())).flatten();
         let environment =
             own.unwrap_or_else(|| Environment { target: target.clone(), selector: selector.clone(), new_objects: Vec::new() });

@@ -7,7 +7,7 @@ use tidegate_planning::{graph, targeting};
 
 use super::{Attempt, Caller, Created, Request, commit, order, policy, print_manifests, targets};
 use crate::cli::Output;
-use crate::commands::apply;
+use crate::commands::{apply, rollout};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
@@ -53,11 +53,20 @@ pub(super) async fn resume(client: &Client, output: Output, request: &Request<'_
     let unchanged =
         |object: ObjectRef| Some(ObjectOutcome { version: catalog.get(&object)?.version(), object, effect: Effect::Unchanged });
     let objects = names.into_iter().filter_map(unchanged).collect();
-    apply::print_effects(output, &Written { config_version: request.config_version, objects, warnings: Vec::new() }, false);
-    note(format!(
-        "nothing was changed: {id} already exists with this file, is {}, and keeps its policy",
-        release.rollout.state.as_str()
-    ));
+    let written = Written { config_version: request.config_version, objects, warnings: Vec::new() };
+    if request.caller == Caller::ApprovedDeploy {
+        // Programs expect this document from every deploy.
+        if output != Output::Table {
+            apply::print_effects(output, &written, false);
+        }
+        note(rollout::reach_summary(client, id).await);
+    } else {
+        apply::print_effects(output, &written, false);
+        note(format!(
+            "nothing was changed: {id} already exists with this file, is {}, and keeps its policy",
+            release.rollout.state.as_str()
+        ));
+    }
     if let Some(next) = release.next.as_ref().filter(|_| !arguments.insert.insert_unphased) {
         note(format!(
             "warning: {next} follows {id}, and devices do not go back; to revert them: tidegate rollout undo {next} --revert"
@@ -109,7 +118,7 @@ fn require_same_release(request: &Request<'_>, release: &Release) -> Outcome {
 /// The policy with stages for the targets if it lacks them, and when the rollout has finished for the targets.
 async fn stages(client: &Client, request: &Request<'_>, release: &Release) -> Outcome<(Option<Policy>, Until)> {
     let (id, current) = (&release.id, graph::policy(&request.catalog, &release.id));
-    let names_targets = request.caller == Caller::Deploy || !request.environment.selector.is_everybody();
+    let names_targets = request.caller != Caller::ReleaseCreate || !request.environment.selector.is_everybody();
     let is_limited =
         release.next.is_none() && !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack);
     if !names_targets || !is_limited {

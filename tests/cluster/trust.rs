@@ -33,6 +33,18 @@ async fn start() -> Cluster {
     cluster
 }
 
+/// Puts `app` under the review of two admins, whose token files are `a` and `b`.
+async fn require_review(cluster: &Cluster) {
+    let steps = "
+        $ tidegate cluster token create a --role admin --person a --secret-file a
+        ...
+        $ tidegate --token-file a cluster token create b --role admin --person b --secret-file b
+        ...
+        $ tidegate --token-file b $(tidegate --token-file a trust set --product app --review on 2>&1 | grep -o 'change approve [0-9]*')
+        ...";
+    run(cluster, steps).await;
+}
+
 /// An agent with the directory `name`, which copies what it installs to `NAME.installed`.
 fn agent(cluster: &Cluster, name: &str, upstream: &str, flags: &str) -> tokio::process::Child {
     let install = format!("cp \"$TIDEGATE_FILE\" {}/{name}.installed", cluster.folder.path().display());
@@ -54,13 +66,10 @@ async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
     let cluster = start().await;
     let steps = "
         $ tidegate doctor 2>&1 | grep -cE 'warning +(signing|device identity|review|edge role) ' # retry
-        4
-        $ tidegate cluster token create a --role admin --person a --secret-file a
-        ...
-        $ tidegate --token-file a cluster token create b --role admin --person b --secret-file b
-        ...
-        $ tidegate --token-file b $(tidegate --token-file a trust set --product app --review on 2>&1 | grep -o 'change approve [0-9]*')
-        ...
+        4";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
         $ echo 1 > f; tidegate --token-file a deploy f --product app --version 1.0.0 --for 60s > deploy.log 2>&1 &
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' deploy.log) # retry
         ...
@@ -69,7 +78,8 @@ async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
         $ tidegate --token-file a rollout pause app-1.0.0
         ...
         $ echo '{kind: cohort, id: beta, product: app}' > cohort.yaml
-        $ grep -q 'is paused' deploy.log # retry";
+        $ grep -q 'is paused' deploy.log # retry
+        $ ! grep 'nothing was changed' deploy.log";
     run(&cluster, steps).await;
     for operation in [
         "reboot slots default 3",

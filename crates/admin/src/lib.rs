@@ -13,6 +13,7 @@ mod caller;
 mod check;
 mod cluster;
 mod deployments;
+mod downgrades;
 mod events;
 mod fields;
 mod fleet_check;

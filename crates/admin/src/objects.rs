@@ -2,10 +2,11 @@
 
 use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId, TrustChange};
 use tidegate_proto::types::v1 as types;
-use tidegate_replica::{RequestError, Result, Write, codec};
+use tidegate_replica::{DryRun, RequestError, Result, Write, codec};
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
+use crate::downgrades;
 use crate::fields::id;
 
 impl Admin {
@@ -29,7 +30,16 @@ impl Admin {
         if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
             node.events.forget_products(&deleted).await?;
         }
-        result
+        let (mut outcome, published) = (result?, node.replica.snapshots.peek());
+        downgrades::warn(&mut outcome, published.state.catalog(), &published.state);
+        Ok(outcome)
+    }
+
+    pub(crate) async fn dry_run(&self, caller: &Caller, request_id: &str, command: Command) -> Result<DryRun> {
+        let (node, write) = self.prepare(caller, request_id, command)?;
+        let mut run = node.replica.dry_run(write).await?;
+        downgrades::warn(&mut run.outcome, &run.after, &node.replica.snapshots.peek().state);
+        Ok(run)
     }
 
     /// Executes a command, or with `is_dry_run` only returns the result that it would have now.
@@ -37,8 +47,7 @@ impl Admin {
         if !is_dry_run {
             return self.execute(caller, request_id, command).await;
         }
-        let (node, write) = self.prepare(caller, request_id, command)?;
-        let mut run = node.replica.dry_run(write).await?;
+        let mut run = self.dry_run(caller, request_id, command).await?;
         let (code, message) = ("REVIEW_REQUIRED".to_owned(), "this change will need a second person's approval".to_owned());
         let object = run.outcome.objects.first().and_then(|outcome| outcome.object.clone()).filter(|_| run.needs_review);
         run.outcome.warnings.extend(object.is_some().then_some(types::Warning { code, message, object }));

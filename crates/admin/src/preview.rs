@@ -39,8 +39,7 @@ impl Confirmation {
 impl Admin {
     /// What a command would do now.
     pub async fn preview(&self, caller: &Caller, command: Command) -> Result<DryRun> {
-        let (node, write) = self.prepare(caller, "", command)?;
-        node.replica.dry_run(write).await
+        self.dry_run(caller, "", command).await
     }
 
     /// Compares what the known devices of the affected products are offered before and after a previewed command.

@@ -16,6 +16,7 @@ use tidegate_tuf::Root;
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
+use crate::downgrades;
 use crate::scans::Demand;
 
 impl Admin {
@@ -47,15 +48,16 @@ impl Admin {
         response.effects = command.parts().iter().flat_map(|part| caveats(&published.state, part, caller.role)).collect();
         match replica.preview_proposal(&published, proposal.proposer.clone(), command.clone()) {
             Ok(run) if run.changes.is_empty() => {}
-            Ok(run) => {
+            Ok(mut run) => {
+                downgrades::warn(&mut run.outcome, &run.after, &published.state);
                 response.objects = objects(&run);
                 response.effects.extend(run.outcome.warnings.iter().map(|warning| warning.message.clone()));
                 let counted = self.impact(caller, command, &run, Demand::Refresh).await;
-                let is_published =
-                    |catalog: &Catalog, id: &ReleaseId| catalog.releases().get(id).is_some_and(|release| release.body.linked);
-                if run.changes.iter().any(|change| matches!(&change.reference(), ObjectRef::Release(id) if is_published(&run.after, id) && !is_published(run.before.catalog(), id))) {
- response.effects.push("the numbers for a percentage stage are an estimate, because its devices are drawn at the approval".to_owned());
-}
+                if publishes(&run) {
+                    let caveat =
+                        "the numbers for a percentage stage are an estimate, because its devices are drawn at the approval";
+                    response.effects.push(caveat.to_owned());
+                }
                 response.is_counted = counted.as_ref().map_or(true, |counted| counted.percent.is_none());
                 response.effects.extend(
                     counted
@@ -131,6 +133,12 @@ fn objects(run: &DryRun) -> Vec<admin::ObjectDiff> {
         after: run.after.get(name).as_ref().map(Into::into),
     };
     changed.union(&unreviewed).map(diff).filter(|diff| diff.before.is_some() || diff.after.is_some()).collect()
+}
+
+fn publishes(run: &DryRun) -> bool {
+    let is_published = |catalog: &Catalog, id: &ReleaseId| catalog.releases().get(id).is_some_and(|release| release.body.linked);
+    let is_new = |id: &ReleaseId| is_published(&run.after, id) && !is_published(run.before.catalog(), id);
+    run.changes.iter().any(|change| matches!(&change.reference(), ObjectRef::Release(id) if is_new(id)))
 }
 
 fn reach(counts: &FleetComparison) -> Vec<String> {

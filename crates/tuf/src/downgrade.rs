@@ -19,6 +19,13 @@ pub struct History {
 }
 
 impl History {
+    /// The history of a device that has only run this version.
+    #[must_use]
+    pub fn of(running: &Statement) -> Self {
+        let (highest, security_epoch) = (Some(running.clone()), running.security_epoch);
+        Self { running: Some(running.version.clone()), highest, security_epoch, allowed: None }
+    }
+
     /// Records the running version, if the device knows it.
     pub fn record(&mut self, running: Option<&str>, targets: &Targets) {
         self.running = running.map(str::to_owned).or(self.running.take());

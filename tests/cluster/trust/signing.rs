@@ -15,7 +15,7 @@ use tidegate_model::{Command, MetadataUpdate, ProductChange, ProductId, TrustCha
 use tidegate_proto::admin::v1::apply_service_client::ApplyServiceClient;
 use tidegate_proto::admin::v1::{BatchRequest, PushMetadataRequest};
 
-use super::{TIMEOUT, agent, run, start};
+use super::{TIMEOUT, agent, require_review, run, start};
 
 async fn start_signed() -> Cluster {
     let cluster = start().await;
@@ -110,10 +110,33 @@ async fn an_agent_follows_a_rotation_and_reverts_only_as_signed() {
         $ cmp g agent.installed && tidegate events tail --release app-2.0.0 | grep -q succeeded # retry
         $ tidegate bundle sign 2.0.0 --product app --keys keys --revert-to none && tidegate rollout undo app-2.0.0 --revert
         ...
+        warning: [..]that have run 2.0.0 refuse this downgrade: [..]--revert-to 1.0.0`
+        ...
         $ tidegate agent status --dir agent | grep -q DOWNGRADE_REFUSED # retry
         $ cmp g agent.installed && tidegate bundle sign 2.0.0 --product app --keys keys --revert-to 1.0.0
         ...
         $ cmp f agent.installed # retry";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_and_a_review_warn_about_a_downgrade_until_it_is_signed() {
+    let cluster = start_signed().await;
+    let steps = "
+        $ for n in 2 3 4 5 6; do tidegate release create $n.0.0 --product app --file f --sign keys || exit; done
+        ...
+        $ echo '{kind: override, id: o, product: app, devices: [d1], bundle: app-1.0.0, allow_downgrade: true}' > o.yaml
+        $ tidegate apply -f o.yaml --dry-run 2>&1 | grep -o 'that have run .* refuse'
+        that have run 5.0.0, 6.0.0 refuse";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a apply -f o.yaml 2>&1 | grep -o 'change approve [0-9]*' | sed s/approve/show/ > show
+        $ tidegate --token-file b $(cat show) | grep -o 'that have run .* refuse'
+        that have run 5.0.0, 6.0.0 refuse
+        $ for n in 5 6; do tidegate --token-file a bundle sign $n.0.0 --product app --keys keys --revert-to 1.0.0 || exit; done
+        ...
+        $ tidegate --token-file b $(cat show) > shown && grep -q allow_downgrade shown && ! grep refuse shown";
     run(&cluster, steps).await;
 }
 

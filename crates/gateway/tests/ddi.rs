@@ -210,6 +210,18 @@ async fn each_new_action_requests_the_attributes_again() {
 }
 
 #[tokio::test]
+async fn a_first_action_shortens_one_poll_even_if_the_device_never_sent_attributes() {
+    let gateway = with_all_protocols(&Fake::new());
+    let installed = json!({"name": "os-r0", "version": "1.0.0"}).to_string();
+    assert_eq!(send(&gateway, Method::PUT, &format!("{DEVICE}/installedBase"), installed).await.status, 200);
+    for is_short in [true, false] {
+        let poll = get(&gateway, DEVICE).await.json();
+        assert!(poll["_links"]["deploymentBase"].is_object(), "{poll}");
+        assert_eq!(poll["config"]["polling"]["sleep"] == "00:00:30", is_short, "{poll}");
+    }
+}
+
+#[tokio::test]
 async fn a_device_that_its_attributes_exclude_is_asked_for_them_at_every_poll() {
     let fake = Fake::new();
     let gateway = with_all_protocols(&fake);

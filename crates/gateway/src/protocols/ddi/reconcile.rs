@@ -128,7 +128,9 @@ impl Device<'_, '_> {
             is_retried: product.retry.is_some(),
         });
         action::decide(&mut after.device, wanted.as_ref());
-        after.is_deferred = before.has_told && !after.device.has_told;
+        // A new action requests `configData`, and SWUpdate installs only at the poll after that.
+        let action_id = |device: &DdiDevice| device.action.as_ref().map(|action| action.id);
+        after.is_deferred = action_id(before) != action_id(&after.device);
         after.needs_attributes = action::open(&after.device).is_none()
             && ddi::may_have_stale_attributes(product, verdict.reason, attributes, before.installed.is_some());
         if let Trigger::Retrieve(id) = trigger {

@@ -18,12 +18,15 @@ reads "a root rotation" 2
 quietly openssl genpkey -algorithm ed25519 -out ed25519.pem
 quietly openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:P-256 -out p256.pem
 quietly openssl genpkey -algorithm rsa -out rsa.pem
+for key in ed25519 p256 rsa; do quietly openssl pkey -in $key.pem -pubout -out $key.pub; done
+quietly minisign -G -W -p minisign.pub -s minisign.key
+export COSIGN_PASSWORD=interop
+quietly cosign generate-key-pair
 root=2
-for key in ed25519 p256 rsa; do
-  signer=$(grep "^--signer .* $key.pem" "$repository/docs/reference/signing.md" | cut -d"'" -f2)
-  quietly openssl pkey -in $key.pem -pubout -out $key.pub
+for key in ed25519 p256 rsa minisign cosign; do
+  signer=$(grep "^--signer .* $key\." "$repository/docs/reference/signing.md" | cut -d"'" -f2)
   change trust rotate --product pump --keys keys --targets-public-key $key.pub --signer "$signer"
-  reads "a signature of OpenSSL ($key)" $((++root)) --signer "$signer"
+  reads "an external signature ($key)" $((++root)) --signer "$signer"
 done
 
 create_product lamp ""

@@ -12,10 +12,10 @@ use crate::limits::TOKEN_BYTES_MAX;
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
     /// The file cannot be read.
-    #[error("cannot read the device token file {0}")]
+    #[error("cannot read the token file {0}")]
     Unreadable(PathBuf, #[source] std::io::Error),
     /// Its content is not a token.
-    #[error("the device token file {0} must contain one line of 1 to {TOKEN_BYTES_MAX} printable ASCII characters")]
+    #[error("the token file {0} must contain one line of 1 to {TOKEN_BYTES_MAX} printable ASCII characters")]
     Malformed(PathBuf),
 }
 

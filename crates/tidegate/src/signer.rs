@@ -136,8 +136,14 @@ impl Signer {
                 Err(failure) => note(format!("warning: skipped {failure}")),
             }
         }
-        for command in &self.commands {
-            draft.add_signature(&run(command, &draft.message).context("--signer failed")?);
+        // A command may hold the key of another role, and its text may hold a password.
+        let mut rejected = String::new();
+        for (number, command) in (1..).zip(&self.commands) {
+            if !draft.add_signature(&run(command, &draft.message).context("--signer failed")?) {
+                rejected += &format!(
+                    "\n  --signer {number} printed no signature of a {role} key: check its key and format (minisign needs -l)"
+                );
+            }
         }
         let names = std::collections::BTreeSet::from_iter(
             draft.keys.iter().map(|key| file_name(role, key)).filter(|name| !self.directory.join(name).exists()),
@@ -145,7 +151,7 @@ impl Signer {
         let (json, names, directory) = (draft.finish(), Vec::from_iter(names).join(", "), self.directory.display());
         verify(&json).map_err(|error| {
             Failure::Refused(format!(
-                "UNSIGNED: {error}\n  the missing {role} keys are {names}: put them in {directory}, or sign with them by --signer"
+                "UNSIGNED: {error}\n  the missing {role} keys are {names}: put them in {directory}, or sign with them by --signer{rejected}"
             ))
         })?;
         Ok(json)

@@ -143,8 +143,9 @@ impl Targets {
     }
 
     /// The versions to which one may be reverted unless its signer says otherwise: as before, or else the highest few below it.
+    /// Recalled ones are dropped but not replaced, so that a hostile cluster cannot get older versions listed.
     #[must_use]
-    pub fn default_reverts(&self, version: &str) -> BTreeSet<String> {
+    pub fn default_reverts(&self, version: &str, is_recalled: impl Fn(&str) -> bool) -> BTreeSet<String> {
         if let Some(statement) = self.statement(version) {
             return statement.revert_to.clone();
         }
@@ -155,6 +156,7 @@ impl Targets {
             let highest = lower.reduce(|one, other| if one.is_below(&other.version) == Some(true) { other } else { one });
             chosen.extend(highest.map(|statement| statement.version.clone()));
         }
+        chosen.retain(|version| !is_recalled(version));
         chosen
     }
 

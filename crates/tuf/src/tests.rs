@@ -44,7 +44,7 @@ fn versions(count: u64) -> Targets {
     for number in 1..=count {
         let version = format!("{number}.0.0");
         let statement = Statement {
-            revert_to: targets.default_reverts(&version),
+            revert_to: targets.default_reverts(&version, |_| false),
             ..Statement::new("app", &version, VersionScheme::SemVer, number / 7)
         };
         targets.files.insert((version, "app".to_owned()), Target { size: 1, sha256: "0".repeat(64), statement });

@@ -141,6 +141,31 @@ async fn a_dry_run_and_a_review_warn_about_a_downgrade_until_it_is_signed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn signing_ignores_no_flag_wrong_signature_or_recall() {
+    let steps = "
+        $ tidegate trust init --product app --keys keys --root-keys 1 --root-threshold 1
+        product app is signed with the existing keys in keys
+        $ tidegate trust init --product app --keys keys --root-keys 3
+        error: ALREADY_EXISTS: the existing root does not match --root-keys;[..]
+        ...
+        $ printf %064d 1 > other.pub; tidegate trust init --product app --keys keys --targets-public-key other.pub
+        error: ALREADY_EXISTS: the existing root does not match --targets-public-key;[..]
+        ...
+        $ for n in 2 3 4; do tidegate release create $n.0.0 --product app --file f --sign keys || exit; done
+        ...
+        $ tidegate bundle recall app-4.0.0
+        ...
+        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'reverted to.*'
+        reverted to 2.0.0, 3.0.0
+        $ rm keys/targets-*.key; tidegate trust renew --product app --keys keys --signer 'echo 00'
+        error: UNSIGNED: [..]
+        ...
+        --signer 1 printed no signature of a targets key[..]
+        ...";
+    run(&start_signed().await, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_timestamp_is_renewed_after_a_day() {
     let mut cluster = Cluster::start_build(1, "", Build::Commanded).await;
     run(

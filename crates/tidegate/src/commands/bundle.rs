@@ -50,7 +50,10 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
         }
         Bundle::Lock { cohort, product } => bundle_lock::lock(client, output, cohort, product).await,
         Bundle::Recall { bundle, request } => {
-            write(client, output, Stored { state: BundleState::Recalled, ..read(client, bundle).await? }, request).await
+            write(client, output, Stored { state: BundleState::Recalled, ..read(client, bundle).await? }, request).await?;
+            note("devices that run it keep it until you run `tidegate rollout undo RELEASE --revert`");
+            note("if it is signed, `tidegate bundle unsign` makes agents refuse it from any source");
+            Ok(())
         }
         Bundle::Verify { bundle } => super::bucket::diagnosing(client, verify(client, &read(client, bundle).await?)).await,
     }

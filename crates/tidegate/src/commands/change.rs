@@ -113,7 +113,9 @@ async fn show(client: &Client, output: Output, id: u64) -> Outcome<Proposal> {
         proposal.note.clone()
     };
     print_line(format!("change {id}: {action}"));
-    print_line(format!("proposed by {owner} (token {proposer}); {} of 2 people agree; {state} {detail}", approvals.len()));
+    let token = format!("token {proposer}");
+    let author = if *owner == token { token } else { format!("{owner} ({token})") };
+    print_line(format!("proposed by {author}; {} of 2 people agree; {state} {detail}", approvals.len()));
     for (name, fields) in objects {
         print_line(name);
         for (sign, hunk) in fields.iter().flat_map(diff::Field::hunks) {

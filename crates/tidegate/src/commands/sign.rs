@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidegate_client::Client;
-use tidegate_model::{Bundle, ObjectKind, ObjectRef, Product, VersionScheme, VersionText};
+use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, VersionScheme, VersionText};
 use tidegate_planning::release::version;
 use tidegate_tuf::{Statement, Target, Targets};
 
@@ -26,11 +26,18 @@ pub struct Wanted<'a> {
 
 /// Signs the files of these bundles of one version, unless they are signed already.
 pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: &Wanted<'_>) -> Outcome {
+    let stored: Vec<Bundle> = lookup::list(client, ObjectKind::Bundle, Some(&signer.product)).await?;
+    let is_recalled = |version: &str| {
+        let mut own =
+            stored.iter().filter(|bundle| bundle.version.as_ref().is_some_and(|own| own.as_str() == version)).peekable();
+        own.peek().is_some() && own.all(|bundle| bundle.state == BundleState::Recalled)
+    };
     let reverts = std::cell::Cell::new(String::new());
     let edit = |targets: &mut Targets| {
         let before = targets.clone();
-        bundles.iter().try_for_each(|bundle| add(targets, bundle, wanted))?;
-        reverts.set(Vec::from_iter(targets.default_reverts(wanted.version.as_str())).join(", "));
+        let revert_to = wanted.revert_to.clone().unwrap_or_else(|| targets.default_reverts(wanted.version.as_str(), is_recalled));
+        bundles.iter().try_for_each(|bundle| add(targets, bundle, wanted, revert_to.clone()))?;
+        reverts.set(Vec::from_iter(revert_to).join(", "));
         Ok(*targets != before)
     };
     signer.update(client, edit).await?;
@@ -39,14 +46,13 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
     Ok(())
 }
 
-fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>) -> Outcome {
+fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: BTreeSet<String>) -> Outcome {
     let (id, version, epoch) = (&bundle.id, wanted.version.as_str(), bundle.security_epoch);
     if epoch != wanted.security_epoch.or(targets.statement(version).map(|signed| signed.security_epoch)).unwrap_or(0) {
         return Err(Failure::Refused(format!(
             "UNSIGNED: bundle {id} has security epoch {epoch}; confirm it with `tidegate bundle sign --security-epoch {epoch}`"
         )));
     }
-    let revert_to = wanted.revert_to.clone().unwrap_or_else(|| targets.default_reverts(version));
     let statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };
     for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
         let (path, content) = ((version.to_owned(), file.name.clone()), (file.size, file.sha256.clone()));

@@ -1,5 +1,6 @@
 //! `trust init` and `trust rotate`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
@@ -20,6 +21,7 @@ pub async fn init(client: &Client, flags: &Roles) -> Outcome {
     let signer = Signer::of(&flags.keys)?;
     let (product, directory) = (&signer.product, signer.directory.display());
     if signer.directory.join("root.json").exists() {
+        require_same_roles(&signer.current(client).await?.root, flags)?;
         signer.update(client, |_| Ok(false)).await?;
         note(format!("product {product} is signed with the existing keys in {directory}"));
         return Ok(());
@@ -44,6 +46,30 @@ pub async fn init(client: &Client, flags: &Roles) -> Outcome {
         ));
     }
     Ok(())
+}
+
+fn require_same_roles(root: &Root, flags: &Roles) -> Outcome {
+    let ids = |keys: Vec<Key>| BTreeSet::from_iter(keys.into_iter().map(|key| key.id));
+    let has_other_keys = |role, paths| public_keys(paths).map(|keys| !keys.is_empty() && ids(keys) != ids(root.role(role).keys));
+    let Role { keys, threshold } = root.role("root");
+    let differences = [
+        ("--root-keys", flags.root_keys.is_some_and(|count| usize::from(count) != keys.len())),
+        ("--root-threshold", flags.root_threshold.is_some_and(|count| usize::from(count) != threshold)),
+        ("--root-public-key", has_other_keys("root", &flags.root_public_key)?),
+        ("--targets-public-key", has_other_keys("targets", &flags.targets_public_key)?),
+    ];
+    let Some((flag, _)) = differences.into_iter().find(|(_, differs)| *differs) else { return Ok(()) };
+    Err(Failure::Refused(format!(
+        "ALREADY_EXISTS: the existing root does not match {flag}; change it with `tidegate trust rotate`"
+    )))
+}
+
+fn public_keys(paths: &[PathBuf]) -> Outcome<Vec<Key>> {
+    let read = |path: &PathBuf| {
+        Key::parse(&files::secret_text(path)?)
+            .ok_or_else(|| Failure::usage(format!("{}: must be an Ed25519, P-256 or RSA public key", path.display())))
+    };
+    paths.iter().map(read).collect()
 }
 
 /// Appends a root, with new keys for the roles in `replace`.
@@ -86,13 +112,7 @@ fn sign_root(
     let old_root = previous.as_ref().map(|previous| previous.root.clone());
     let mut role = |name: &'static str, public: &[PathBuf], count: Option<u8>, threshold: Option<u8>| -> Outcome<Role> {
         let old = old_root.as_ref().map_or(Role { keys: Vec::new(), threshold: 1 }, |root| root.role(name));
-        let mut keys = public
-            .iter()
-            .map(|path| {
-                Key::parse(&files::secret_text(path)?)
-                    .ok_or_else(|| Failure::usage(format!("{}: must be an Ed25519, P-256 or RSA public key", path.display())))
-            })
-            .collect::<Outcome<Vec<_>>>()?;
+        let mut keys = public_keys(public)?;
         if keys.is_empty() && (old.keys.is_empty() || count.is_some() || replace.iter().any(|role| role == name)) {
             for _ in 0..count.map_or(old.keys.len().max(1), usize::from) {
                 let (key, path) = signer.generate(name)?;

@@ -283,7 +283,10 @@ fn waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts:
     if let Some(ends_at) = view.exposure_ends_at().filter(|ends_at| *ends_at > round.now) {
         waits.push(format!("the ramp of stage {} ends at {ends_at}", stage.name));
     }
-    if stage.gate.is_none() {
+    if crate::after::completes_at(view).is_some_and(|at| crate::after::completes(view, at)) {
+        waits.push("it completes when its ramp ends".to_owned());
+        return waits;
+    } else if stage.gate.is_none() {
         waits.push(format!("stage {} has no gate: it waits for advance", stage.name));
     } else if stage.automatic_gate().is_none() {
         waits.push(format!("stage {} waits for advance, and pauses if devices fail", stage.name));

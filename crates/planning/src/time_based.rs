@@ -45,7 +45,7 @@ pub fn convert(view: &RolloutView<'_>, ramp: &DefaultPolicy) -> Result<Policy, &
         return Err("its stages have approvals, domains or different selectors; edit its policy with `tidegate apply`");
     }
     if kept >= policy.stages.len() {
-        return Err("its last stage is already open");
+        return Err("its last stage is already open; `rollout pause` stops it, and `rollout complete` offers it to all devices");
     }
     policy.stages.truncate(kept);
     policy.stages.extend(ramp.stages.iter().map(|stage| Stage { selector: selector.clone(), ..stage.clone() }));

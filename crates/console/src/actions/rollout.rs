@@ -190,7 +190,10 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
     let has_numbers = cx.product(release.product.as_str())?.version_scheme == VersionScheme::Integer;
     let keep_version =
         !has_numbers || dialog.form.checkbox("keep_version", "Keep its number, instead of taking the cohort's next one");
+    let name =
+        dialog.form.text("as", "ID of the draft", "", "Optional; the default is COHORT-VERSION. IDs are unique across products.");
+    let new_id = (!name.is_empty()).then(|| ReleaseId::new(&name)).transpose().map_err(invalid("as"))?;
     let effect = format!("Cohort {to} gets a draft of the same bundle, for you to publish.");
-    let flags = flag("to", to.as_str()) + &switch("keep-version", keep_version);
-    Ok((Verb::Promote { to, new_id: None, keep_version }, "Promote", effect, flags))
+    let flags = flag("to", to.as_str()) + &flag("as", &name) + &switch("keep-version", keep_version);
+    Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, flags))
 }

@@ -51,10 +51,11 @@ async fn a_release_goes_through_its_whole_lifecycle() {
     for (action, reason) in
         [("enable", "OFFER_LATEST"), ("promote", "OFFER_LATEST"), ("disable", "DISABLED"), ("recall", "RECALLED")]
     {
-        browser.act(&format!("/actions/{action}?release=r1"), &[]).await;
+        let id = if action == "promote" { "&as=os-beta" } else { "" };
+        browser.act(&format!("/actions/{action}?release=r1{id}"), &[]).await;
         assert_eq!(cluster.clients[0].check("r0").await.reason, reason);
     }
-    browser.get("/releases/os?cohort=beta").await.expect(200, &["Recalled"]);
+    browser.get("/releases/os?cohort=beta").await.expect(200, &["Recalled", "os-beta"]);
     browser.get("/audit?q=recall").await.expect(200, &["recall bundle b1", ">ticket 17<"]);
     cluster.stop().await;
 }

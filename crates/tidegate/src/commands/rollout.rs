@@ -9,7 +9,7 @@ pub mod wait;
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Error, Moved, RolloutStatus, Run, Written};
+use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
     CohortId, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _, Transition, Verb,
@@ -70,6 +70,11 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
             report_unchanged(output, &release, &moved);
             Ok(())
         }
+        Err(Failure::Refused(message)) if matches!(command, Rollout::Promote { .. }) && message.starts_with("ALREADY_EXISTS") => {
+            Err(Failure::Refused(format!(
+                "{message}\n  release IDs are unique across products; to choose another one, add --as ID"
+            )))
+        }
         result => result,
     }
 }
@@ -114,6 +119,13 @@ async fn execute(client: &Client, output: Output, transition: &Transition, reque
             ));
         }
         Verb::Withdraw { revert_to: Some(to), .. } => note(format!("devices that run it are offered {to}")),
+        Verb::Promote { .. } => {
+            for outcome in &moved.written.objects {
+                if let (ObjectRef::Release(id), Effect::Created) = (&outcome.object, outcome.effect) {
+                    note(format!("created a draft; to publish it: tidegate rollout publish {id}"));
+                }
+            }
+        }
         Verb::Approve { device: None, .. } => {
             let progress = fetch_status(client, &transition.release).await.and_then(|status| status.progress);
             progress.unwrap_or_default().waits.iter().for_each(note);

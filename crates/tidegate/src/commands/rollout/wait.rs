@@ -148,7 +148,12 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
         let has_roster = stage.is_some_and(|stage| stage.exposure.needs_roster());
         let admitted = if has_roster { format!("{} admitted, ", progress.admitted.min(progress.known)) } else { String::new() };
         let known = plural(progress.known, "known device");
-        format!("has {known}: {admitted}{} tried, {} succeeded, {} failed", counts.attempted, counts.succeeded, counts.failed)
+        // Earlier stages may have had other targets.
+        let scope = if counts.attempted > progress.known { "with earlier stages " } else { "" };
+        format!(
+            "has {known}: {admitted}{scope}{} tried, {} succeeded, {} failed",
+            counts.attempted, counts.succeeded, counts.failed
+        )
     });
     Observation { state, counts, held: held::of(status) }
 }

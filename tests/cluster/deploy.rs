@@ -208,6 +208,8 @@ async fn a_feed_without_evidence_rolls_out_by_time() {
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["Sparkle clients get nothing"]);
     site.run("rollout ramp app-2.0.0 --bake 1d", 0).await;
     assert_has(&site.run("rollout ramp app-2.0.0 --bake 1d", 0).await.1, &["already has this ramp"]);
+    let (status, _) = site.run("rollout status app-2.0.0", 0).await;
+    assert!(status.contains("completes when its ramp ends") && !status.contains("waits for advance"), "{status}");
     assert_has(&feed().await, &["2.0.0", "<sparkle:phasedRolloutInterval>86400<"]);
     site.run("rollout undo app-2.0.0", 0).await;
 
@@ -326,4 +328,36 @@ async fn a_recall_ends_the_wait() {
     site.run("bundle recall app-2.0.0", 0).await;
     assert_has(&site.run("rollout wait app-2.0.0", 1).await.1, &["its bundle was recalled"]);
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["its bundle is recalled"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted() {
+    for (stop, scheme) in [("bundle recall", "semver"), ("rollout undo", "semver"), ("rollout pause", "dotted")] {
+        let site = Site::start(&format!(", version_scheme: {scheme}")).await;
+        site.introduce(&ACTIVE).await;
+        site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
+        let check = json!({"product": "app", "device": "canary", "release": "app-3.0.0"});
+        wait::until("the canary runs 3.0.0", TIMEOUT, || async {
+            site.cluster.device(0).check(&check, TIMEOUT).await.ok()?;
+            site.run("device list --known --product app", 0).await.0.contains("app-3.0.0").then_some(())
+        })
+        .await;
+        site.run(&format!("{stop} app-3.0.0"), 0).await;
+        let line = format!("{DEPLOY} --stages all=100 --bake 1s --supersede");
+        let (_, err, _) = site.run_with_devices(&line, 1, "succeeded").await;
+        assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout undo", "{err}");
+        assert_has(&err, &["stranded: canary", "which then get it: tidegate rollout undo app-3.0.0 --revert"]);
+        site.run("rollout undo app-3.0.0 --revert", 0).await;
+        assert_has(&site.run(&line, 0).await.1, &["absent: canary"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn promote_names_its_draft_and_the_way_around_a_taken_id() {
+    let site = Site::start("").await;
+    site.run("release create 1.0.0 --product db --new-product --file FILE --id prod-1.0.0", 0).await;
+    site.cluster.apply("{kind: cohort, id: prod, product: app}").await;
+    let line = "rollout promote app-1.0.0 --to prod --keep-version";
+    assert_has(&site.run(line, 1).await.1, &["prod-1.0.0 already exists", "--as"]);
+    assert_has(&site.run(&format!("{line} --as app-prod-1.0.0"), 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
-    BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionText,
+    BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionScheme,
+    VersionText,
 };
 
 use crate::release::Target;
@@ -20,14 +21,22 @@ pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
     catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
 }
 
-/// The releases above `version` that are recalled but not withdrawn. Their devices stay on them.
-pub fn recalled_above<'c>(catalog: &'c Catalog, target: &Target, version: &VersionText) -> Vec<&'c Release> {
-    let parse = |text: &VersionText| Version::parse(target.scheme, text.as_str()).ok();
+/// Whether a release has a higher version, so that its devices do not take `version`.
+pub fn is_above(scheme: VersionScheme, release: &Release, version: &VersionText) -> bool {
+    let parse = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
+    parse(version).zip(release.version.as_ref().and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
+}
+
+/// The releases above `version` that are recalled or about to be `superseded`, but not withdrawn. Their devices stay on them.
+pub fn abandoned_above<'c>(
+    catalog: &'c Catalog,
+    target: &Target,
+    version: &VersionText,
+    superseded: Option<&Release>,
+) -> Vec<&'c Release> {
     let mut releases = published(catalog, target);
-    releases.retain(|release| release.rollout.state != RolloutState::RolledBack && is_recalled(catalog, release));
-    releases.retain(|release| {
-        parse(version).zip(release.version.as_ref().and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
-    });
+    releases.retain(|release| is_recalled(catalog, release) || superseded.is_some_and(|other| other.id == release.id));
+    releases.retain(|release| release.rollout.state != RolloutState::RolledBack && is_above(target.scheme, release, version));
     releases
 }
 

@@ -34,6 +34,8 @@ pub struct Targets {
     pub failed: u64,
     /// Those that a freeze or a safeguard keeps it from.
     pub blocked: u64,
+    /// Those that stay on a higher version, although it was withdrawn or recalled.
+    pub stranded: u64,
     /// Crashes and failed health checks that were reported for it.
     pub crashes: u64,
     /// The total time for which devices have run it.
@@ -43,13 +45,14 @@ pub struct Targets {
 impl Targets {
     /// Why they are not healthy; `None` if they are, within the tolerance of the last gate.
     pub fn problem(&self, policy: &Policy) -> Option<String> {
-        let Self { running, failed, blocked, crashes, run_minutes } = *self;
+        let Self { running, failed, blocked, stranded, crashes, run_minutes } = *self;
         let gate = policy.stages.iter().rev().find_map(|stage| stage.gate.as_ref());
         let limit = gate.and_then(|gate| gate.max_failure_share.max(gate.sequential_test.map(|test| test.stop)));
-        let active = running + failed + blocked;
-        if (failed + blocked) * u64::from(Ppm::EVERYBODY.get()) > active * u64::from(limit.map_or(STOP_PPM_DEFAULT, Ppm::get)) {
+        let active = running + failed + blocked + stranded;
+        if (active - running) * u64::from(Ppm::EVERYBODY.get()) > active * u64::from(limit.map_or(STOP_PPM_DEFAULT, Ppm::get)) {
+            let stranded = if stranded > 0 { format!(", {stranded} stranded on a higher version") } else { String::new() };
             return Some(format!(
-                "runs on only {running} of {active} active targets: {failed} failed, and a hold blocks {blocked}"
+                "runs on only {running} of {active} active targets: {failed} failed{stranded}, and a hold blocks {blocked}"
             ));
         }
         // Crashes add up, so they count only while there is more than one per device and hour.
@@ -79,6 +82,7 @@ mod tests {
         assert!(is_healthy("", Targets { running: 99, failed: 1, crashes: 3, ..five }));
         assert!(!is_healthy("", Targets { running: 0, failed: 5, ..five }));
         assert!(!is_healthy("", Targets { blocked: 2, ..five }));
+        assert!(!is_healthy("", Targets { stranded: 2, ..five }));
         assert!(is_healthy(", max_failure_percent: 50", Targets { failed: 2, ..five }));
         assert!(!is_healthy("", Targets { crashes: 6, ..five }));
         assert!(is_healthy("", Targets { crashes: 6, run_minutes: 5 * 24 * 60, ..five }));

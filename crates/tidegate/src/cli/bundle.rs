@@ -129,7 +129,7 @@ pub struct Deploy {
     #[arg(long, value_name = "NAME=PERCENT,...")]
     pub stages: Option<String>,
     /// Time to observe devices before the rollout widens; at least three check intervals, and three times as long as an installation
-    /// or as it takes to notice a failure, which is 15 s for a hung service under the agent [default: 15m]
+    /// or as it takes to notice a failure, which is up to 35 s for a hung service under the agent [default: 15m]
     #[arg(long, value_name = "DURATION")]
     pub bake: Option<String>,
     /// Pause the rollout if the failure rate exceeds this percentage

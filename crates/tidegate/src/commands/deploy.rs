@@ -74,7 +74,5 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     wait::report(output, &reached, Some(("absent", absent)));
     let Some(problem) = summary.and_then(|summary| summary.problem) else { return Ok(()) };
     wait::note_failures(client, &release).await;
-    Err(Failure::Refused(format!(
-        "{release} has passed its gates, but {problem}\n  to take it back: tidegate rollout undo {release} --revert"
-    )))
+    Err(Failure::Refused(format!("{release} has passed its gates, but {problem}")))
 }

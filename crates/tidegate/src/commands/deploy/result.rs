@@ -3,9 +3,9 @@
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::device::v1::CheckRequest;
 use tidegate_client::{Client, Consistency};
-use tidegate_model::{ObjectKind, Release, Selector, Timestamp};
-use tidegate_planning::plural;
+use tidegate_model::{ObjectRef, Product, Release, RolloutState, Selector, Timestamp};
 use tidegate_planning::verdict::{Outcomes, Targets};
+use tidegate_planning::{graph, plural};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
 use crate::commands::rollout::wait::Reached;
@@ -20,8 +20,19 @@ const CHECKS_PER_REQUEST: usize = 500;
 pub struct Summary {
     /// The keys of those that do not run the release.
     pub absent: Vec<String>,
-    /// Why they are not healthy, if they are not.
+    /// Why they are not healthy, if they are not, and what to do.
     pub problem: Option<String>,
+}
+
+/// Where a target stands that does not run the release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Position {
+    /// Its version is not what keeps the release from it.
+    Behind,
+    /// It stays on a higher version.
+    Ahead,
+    /// It stays on a higher version that was withdrawn or recalled.
+    Stranded,
 }
 
 /// Reads and prints the state of the targets. If that fails, the gates' verdict stands.
@@ -34,17 +45,30 @@ pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector) 
 }
 
 async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reached, selector: &Selector) -> Outcome<Summary> {
-    let releases: Vec<Release> = lookup::list(client, ObjectKind::Release, Some(&release.product)).await?;
+    let (catalog, _) = lookup::catalog(client, &release.product).await?;
+    let product: Product = lookup::get(client, &ObjectRef::Product(release.product.clone())).await?;
+    let release_of = |device: &KnownDevice| catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
     let matches = targets::matching(client, &release.product, &release.cohort, selector).await?;
     // A device does not install a bundle again that it got from another cohort.
-    let runs_it =
-        |device: &KnownDevice| releases.iter().any(|other| other.bundle == release.bundle && other.id.as_str() == device.runs);
+    let runs_it = |device: &KnownDevice| release_of(device).is_some_and(|own| own.bundle == release.bundle);
     let named_elsewhere = matches.elsewhere.into_iter().filter(|_| !selector.devices.is_empty());
     let (running, absent): (Vec<_>, Vec<_>) = matches.devices.into_iter().chain(named_elsewhere).partition(runs_it);
     let reasons = reasons(client, release, &absent).await?;
     let total = plural(running.len() + absent.len() + matches.unknown.len(), "target");
     note(format!("{} runs on {} of {}{total}", release.id, running.len(), if matches.is_partial { "the first " } else { "" }));
-    let lines = absent.iter().zip(&reasons).map(|(device, reason)| describe(device, reason));
+    let position = |device, reason: &str| {
+        let is_higher = |own: &&Release| {
+            release.version.as_ref().is_some_and(|version| graph::is_above(product.version_scheme, own, version))
+        };
+        match release_of(device).filter(is_higher).filter(|_| !reason.starts_with("OFFER_") && !is_held_back(reason)) {
+            Some(own) if own.rollout.state == RolloutState::RolledBack || graph::is_recalled(&catalog, own) => Position::Stranded,
+            Some(_) => Position::Ahead,
+            None => Position::Behind,
+        }
+    };
+    let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, position(device, reason))).collect();
+    let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Position::Stranded).map(|row| &row.0.runs).collect();
+    let lines = rows.iter().map(|(device, reason, position)| describe(device, reason, *position));
     lines
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
         .take(NAMES_MAX)
@@ -64,15 +88,21 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
         running,
         failed,
         blocked: count(&["HOLD_FREEZE", "HOLD_SAFEGUARD"]),
+        stranded: stranded.len() as u64,
         crashes: progress.crashes,
         run_minutes: progress.run_minutes,
     };
+    let advice = match stranded.first().filter(|_| Targets { stranded: 0, ..targets }.problem(policy).is_none()) {
+        Some(higher) => format!("to revert the stranded targets, which then get it: tidegate rollout undo {higher} --revert"),
+        None => format!("to take it back: tidegate rollout undo {} --revert", release.id),
+    };
+    let problem = targets.problem(policy).map(|problem| format!("{problem}\n  {advice}"));
     let absent: Vec<String> = absent.into_iter().map(|device| device.key).chain(matches.unknown).collect();
     if absent.len() > NAMES_MAX {
         note(format!("warning: {} more do not run it; -o json lists them", absent.len() - NAMES_MAX));
     }
     // Devices have moved on from a release that is not the latest.
-    Ok(Summary { absent, problem: targets.problem(policy).filter(|_| release.next.is_none()) })
+    Ok(Summary { absent, problem: problem.filter(|_| release.next.is_none()) })
 }
 
 /// The reason code that each device would get if it checked now.
@@ -80,7 +110,7 @@ async fn reasons(client: &Client, release: &Release, devices: &[KnownDevice]) ->
     let request = |device: &KnownDevice| CheckRequest {
         device: Some(device.key.clone()),
         release: Some(device.runs.clone()).filter(|runs| !runs.is_empty()),
-        version: Some("0".to_owned()),
+        version: device.runs.is_empty().then(|| "0".to_owned()),
         attributes: device.attributes.clone(),
         tags: device.tags.clone(),
         ..CheckRequest::default()
@@ -95,11 +125,19 @@ async fn reasons(client: &Client, release: &Release, devices: &[KnownDevice]) ->
     Ok(reasons)
 }
 
-fn describe(device: &KnownDevice, reason: &str) -> String {
+fn is_held_back(reason: &str) -> bool {
+    reason.starts_with("HOLD_") || reason.contains("OVERRIDE")
+}
+
+fn describe(device: &KnownDevice, reason: &str, position: Position) -> String {
     let (key, runs) = (&device.key, if device.runs.is_empty() { "no known release" } else { &device.runs });
     match (reason, device.seen_at_ms) {
         ("HOLD_BACKOFF", _) => format!("failed: {key} (runs {runs})"),
-        _ if reason.starts_with("HOLD_") || reason.contains("OVERRIDE") => format!("held back: {key} (runs {runs}, {reason})"),
+        _ if position == Position::Stranded => {
+            format!("stranded: {key} (runs {runs}, which is higher, but withdrawn or recalled)")
+        }
+        _ if position == Position::Ahead => format!("ahead: {key} (runs {runs})"),
+        _ if is_held_back(reason) => format!("held back: {key} (runs {runs}, {reason})"),
         _ if reason.starts_with("INCOMPATIBLE_") || reason == "DOWNGRADE_BLOCKED" => {
             format!("not eligible: {key} (runs {runs}, {reason})")
         }

@@ -25,12 +25,12 @@ pub struct Options {
 
 /// The release before which `version` is inserted; `None` if it becomes the latest.
 pub fn successor(catalog: &Catalog, target: &Target, version: &VersionText, options: Options) -> Outcome<Option<ReleaseId>> {
-    for Release { id, .. } in graph::recalled_above(catalog, target, version) {
+    let superseded = graph::constrained_latest(catalog, target, time::now()).filter(|_| options.supersede);
+    for Release { id, .. } in graph::abandoned_above(catalog, target, version, superseded) {
         note(format!(
-            "warning: devices that run the recalled {id} do not go down to {version}; to revert them: tidegate rollout undo {id} --revert"
+            "warning: devices that run {id} do not go down to {version}; to revert them: tidegate rollout undo {id} --revert"
         ));
     }
-    let superseded = graph::constrained_latest(catalog, target, time::now()).filter(|_| options.supersede);
     let Some(Release { id, .. }) = graph::higher(catalog, target, version, superseded) else { return Ok(None) };
     if options.insert {
         return Ok(Some(id.clone()));
@@ -80,7 +80,7 @@ pub fn require_supersede(latest: &Release, options: Options, is_insertion: bool)
     );
     Err(Failure::Refused(format!(
         "LATEST_CONSTRAINED: {id}, the latest release of cohort {}, {state}. Nothing was changed\n  \
-         to replace it, add --supersede: it is withdrawn, and devices that run it keep it until they get the new version",
+         to replace it, add --supersede: it is withdrawn, and devices that run it keep it until they get a higher version",
         latest.cohort
     )))
 }

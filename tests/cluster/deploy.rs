@@ -336,19 +336,25 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
         let site = Site::start(&format!(", version_scheme: {scheme}")).await;
         site.introduce(&ACTIVE).await;
         site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
-        let check = json!({"product": "app", "device": "canary", "release": "app-3.0.0"});
-        wait::until("the canary runs 3.0.0", TIMEOUT, || async {
-            site.cluster.device(0).check(&check, TIMEOUT).await.ok()?;
-            site.run("device list --known --product app", 0).await.0.contains("app-3.0.0").then_some(())
-        })
-        .await;
+        let canary_runs = async |release: &str| {
+            let check = json!({"product": "app", "device": "canary", "release": release});
+            wait::until("the canary's release is known", TIMEOUT, || async {
+                site.cluster.device(0).check(&check, TIMEOUT).await.ok()?;
+                let (known, _) = site.run("device list --known --product app", 0).await;
+                known.lines().any(|row| row.contains("canary") && row.contains(release)).then_some(())
+            })
+            .await;
+        };
+        canary_runs("app-3.0.0").await;
         site.run(&format!("{stop} app-3.0.0"), 0).await;
         let line = format!("{DEPLOY} --stages all=100 --bake 1s --supersede");
         let (_, err, _) = site.run_with_devices(&line, 1, "succeeded").await;
         assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout undo", "{err}");
         assert_has(&err, &["stranded: canary", "which then get it: tidegate rollout undo app-3.0.0 --revert"]);
         site.run("rollout undo app-3.0.0 --revert", 0).await;
-        assert_has(&site.run(&line, 0).await.1, &["absent: canary"]);
+        assert_has(&site.run(&line, 1).await.1, &["canary is offered a revert"]);
+        canary_runs("app-2.0.0").await;
+        assert_has(&site.run(&line, 0).await.1, &["runs on 6 of 6 targets"]);
     }
 }
 

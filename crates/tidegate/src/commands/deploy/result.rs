@@ -60,14 +60,16 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
         let is_higher = |own: &&Release| {
             release.version.as_ref().is_some_and(|version| graph::is_above(product.version_scheme, own, version))
         };
-        match release_of(device).filter(is_higher).filter(|_| !reason.starts_with("OFFER_") && !is_held_back(reason)) {
+        // A device may refuse a revert, or be too broken to check, so the offer of one does not count.
+        let is_offered = reason.starts_with("OFFER_") && reason != "OFFER_REVERT";
+        match release_of(device).filter(is_higher).filter(|_| !is_offered && !is_held_back(reason)) {
             Some(own) if own.rollout.state == RolloutState::RolledBack || graph::is_recalled(&catalog, own) => Position::Stranded,
             Some(_) => Position::Ahead,
             None => Position::Behind,
         }
     };
     let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, position(device, reason))).collect();
-    let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Position::Stranded).map(|row| &row.0.runs).collect();
+    let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Position::Stranded).collect();
     let lines = rows.iter().map(|(device, reason, position)| describe(device, reason, *position));
     lines
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
@@ -93,7 +95,13 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
         run_minutes: progress.run_minutes,
     };
     let advice = match stranded.first().filter(|_| Targets { stranded: 0, ..targets }.problem(policy).is_none()) {
-        Some(higher) => format!("to revert the stranded targets, which then get it: tidegate rollout undo {higher} --revert"),
+        Some((KnownDevice { key, .. }, reason, _)) if *reason == "OFFER_REVERT" => format!(
+            "{key} is offered a revert: repeat the command when it is done, or see `tidegate device history {key} --product {}`",
+            release.product
+        ),
+        Some((KnownDevice { runs, .. }, ..)) => {
+            format!("to revert the stranded targets, which then get it: tidegate rollout undo {runs} --revert")
+        }
         None => format!("to take it back: tidegate rollout undo {} --revert", release.id),
     };
     let problem = targets.problem(policy).map(|problem| format!("{problem}\n  {advice}"));

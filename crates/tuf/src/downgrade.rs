@@ -58,7 +58,8 @@ impl History {
             if !list.contains(version) {
                 let all = Vec::from_iter(list.iter().chain([version]).map(String::as_str)).join(",");
                 return refuse(format!(
-                    "{version} is below {running}; to allow that, sign {from} with `tidegate bundle sign --revert-to {all}`"
+                    "{version} is below {running}; allow it with `tidegate bundle sign {from} --product {} --keys DIR --revert-to {all}`",
+                    offered.product
                 ));
             }
         }

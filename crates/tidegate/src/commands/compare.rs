@@ -60,6 +60,9 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
         None => registered(&before, &defaults, &mut each)?,
     }
     show(output, &comparison, now, exported.config_version);
+    if !is_requested(fleet) {
+        note("only registered devices are counted; list others with --devices=FILE");
+    }
     Ok(())
 }
 

@@ -71,9 +71,7 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
             Ok(())
         }
         Err(Failure::Refused(message)) if matches!(command, Rollout::Promote { .. }) && message.starts_with("ALREADY_EXISTS") => {
-            Err(Failure::Refused(format!(
-                "{message}\n  release IDs are unique across products; to choose another one, add --as ID"
-            )))
+            Err(Failure::Refused(format!("{message}\n  if that is another product's release, choose an ID with --as")))
         }
         result => result,
     }

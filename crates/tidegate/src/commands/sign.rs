@@ -109,6 +109,6 @@ pub async fn unsign(client: &Client, keys: &Keys, versions: &[String]) -> Outcom
         Ok(targets.files.extract_if(.., |(version, _), _| versions.contains(version)).count() > 0)
     };
     Signer::of(keys)?.update(client, edit).await?;
-    note(format!("not signed: {}. To stop offering a version too, recall its bundle", versions.join(", ")));
+    note(format!("agents with --root now refuse {}. Only `bundle recall` stops the offers", versions.join(", ")));
     Ok(())
 }

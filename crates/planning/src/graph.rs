@@ -22,9 +22,14 @@ pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
 }
 
 /// Whether a release has a higher version, so that its devices do not take `version`.
-pub fn is_above(scheme: VersionScheme, release: &Release, version: &VersionText) -> bool {
+pub fn is_above(catalog: &Catalog, scheme: VersionScheme, release: &Release, version: &VersionText) -> bool {
     let parse = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
-    parse(version).zip(release.version.as_ref().and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
+    parse(version).zip(version_of(catalog, release).and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
+}
+
+/// The version of a release, or else that of its bundle.
+pub fn version_of<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c VersionText> {
+    release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref())
 }
 
 /// The releases above `version` that are recalled or about to be `superseded`, but not withdrawn. Their devices stay on them.
@@ -36,7 +41,9 @@ pub fn abandoned_above<'c>(
 ) -> Vec<&'c Release> {
     let mut releases = published(catalog, target);
     releases.retain(|release| is_recalled(catalog, release) || superseded.is_some_and(|other| other.id == release.id));
-    releases.retain(|release| release.rollout.state != RolloutState::RolledBack && is_above(target.scheme, release, version));
+    releases.retain(|release| {
+        release.rollout.state != RolloutState::RolledBack && is_above(catalog, target.scheme, release, version)
+    });
     releases
 }
 
@@ -59,21 +66,14 @@ pub fn higher<'c>(
     version: &VersionText,
     superseded: Option<&Release>,
 ) -> Option<&'c Release> {
-    let parse = |text: &VersionText| Version::parse(target.scheme, text.as_str()).ok();
-    let version = parse(version)?;
     let is_live = |release: &&Release| {
         release.rollout.state != RolloutState::RolledBack
             && !is_recalled(catalog, release)
             && superseded.is_none_or(|other| other.id != release.id)
     };
-    let own_version =
-        |release: &'c Release| release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());
-    let versioned = published(catalog, target)
-        .into_iter()
-        .filter(is_live)
-        .filter_map(|release| Some((parse(own_version(release)?)?, release)));
-    let higher = versioned.filter(|(own, _)| version.is_below(own));
-    higher.reduce(|lowest, other| if other.0.is_below(&lowest.0) { other } else { lowest }).map(|(_, release)| release)
+    let above = |release, version| is_above(catalog, target.scheme, release, version);
+    let higher = published(catalog, target).into_iter().filter(is_live).filter(|release| above(*release, version));
+    higher.reduce(|lowest, other| if version_of(catalog, other).is_some_and(|own| above(lowest, own)) { other } else { lowest })
 }
 
 /// Places a draft on every path that leads to `next`, directly before it.
@@ -142,6 +142,14 @@ mod tests {
         assert_eq!((draft.previous.iter().map(ReleaseId::as_str).collect::<Vec<_>>(), draft.next), (vec!["web-1.0.0"], None));
         cluster.transition("web-3.0.0", withdraw());
         assert_eq!(higher_than(&cluster, "2.0.1"), None, "a fix may follow a withdrawn release");
+    }
+
+    #[test]
+    fn a_release_without_a_version_is_compared_by_its_bundle() {
+        let cluster = Cluster::with_versions(&["2.0.0"]);
+        let release = Release { version: None, ..published(cluster.catalog(), &cluster.target())[0].clone() };
+        let above = |text| is_above(cluster.catalog(), VersionScheme::SemVer, &release, &version(text));
+        assert_eq!(["1.0.1", "2.0.0", "2.0.1"].map(above), [true, false, false]);
     }
 
     #[test]

@@ -166,6 +166,17 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_signed_deploy_creates_its_product() {
+    let steps = "
+        $ echo 1 > f && tidegate trust init --product new --keys keys
+        ...
+        $ tidegate deploy f --product new --version 1.0.0 --sign keys --no-wait
+        ...
+        watch it: tidegate rollout watch new-1.0.0";
+    run(&start().await, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_timestamp_is_renewed_after_a_day() {
     let mut cluster = Cluster::start_build(1, "", Build::Commanded).await;
     run(

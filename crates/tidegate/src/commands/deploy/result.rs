@@ -58,7 +58,8 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
     note(format!("{} runs on {} of {}{total}", release.id, running.len(), if matches.is_partial { "the first " } else { "" }));
     let position = |device, reason: &str| {
         let is_higher = |own: &&Release| {
-            release.version.as_ref().is_some_and(|version| graph::is_above(product.version_scheme, own, version))
+            graph::version_of(&catalog, release)
+                .is_some_and(|version| graph::is_above(&catalog, product.version_scheme, own, version))
         };
         // A device may refuse a revert, or be too broken to check, so the offer of one does not count.
         let is_offered = reason.starts_with("OFFER_") && reason != "OFFER_REVERT";

@@ -104,12 +104,12 @@ exercise "the new CLI, and a new edge and agent on their old data"
 change cluster settings cluster_version=6
 exercise "cluster version 6"
 
-change cluster settings cluster_version=7
+change cluster settings cluster_version=8
 change cluster token create edge --role edge --expires 1d --secret-file edge.token
 stop edge
 TIDEGATE_TOKEN_FILE=edge.token start_edge "$new"
 change trust set --require-edge-role on
-exercise "cluster version 7, and the role edge"
+exercise "cluster version 8, and the role edge"
 
 for product in load pump; do change credential add-issuer factory.key --generate --product $product; done
 issue=(tidegate credential issue --issuer-key factory.key --batch fleet)

@@ -3,7 +3,7 @@
 use tidegate_model::{Command, Digest, Principal, ProductChange, Role, TrustChange};
 
 /// Newest cluster version that this build knows.
-pub const CLUSTER_VERSION_MAX: u32 = 7;
+pub const CLUSTER_VERSION_MAX: u32 = 8;
 /// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which versions in manifests are normalized.
@@ -32,6 +32,8 @@ pub const CASCADE_DELETE: u32 = 6;
 pub const GROWING_DEVICE_LISTS: u32 = 6;
 /// The cluster version from which tokens have terms, and products have review, device identity and signed bundles.
 pub const TRUST: u32 = 7;
+/// The cluster version from which permissions depend on the effect of a change, and a promoted release keeps its gates.
+pub const EXPOSURE_RULES: u32 = 8;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

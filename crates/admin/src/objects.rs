@@ -83,7 +83,9 @@ impl Admin {
     }
 
     pub(crate) fn prepare(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
-        if command.parts().iter().any(|part| part.as_trust().is_some()) {
+        let has_trust =
+            |part: &Command| part.as_trust().is_some() || matches!(part, Command::Ambiguous(change) if change.trust.is_some());
+        if command.parts().iter().any(has_trust) {
             return Err(RequestError::field("trust", "", "must be sent with TrustService.ChangeTrust"));
         }
         self.authorize_write(caller, request_id, command)
@@ -101,12 +103,10 @@ impl Admin {
 }
 
 fn deleted_products(command: &Command) -> Vec<ProductId> {
-    if let Command::Batch(commands) = command {
-        return commands.iter().flat_map(deleted_products).collect();
-    }
-    if let Command::Delete(Delete { object: ObjectRef::Product(product), .. }) = command {
-        vec![product.clone()]
-    } else {
-        command.as_cascade_delete().map(|delete| delete.product.clone()).into_iter().collect()
+    match command {
+        Command::Batch(commands) => commands.iter().flat_map(deleted_products).collect(),
+        Command::Delete(Delete { object: ObjectRef::Product(product), .. }) => vec![product.clone()],
+        Command::CascadeDelete(delete) => vec![delete.product.clone()],
+        _ => Vec::new(), // No other command deletes a product.
     }
 }

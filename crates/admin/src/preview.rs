@@ -123,7 +123,7 @@ fn set_reason(command: &mut Command, reason: &str) -> bool {
             true
         }
         Command::Batch(commands) => commands.iter_mut().any(|command| set_reason(command, reason)),
-        Command::Apply(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => false,
+        _ => false, // Only transitions have a reason.
     }
 }
 

@@ -186,10 +186,7 @@ fn summary(command: &Command) -> String {
     match command {
         Command::ControllerStep(step) => format!("{} {}", step.step.as_str(), step.release),
         Command::Apply(documents) => format!("remember {}", documents.len()),
-        // The controller proposes none of these.
-        Command::Transition(_) | Command::Delete(_) | Command::Batch(_) | Command::Settings(_) | Command::Token(_) => {
-            "other".to_owned()
-        }
+        _ => "other".to_owned(), // The controller proposes nothing else.
     }
 }
 

@@ -21,7 +21,8 @@ pub(crate) fn outside_catalog(command: &Command) -> Option<Option<ProductId>> {
         (_, Some(TrustChange::Product { change: ProductChange::Review(_), .. })) => Some(None),
         (_, Some(TrustChange::Product { product, .. })) => Some(Some(product.clone())),
         (_, Some(TrustChange::Permit(permit))) => Some(permit.product.clone()),
-        (Command::Settings(_) | Command::Token(_), _) => Some(command.as_cascade_delete().map(|delete| delete.product.clone())),
+        (Command::CascadeDelete(delete), _) => Some(Some(delete.product.clone())),
+        (Command::Settings(_) | Command::Token(_) | Command::Trust(_) | Command::Ambiguous(_), _) => Some(None),
         (Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Batch(_) | Command::ControllerStep(_), _) => {
             None
         }

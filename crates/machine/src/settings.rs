@@ -83,9 +83,9 @@ pub(crate) fn is_reserved(name: &Principal) -> bool {
 pub(crate) fn is_for_the_controller(command: &Command) -> bool {
     match command {
         Command::ControllerStep(_) => true,
-        Command::Settings(_) => matches!(command.as_trust(), Some(TrustChange::Login(_))),
+        Command::Trust(change) => matches!(**change, TrustChange::Login(_)),
         Command::Batch(commands) => commands.iter().any(|command| matches!(command, Command::ControllerStep(_))),
-        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Token(_) => false,
+        _ => false, // Callers send the others.
     }
 }
 
@@ -94,7 +94,8 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
 pub fn role_needed(command: &Command) -> Role {
     match command {
         Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) => Role::Operate,
-        Command::Settings(_) | Command::Token(_) => command.as_trust().map_or(Role::Admin, role_for_trust),
+        Command::Settings(_) | Command::Token(_) | Command::CascadeDelete(_) | Command::Ambiguous(_) => Role::Admin,
+        Command::Trust(change) => role_for_trust(change),
         Command::Batch(commands) => {
             // Nested batches are rejected later, so their content is ignored.
             let parts = commands.iter().filter(|command| !matches!(command, Command::Batch(_)));

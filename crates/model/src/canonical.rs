@@ -57,8 +57,9 @@ mod values;
 /// Version of this encoding.
 pub const SCHEMA: u32 = 1;
 
-/// Something with a canonical encoding.
-pub(crate) trait Canonical {
+/// Something with a canonical encoding. It is public only for `tidegate-core`.
+#[doc(hidden)]
+pub trait Canonical {
     fn encode(&self, out: &mut Vec<u8>);
 }
 

@@ -2,6 +2,8 @@
 //!
 //! The proposer puts time and randomness into the [`Entry`], so applying it is deterministic. `tidegate-machine` decides whether
 //! a command is legal.
+//!
+//! [`Command`], [`SettingsChange`] and [`Entry`] are frozen for released programs. The server uses those of `tidegate-core`.
 
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
@@ -87,7 +89,7 @@ impl Command {
         change.cascade_delete.as_ref().filter(|delete| *self == Self::from((*delete).clone()))
     }
 
-    /// True if it can only stop offers. Such a command must not be blocked by a full request table, low disk space or batching.
+    /// True for the verbs that stop a rollout, whatever their options. A cluster judges a command by its effect instead.
     #[must_use]
     pub fn only_stops(&self) -> bool {
         match self {

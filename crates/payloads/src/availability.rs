@@ -121,11 +121,7 @@ impl Payloads {
                     }
                 }
             }
-            Command::Transition(_)
-            | Command::Delete(_)
-            | Command::Settings(_)
-            | Command::Token(_)
-            | Command::ControllerStep(_) => {}
+            _ => {} // No other command makes a file needed.
         }
         Ok(files)
     }

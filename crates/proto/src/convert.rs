@@ -11,6 +11,7 @@ mod fleet_limits;
 mod message;
 mod object;
 mod oneof;
+mod released;
 mod rollout;
 mod selector;
 mod trust;

@@ -22,7 +22,7 @@ pub(crate) fn bind(command: &mut Command, caller: &Principal, catalog: &Catalog)
         }
         Command::Apply(documents) => bind_attestations(documents, caller, catalog),
         Command::Batch(commands) => commands.iter_mut().for_each(|command| bind(command, caller, catalog)),
-        Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {}
+        _ => {} // No other command names an author.
     }
 }
 

@@ -83,7 +83,7 @@ fn requested_version(command: &Command) -> Option<u32> {
     match command {
         Command::Settings(change) => change.cluster_version,
         Command::Batch(commands) => commands.iter().filter_map(requested_version).max(),
-        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Token(_) | Command::ControllerStep(_) => None,
+        _ => None, // Only settings hold the version.
     }
 }
 
@@ -101,8 +101,9 @@ fn version_needed(command: &Command) -> u32 {
     };
     // The first match wins, so the arms of each command are in descending order of version.
     match command {
-        Command::Settings(change) if change.trust.is_some() => TRUST,
-        Command::Settings(change) if change.cascade_delete.is_some() => CASCADE_DELETE,
+        Command::Trust(_) => TRUST,
+        Command::Ambiguous(change) if change.trust.is_some() => TRUST,
+        Command::CascadeDelete(_) | Command::Ambiguous(_) => CASCADE_DELETE,
         Command::Settings(change) if change.fleet_limits.is_some() => FLEET_LIMITS,
         Command::Apply(documents) if documents.iter().any(uses_adaptive_fields) => ADAPTIVE_GATES,
         Command::ControllerStep(ControllerStep { step: StepAction::Dismiss(_) | StepAction::SetHeld(_), .. }) => ADAPTIVE_GATES,

@@ -53,8 +53,6 @@ fn may_add(command: &Command) -> bool {
             _ => false, // No other kind has a selector that every check evaluates.
         }),
         Command::Batch(commands) => commands.iter().any(may_add),
-        Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {
-            false
-        }
+        _ => false, // Only documents have selectors.
     }
 }

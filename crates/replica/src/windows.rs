@@ -30,9 +30,7 @@ fn invalid_windows(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
             holds.filter_map(|(number, hold)| Some((number, hold, error(hold)?))).collect()
         }
         Command::Batch(commands) => commands.iter().flat_map(invalid_windows).collect(),
-        Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {
-            Vec::new()
-        }
+        _ => Vec::new(), // Only documents have windows.
     }
 }
 

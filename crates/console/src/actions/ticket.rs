@@ -55,7 +55,7 @@ impl Ticket {
             match command {
                 Command::Apply(_) | Command::Transition(_) | Command::Delete(_) => true,
                 Command::Batch(commands) => commands.iter().all(is_offered),
-                Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => false,
+                _ => false, // The console only changes objects.
             }
         }
         let command = self.command.clone().map(codec::command_in).transpose()?;

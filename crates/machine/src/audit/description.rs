@@ -58,17 +58,19 @@ impl Summary<'_> {
                 if let Some(limits) = &change.fleet_limits {
                     self.add("set fleet limits of", fleet_limits(limits));
                 }
-                if let Some(delete) = &change.cascade_delete {
-                    self.add("delete", format!("product {} with all of its objects", delete.product));
-                }
+            }
+            Command::CascadeDelete(delete) => self.add("delete", format!("product {} with all of its objects", delete.product)),
+            Command::Ambiguous(change) => {
+                self.add_command(&Command::Settings(SettingsChange::within(change)));
+                change.cascade_delete.iter().for_each(|delete| self.add_command(&delete.clone().into()));
             }
             Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),
             Command::Token(TokenChange { name, grant: Some((_, role)) }) => {
                 self.add("grant token", format!("{name} (role {})", role.as_str()));
             }
             Command::ControllerStep(step) => self.add(step.step.as_str(), step.release.to_string()),
-            // Nested batches are refused.
-            Command::Batch(_) => {}
+            // A batch that contains one of these is refused.
+            Command::Batch(_) | Command::Trust(_) => {}
         }
     }
 
@@ -128,15 +130,8 @@ fn target(Transition { release, verb, .. }: &Transition) -> String {
 }
 
 fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
-    let SettingsChange {
-        expected_version: _,
-        history_versions_max,
-        audit_records_max,
-        cluster_version,
-        fleet_limits: _,
-        cascade_delete: _,
-        trust: _,
-    } = *change;
+    let SettingsChange { expected_version: _, history_versions_max, audit_records_max, cluster_version, fleet_limits: _ } =
+        *change;
     let values = [
         ("history_versions_max", history_versions_max.map(u64::from)),
         ("audit_records_max", audit_records_max),
@@ -164,7 +159,7 @@ fn brief(command: &Command) -> String {
         Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
         Command::Delete(delete) => format!("delete {}", delete.object),
         Command::Batch(commands) => format!("batch {}", commands.len()),
-        Command::Settings(_) => "settings".to_owned(),
+        Command::Settings(_) | Command::Trust(_) | Command::CascadeDelete(_) | Command::Ambiguous(_) => "settings".to_owned(),
         Command::Token(change) if change.grant.is_none() => format!("revoke token {}", change.name),
         Command::Token(change) => format!("grant token {}", change.name),
         Command::ControllerStep(step) => format!("{} {}", step.step.as_str(), step.release),

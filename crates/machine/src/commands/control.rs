@@ -9,9 +9,6 @@ use crate::rejection::Cause;
 
 /// Updates the given settings.
 pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Result<(), Cause> {
-    if let Some(delete) = &change.cascade_delete {
-        rule(false, "cascade_delete", &delete.product, || "must not be combined with other settings".to_owned())?;
-    }
     let before = edit.settings;
     if let Some(expected) = change.expected_version.filter(|expected| *expected != before.version) {
         return Err(Cause::SettingsConflict { expected, current: before.version });

@@ -18,13 +18,6 @@ use crate::{limits, review};
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
-    if let Some(delete) = command.as_cascade_delete() {
-        return cascade_delete::execute(edit, delete);
-    }
-    if let Some(change) = command.as_trust() {
-        rule(*command == change.clone().into(), "trust", change, || "must not be combined with other settings".to_owned())?;
-        return change_trust(edit, change);
-    }
     match command {
         Command::Batch(commands) => {
             let is_small = commands.len() <= limits::BATCH_MAX;
@@ -34,7 +27,7 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
                 rule(!is_nested, "batch", "batch", || "must not contain batches".to_owned())?;
                 rule(command.as_trust().is_none(), "batch", "trust", || "must not contain trust changes".to_owned())?;
                 // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
-                let is_allowed = commands.len() == 1 || command.as_cascade_delete().is_none();
+                let is_allowed = commands.len() == 1 || !matches!(command, Command::CascadeDelete(_));
                 rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
                 execute(edit, command)?;
             }
@@ -46,6 +39,13 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
         Command::Settings(change) => control::change_settings(edit, change),
         Command::Token(change) => tokens::change(edit, change),
         Command::ControllerStep(command) => controller_step::execute(edit, command),
+        Command::Trust(change) => change_trust(edit, change),
+        Command::CascadeDelete(delete) => cascade_delete::execute(edit, delete),
+        Command::Ambiguous(change) => {
+            let (field, value) =
+                change.cascade_delete.as_ref().map_or(("trust", ""), |delete| ("cascade_delete", delete.product.as_str()));
+            Err(Cause::field(None, Invalid::new(field, value, "must not be combined with other settings")))
+        }
     }
 }
 

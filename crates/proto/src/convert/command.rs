@@ -2,7 +2,7 @@
 
 use prost::bytes::Bytes;
 use tidegate_model::{
-    CascadeDelete, Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition,
+    Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition, released,
 };
 use wire::command::Op;
 
@@ -36,11 +36,12 @@ impl From<&Command> for wire::Command {
             Command::Transition(transition) => Op::Transition(transition.into()),
             Command::Delete(delete) => Op::Delete(delete.into()),
             Command::Batch(commands) => Op::Batch(wire::Batch { commands: commands.iter().map(Into::into).collect() }),
-            Command::Settings(change) => match value.as_cascade_delete() {
-                // An operation of its own: older nodes refuse that, while they would ignore a field.
-                Some(delete) => Op::CascadeDelete(delete.into()),
-                None => Op::Settings(change.into()),
-            },
+            Command::Settings(change) => Op::Settings(change.into()),
+            Command::Trust(change) => {
+                Op::Settings(wire::SettingsChange { trust: Some((&**change).into()), ..Default::default() })
+            }
+            Command::CascadeDelete(delete) => Op::CascadeDelete(delete.into()),
+            Command::Ambiguous(change) => Op::Settings((&**change).into()),
             Command::Token(change) => Op::Token(change.into()),
             Command::ControllerStep(step) => Op::Steer(step.into()),
         };
@@ -57,8 +58,8 @@ impl TryFrom<wire::Command> for Command {
             Op::Transition(transition) => Self::Transition(inner("transition", transition)?),
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),
-            Op::Settings(change) => Self::Settings(inner("settings", change)?),
-            Op::CascadeDelete(delete) => CascadeDelete::read("cascade_delete", delete)?.into(),
+            Op::Settings(change) => inner("settings", change)?,
+            Op::CascadeDelete(delete) => Self::CascadeDelete(inner("cascade_delete", delete)?),
             Op::Token(change) => Self::Token(inner("token", change)?),
             Op::Steer(step) => Self::ControllerStep(inner("steer", step)?),
         })
@@ -66,7 +67,7 @@ impl TryFrom<wire::Command> for Command {
 }
 
 /// Rejects nesting before converting, which bounds recursion on hostile input.
-fn batch_of(commands: Vec<wire::Command>) -> Result<Vec<Command>, Malformed> {
+pub(super) fn batch_of<C: TryFrom<wire::Command, Error = Malformed>>(commands: Vec<wire::Command>) -> Result<Vec<C>, Malformed> {
     if let Some(nested) = commands.iter().position(|command| matches!(command.op, Some(Op::Batch(_)))) {
         return Err(Malformed::new(format!("commands[{nested}]"), Problem::NestedBatch));
     }
@@ -129,47 +130,19 @@ oneof! {
 
 impl From<&SettingsChange> for wire::SettingsChange {
     fn from(value: &SettingsChange) -> Self {
-        let SettingsChange {
-            expected_version,
-            history_versions_max,
-            audit_records_max,
-            cluster_version,
-            fleet_limits,
-            cascade_delete,
-            trust,
-        } = value.clone();
+        let SettingsChange { expected_version, history_versions_max, audit_records_max, cluster_version, ref fleet_limits } =
+            *value;
         let fleet_limits = fleet_limits.as_ref().map(Into::into);
-        let trust = trust.as_deref().map(Into::into);
-        let cascade_delete = cascade_delete.as_ref().map(Into::into);
-        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, cascade_delete, trust }
+        Self { expected_version, history_versions_max, audit_records_max, cluster_version, fleet_limits, ..Self::default() }
     }
 }
 
-impl TryFrom<wire::SettingsChange> for SettingsChange {
+/// The message also carries trust changes and cascading deletions.
+impl TryFrom<wire::SettingsChange> for Command {
     type Error = Malformed;
 
     fn try_from(value: wire::SettingsChange) -> Result<Self, Malformed> {
-        let wire::SettingsChange {
-            expected_version,
-            history_versions_max,
-            audit_records_max,
-            cluster_version,
-            fleet_limits,
-            cascade_delete,
-            trust,
-        } = value;
-        let fleet_limits = fleet_limits.map(|limits| inner("fleet_limits", limits)).transpose()?;
-        let trust = trust.map(|change| inner("trust", change).map(Box::new)).transpose()?;
-        let cascade_delete = cascade_delete.map(|delete| inner("cascade_delete", delete)).transpose()?;
-        Ok(Self {
-            expected_version,
-            history_versions_max,
-            audit_records_max,
-            cluster_version,
-            fleet_limits,
-            cascade_delete,
-            trust,
-        })
+        released::SettingsChange::try_from(value).map(Self::from)
     }
 }
 

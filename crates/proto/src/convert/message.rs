@@ -94,7 +94,8 @@ field! {
 }
 // Messages whose conversions are written by hand.
 field! {
-    model::Gate: wire::Gate, model::Object: wire::Object, model::ObjectRef: wire::ObjectRef
+    model::Gate: wire::Gate, model::Object: wire::Object, model::ObjectRef: wire::ObjectRef,
+    model::FleetLimitsChange: wire::FleetLimitsChange
     => |value| value.into(), |field, value| inner(field, value)
 }
 field! {

@@ -77,7 +77,7 @@ async fn push(client: &Client, output: Output, arguments: &Push) -> Outcome {
 
 async fn write(client: &Client, output: Output, bundle: Stored, request: &RequestId) -> Outcome {
     let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
-    let written = client.batch(&[command], &request_id(client, request)?, Run::Commit).await?;
+    let written = client.submit(&[command], &request_id(client, request)?, Run::Commit).await?;
     apply::report(output, &written, false);
     Ok(())
 }

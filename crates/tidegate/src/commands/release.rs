@@ -154,7 +154,7 @@ async fn create_new(client: &Client, output: Output, request: &Request<'_>, rele
     let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: next.is_some() };
     let publish = arguments.publish.then(|| Command::Transition(Transition::new(release.clone(), verb)));
     if arguments.dry_run {
-        client.batch(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(flags::with_flag_names)?;
+        client.submit(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(flags::with_flag_names)?;
         if let Choice::Inherited(policy) = &choice {
             plan.documents.push(Document { spec: Spec::Policy(policy.of(release)), expected_version: None });
         }
@@ -276,7 +276,7 @@ async fn commit(
     created: Created,
 ) -> Outcome<Attempt> {
     let (arguments, release) = (request.arguments, &created.release);
-    let written = match client.batch(commands, &request_id(client, &arguments.request)?, Run::Commit).await {
+    let written = match client.submit(commands, &request_id(client, &arguments.request)?, Run::Commit).await {
         Err(error) if is_overtaken(&error) && arguments.request.request_id.is_none() => {
             return Ok(Attempt::Overtaken(error.into()));
         }

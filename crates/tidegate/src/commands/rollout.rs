@@ -55,7 +55,7 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
     if let Rollout::Publish { supersede, insert_unphased, .. } = command
         && let Some(placement) = order::place_draft(client, &transition.release, *supersede, *insert_unphased).await?
     {
-        client.batch(&[placement], &client.request_id(), Run::Commit).await?;
+        client.submit(&[placement], &client.request_id(), Run::Commit).await?;
     }
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;

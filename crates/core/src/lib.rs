@@ -1,0 +1,14 @@
+//! The core's model: the released domain types, with commands that are free to change.
+//!
+//! Unreleased crates import this crate as `tidegate_model`. A type that is defined here shadows the released one of the same
+//! name, which stays available under [`released`] and converts with `From`. See `docs/adr/0053-rust-api.md`.
+
+pub mod command;
+mod from_released;
+mod proposal;
+
+pub use tidegate_model as released;
+pub use tidegate_model::*;
+
+pub use self::command::{Command, Entry, SettingsChange};
+pub use self::proposal::Proposal;

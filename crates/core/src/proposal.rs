@@ -1,0 +1,51 @@
+//! A command that waits for a second person.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{Command, ObjectRef, Principal, ProductId, ProposalState, Role, Timestamp, TokenTerms};
+
+/// A command that was held back for review.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Proposal {
+    /// The log index at which it was made, which is also that of its audit record.
+    pub id: u64,
+    /// The command. It is dropped when the proposal closes.
+    pub command: Option<Command>,
+    /// The command in words.
+    pub action: String,
+    /// The token that sent it.
+    pub proposer: Principal,
+    /// That token's owner.
+    pub owner: String,
+    /// The role that approvers need.
+    pub role: Role,
+    /// The products that approvers need; empty for the whole cluster.
+    pub products: BTreeSet<ProductId>,
+    /// What it changes or refers to. It lapses when one of them is edited.
+    pub objects: BTreeSet<ObjectRef>,
+    /// The people who agree, with the tokens that they used. A person who proposes agrees.
+    pub approvals: BTreeMap<String, Principal>,
+    /// When it lapses.
+    pub expires_at: Timestamp,
+    /// Its state, regardless of the expiry.
+    pub state: ProposalState,
+    /// Why it was closed.
+    pub note: String,
+}
+
+impl Proposal {
+    /// The people who must agree.
+    pub const APPROVALS: usize = 2;
+
+    /// Its state at a time.
+    #[must_use]
+    pub fn state_at(&self, now: Timestamp) -> ProposalState {
+        if self.state == ProposalState::Open && self.expires_at <= now { ProposalState::Lapsed } else { self.state }
+    }
+
+    /// Whether a token's scope has everything that it changes.
+    #[must_use]
+    pub fn is_within(&self, terms: &TokenTerms) -> bool {
+        terms.covers(None) || !self.products.is_empty() && self.products.is_subset(&terms.products)
+    }
+}

@@ -38,6 +38,7 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
     let judged = (proptest::option::weighted(0.3, test), proptest::option::weighted(0.3, deadline), any::<[bool; 2]>());
     let judged = (judged, any::<bool>(), proptest::bool::weighted(0.1));
     let gate = (0..5_000u64, 0..4u32, limits, 0..2u32, any::<[bool; 2]>(), judged);
+    #[allow(clippy::needless_update, reason = "gates gain fields")]
     let gate = gate.prop_map(|(bake, min_sample, (cap, failures, success), approvals, flags, (judged, adaptive, manual))| Gate {
         bake: Span::from_secs(bake + 1),
         min_sample,
@@ -53,6 +54,7 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
         manual,
         isolate: if judged.2[0] { vec!["fd".to_owned()] } else { Vec::new() },
         site: judged.2[1].then(|| "fd".to_owned()),
+        ..Gate::default()
     });
     proptest::option::weighted(0.8, gate)
 }

@@ -1,13 +1,16 @@
 //! Gates: the conditions for passing or failing a stage.
 
-use crate::canonical::{Canonical, bitmap, encode_fields, encode_leading};
+#[doc(hidden)]
+pub mod field;
+
+use crate::canonical::{Canonical, bitmap, encode_fields};
 use crate::invalid::Invalid;
 use crate::limits;
 use crate::position::Ppm;
 use crate::time::Span;
 use crate::validate::FieldErrors;
 
-/// The conditions for passing a stage.
+/// The conditions for passing a stage. It gains fields, so build it with `..Gate::default()`.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Gate {
     /// Time to wait after it has settled.
@@ -40,6 +43,23 @@ pub struct Gate {
     pub adaptive: bool,
     /// The gate can fail, but only an operator passes the stage.
     pub manual: bool,
+}
+
+field::gate_fields! {
+    bake: Wait, "bake", 1;
+    min_sample: Count, "min_sample", 1;
+    max_failure_share: Share, "max_failure_percent", 1;
+    max_failures: Limit, "max_failures", 1;
+    min_success_share: Share, "min_success_percent", 1;
+    approvals: Count, "approvals", 1;
+    allow_empty: Flag, "allow_empty", 1;
+    fail_on_new_problem: Flag, "fail_on_new_problem", 1;
+    sequential_test: Test, "tolerate_percent", 4;
+    deadline: Timeout, "deadline", 4;
+    isolate: Names, "isolate", 4;
+    site: Name, "site", 4;
+    adaptive: Flag, "adaptive", 6;
+    manual: Flag, "manual", 6;
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
@@ -105,10 +125,10 @@ impl Gate {
 
 impl Canonical for Gate {
     fn encode(&self, out: &mut Vec<u8>) {
-        encode_leading! { self => out:
-            bake, min_sample, max_failure_share, max_failures, min_success_share, approvals;
-            allow_empty, fail_on_new_problem, sequential_test, deadline, isolate, site, adaptive, manual
-        }
+        (self.bake, self.min_sample).encode(out);
+        field::encode_named(self.clone().fields(), out);
+        ((self.max_failure_share, self.max_failures), (self.min_success_share, self.approvals)).encode(out);
+        let Self { allow_empty, fail_on_new_problem, sequential_test, deadline, isolate, site, adaptive, manual, .. } = self;
         // A presence bitmap, because trailing optional fields would be ambiguous inside a policy.
         let isolate = (!isolate.is_empty()).then_some(isolate);
         bitmap(&[

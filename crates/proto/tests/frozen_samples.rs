@@ -1,10 +1,9 @@
 //! Bytes once written are readable for ever: samples of each stored form are kept in `tests/compat/proto/` and read here.
 //!
-//! `NAME.bin` holds messages, each behind its length; it is never written again. `NAME.txt` holds what they say, except
-//! for [`OMITTED_DEFAULTS`], and nothing that it says may change. A new format adds a pair of files. With
-//! `TIDEGATE_FREEZE=1` a pair that is missing is made, and the texts are brought up to date for review.
+//! `NAME.bin` holds messages, each behind its length; it is never written again. `NAME.txt` holds their decoded content,
+//! which never changes either: a newer field is absent there, and must decode to its default. A new format adds a pair of files.
+//! With `TIDEGATE_FREEZE=1`, missing files are written.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::PathBuf;
 
@@ -26,16 +25,8 @@ use tidegate_proto::{LogEntry, RecordReader, decode_entry, decode_log_entry, enc
 use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
-/// Fields that are newer than some samples, with the value that those imply. The texts list only other values.
-const OMITTED_DEFAULTS: [&str; 7] = [
-    "trust: None,",
-    "unproven: 0,",
-    "last_cause: \"\",",
-    "adaptive: false,",
-    "manual: false,",
-    "fleet_limits: None,",
-    "cascade_delete: None,",
-];
+/// The values that a sample implies for fields that are newer than it.
+const DEFAULTS: [&str; 6] = ["None,", "0,", "false,", "\"\",", "[],", "{},"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -76,20 +67,18 @@ pub fn frozen(name: &str, make: impl FnOnce() -> Vec<Vec<u8>>) -> Vec<Vec<u8>> {
 
 fn check_text<T: std::fmt::Debug>(name: &str, read: &[T]) {
     let path = path(&format!("{name}.txt"));
-    let text = read.iter().fold(String::new(), |mut text, value| {
-        for line in format!("{value:#?}").lines().filter(|line| !OMITTED_DEFAULTS.contains(&line.trim_start())) {
-            writeln!(text, "{line}").unwrap();
-        }
-        text
-    });
-    if is_freezing() {
+    let text = read.iter().map(|value| format!("{value:#?}\n")).collect::<Vec<_>>().concat();
+    if is_freezing() && !path.exists() {
         fs::write(&path, &text).unwrap();
     }
     let expected = fs::read_to_string(&path).unwrap();
-    for (number, (read, expected)) in text.lines().zip(expected.lines()).enumerate() {
-        assert_eq!(read, expected, "{name}.txt:{}", number + 1);
+    let mut expected = (1..).zip(expected.lines()).peekable();
+    for line in text.lines() {
+        let is_frozen = expected.next_if(|(_, frozen)| *frozen == line).is_some();
+        let is_default = line.split_once(": ").is_some_and(|(_, value)| DEFAULTS.contains(&value));
+        assert!(is_frozen || is_default, "{name}.txt: read {line:?}, expected {:?}", expected.peek());
     }
-    assert_eq!(text.lines().count(), expected.lines().count());
+    assert_eq!(expected.next(), None, "{name}.txt");
 }
 
 #[test]

@@ -90,34 +90,19 @@ fn requested_version(command: &Command) -> Option<u32> {
 /// The cluster version that introduced `command`. A new kind, or a new field that older builds would ignore, requires
 /// incrementing [`CLUSTER_VERSION_MAX`] and returning it here.
 fn version_needed(command: &Command) -> u32 {
-    let identifies =
-        |document: &Document| matches!(&document.spec, Spec::Product(product) if product.version_identifies_release.is_some());
-    let has_default = |document: &Document| matches!(&document.spec, Spec::Cohort(cohort) if cohort.default_policy.is_some());
-    let uses_protocols = |document: &Document| match &document.spec {
-        Spec::Product(product) => !product.protocols.is_empty() || product.gateway_token_sha256.is_some(),
-        Spec::Device(device) => device.token_sha256.is_some(),
-        Spec::Bundle(bundle) => bundle.artifacts.iter().any(Artifact::has_protocol_fields),
-        _ => false, // No other kind has protocol fields.
-    };
-    // The first match wins, so the arms of each command are in descending order of version.
     match command {
         Command::Trust(_) => TRUST,
         Command::Ambiguous(change) if change.trust.is_some() => TRUST,
         Command::CascadeDelete(_) | Command::Ambiguous(_) => CASCADE_DELETE,
         Command::Settings(change) if change.fleet_limits.is_some() => FLEET_LIMITS,
-        Command::Apply(documents) if documents.iter().any(uses_adaptive_fields) => ADAPTIVE_GATES,
+        Command::Apply(documents) => documents.iter().map(document_version).max().unwrap_or(1),
         Command::ControllerStep(ControllerStep { step: StepAction::Dismiss(_) | StepAction::SetHeld(_), .. }) => ADAPTIVE_GATES,
-        Command::Apply(documents) if documents.iter().any(uses_protocols) => PROTOCOLS,
-        Command::Apply(documents) if documents.iter().any(has_default) => DEFAULT_POLICIES,
         Command::Token(TokenChange { grant: Some((_, Role::Backup)), .. }) => BACKUP_TOKENS,
-        Command::Apply(documents) if documents.iter().any(uses_evidence) => PROVEN_ROLLOUTS,
-        Command::Apply(documents) if documents.iter().any(identifies) => IDENTIFYING_VERSIONS,
         Command::ControllerStep(ControllerStep {
             step: StepAction::Pass { evidence, .. } | StepAction::Fail { evidence, .. },
             ..
         }) if !evidence.is_empty() => STORED_EVIDENCE,
-        Command::Apply(_)
-        | Command::Transition(_)
+        Command::Transition(_)
         | Command::Delete(_)
         | Command::Batch(_)
         | Command::Settings(_)
@@ -126,22 +111,24 @@ fn version_needed(command: &Command) -> u32 {
     }
 }
 
-/// Whether the document has an adaptive or manual gate, which older builds would read as a plain one.
-fn uses_adaptive_fields(document: &Document) -> bool {
-    let stages = match &document.spec {
-        Spec::Policy(policy) => Some(&policy.stages),
-        Spec::Cohort(cohort) => cohort.default_policy.as_ref().map(|policy| &policy.stages),
-        _ => None, // No other kind has stages.
-    };
-    stages.into_iter().flatten().filter_map(|stage| stage.gate.as_ref()).any(Gate::has_adaptive_fields)
+fn document_version(document: &Document) -> u32 {
+    match &document.spec {
+        Spec::Product(product) if !product.protocols.is_empty() || product.gateway_token_sha256.is_some() => PROTOCOLS,
+        Spec::Product(product) if product.version_identifies_release.is_some() => IDENTIFYING_VERSIONS,
+        Spec::Device(device) if device.token_sha256.is_some() => PROTOCOLS,
+        Spec::Bundle(bundle) if bundle.artifacts.iter().any(Artifact::has_protocol_fields) => PROTOCOLS,
+        Spec::Cohort(cohort) => {
+            cohort.default_policy.as_ref().map_or(1, |policy| stages_version(&policy.stages).max(DEFAULT_POLICIES))
+        }
+        Spec::Policy(policy) => stages_version(&policy.stages),
+        _ => 1, // It has only fields of the first version.
+    }
 }
 
-/// Whether the document is a policy with evidence-based stages, which older builds would misread.
-fn uses_evidence(document: &Document) -> bool {
-    let needs_evidence = |stage: &Stage| {
-        matches!(stage.exposure, Exposure::Proven(_)) || stage.gate.as_ref().is_some_and(Gate::has_analysis_fields)
-    };
-    matches!(&document.spec, Spec::Policy(policy) if policy.stages.iter().any(needs_evidence))
+fn stages_version(stages: &[Stage]) -> u32 {
+    let gates = stages.iter().filter_map(|stage| stage.gate.as_ref()).map(Gate::cluster_version);
+    let is_paced = stages.iter().any(|stage| matches!(stage.exposure, Exposure::Proven(_)));
+    gates.chain(is_paced.then_some(PROVEN_ROLLOUTS)).max().unwrap_or(1)
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Policies and their stages.
 
 use tidegate_eligibility::spelling::Tidy as _;
+use tidegate_model::gate::field::{Field, Slot};
 use tidegate_model::{
-    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, OnGateFail, Policy, ReleaseId, SequentialTest, Span, Stage, Trigger,
+    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, OnGateFail, Policy, ReleaseId, SequentialTest, Stage, Trigger,
 };
 
 use super::{Manifest, exposure, selector};
@@ -102,26 +103,23 @@ fn read_domains(fields: &mut Fields<'_, '_, '_>) -> Option<Domains> {
 }
 
 fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
-    let bounds = ["max_failure_percent", "max_failures", "min_success_percent", "fail_on_new_problem"];
-    reject_empty(fields, &["bake", "min_sample", "approvals"]);
-    reject_empty(fields, &bounds);
-    reject_empty(fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site", "adaptive", "manual"]);
-    let gate = Gate {
-        bake: fields.optional("bake", span).unwrap_or_default(),
-        min_sample: fields.optional("min_sample", small_number).unwrap_or(0),
-        max_failure_share: fields.optional("max_failure_percent", percent),
-        max_failures: fields.optional("max_failures", small_number),
-        min_success_share: fields.optional("min_success_percent", percent),
-        approvals: fields.optional("approvals", small_number).unwrap_or(0),
-        allow_empty: fields.optional("allow_empty", flag).unwrap_or(false),
-        fail_on_new_problem: fields.optional("fail_on_new_problem", flag).unwrap_or(false),
-        sequential_test: read_sequential_test(fields),
-        deadline: fields.optional("deadline", span),
-        isolate: fields.optional("isolate", list(text)).unwrap_or_default(),
-        site: fields.optional("site", text),
-        adaptive: fields.optional("adaptive", flag).unwrap_or(false),
-        manual: fields.optional("manual", flag).unwrap_or(false),
-    };
+    let mut gate = Gate::default();
+    // An empty value must not loosen the gate unnoticed. Only `allow_empty` is stricter when it is absent.
+    let names = gate.fields().map(|field| field.name).filter(|name| *name != "allow_empty");
+    reject_empty(fields, &names.chain(["stop_percent"]).collect::<Vec<_>>());
+    for Field { name, slot, .. } in gate.fields() {
+        match slot {
+            Slot::Flag(value) => *value = fields.optional(name, flag).unwrap_or_default(),
+            Slot::Count(value) => *value = fields.optional(name, small_number).unwrap_or_default(),
+            Slot::Limit(value) => *value = fields.optional(name, small_number),
+            Slot::Share(value) => *value = fields.optional(name, percent),
+            Slot::Wait(value) => *value = fields.optional(name, span).unwrap_or_default(),
+            Slot::Timeout(value) => *value = fields.optional(name, span),
+            Slot::Name(value) => *value = fields.optional(name, text),
+            Slot::Names(value) => *value = fields.optional(name, list(text)).unwrap_or_default(),
+            Slot::Test(value) => *value = read_sequential_test(fields),
+        }
+    }
     Some(gate.tidied())
 }
 
@@ -157,22 +155,18 @@ fn print_domains(domains: &Domains) -> Value {
 }
 
 fn print_gate(gate: &Gate) -> Value {
-    let some = |number: u32| (number > 0).then(|| Value::number(number));
-    Map::default()
-        .optional_text("bake", (gate.bake != Span::ZERO).then_some(gate.bake))
-        .optional("min_sample", some(gate.min_sample))
-        .optional("max_failure_percent", gate.max_failure_share.map(exposure::print_percent))
-        .optional("max_failures", gate.max_failures.map(Value::number))
-        .optional("min_success_percent", gate.min_success_share.map(exposure::print_percent))
-        .optional("approvals", some(gate.approvals))
-        .flag("allow_empty", gate.allow_empty)
-        .flag("fail_on_new_problem", gate.fail_on_new_problem)
-        .optional("tolerate_percent", gate.sequential_test.map(|test| exposure::print_percent(test.tolerate)))
-        .optional("stop_percent", gate.sequential_test.map(|test| exposure::print_percent(test.stop)))
-        .optional_text("deadline", gate.deadline)
-        .optional("isolate", (!gate.isolate.is_empty()).then(|| Value::List(gate.isolate.iter().map(Value::text).collect())))
-        .optional_text("site", gate.site.as_ref())
-        .flag("adaptive", gate.adaptive)
-        .flag("manual", gate.manual)
-        .into_value()
+    let print = |map: Map, Field { name, slot, .. }: Field<'_>| match slot {
+        Slot::Flag(value) => map.flag(name, *value),
+        Slot::Count(value) => map.put(name, Value::number(*value)),
+        Slot::Limit(value) => map.optional(name, value.map(Value::number)),
+        Slot::Share(value) => map.optional(name, value.map(exposure::print_percent)),
+        Slot::Wait(value) => map.optional_text(name, Some(*value)),
+        Slot::Timeout(value) => map.optional_text(name, *value),
+        Slot::Name(value) => map.optional_text(name, value.as_ref()),
+        Slot::Names(value) => map.put(name, Value::List(value.iter().map(Value::text).collect())),
+        Slot::Test(test) => map
+            .optional(name, test.map(|test| exposure::print_percent(test.tolerate)))
+            .optional("stop_percent", test.map(|test| exposure::print_percent(test.stop))),
+    };
+    gate.clone().fields().filter(|field| field.slot.is_set()).fold(Map::default(), print).into_value()
 }

@@ -33,10 +33,6 @@ pub(super) fn share(field: &str, ppm: u32) -> Result<Ppm, Malformed> {
     Ppm::new(ppm).map_err(|invalid| broken(field, invalid))
 }
 
-pub(super) fn share_if(field: &str, ppm: Option<u32>) -> Result<Option<Ppm>, Malformed> {
-    ppm.map(|ppm| share(field, ppm)).transpose()
-}
-
 /// A hash, salt or seed.
 pub(crate) fn array<const N: usize>(field: &str, bytes: &Bytes) -> Result<[u8; N], Malformed> {
     bytes.as_ref().try_into().map_err(|_| Malformed::new(field, Problem::Length { actual: bytes.len(), expected: N }))

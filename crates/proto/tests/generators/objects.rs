@@ -141,25 +141,26 @@ pub fn exposure() -> BoxedStrategy<Exposure> {
 }
 
 pub fn gate() -> BoxedStrategy<Gate> {
-    let flags = any::<[bool; 4]>();
-    let test = (ppm(), ppm()).prop_map(|(tolerate, stop)| SequentialTest { tolerate, stop });
-    let judged = (maybe(test), maybe(span()), few(words()), maybe(words()));
-    (span(), any::<u32>(), maybe(ppm()), maybe(any::<u32>()), maybe(ppm()), any::<u32>(), flags, judged)
-        .prop_map(|(bake, min_sample, max_failure_share, max_failures, min_success_share, approvals, flags, judged)| Gate {
-            bake,
-            min_sample,
-            max_failure_share,
-            max_failures,
-            min_success_share,
-            approvals,
-            allow_empty: flags[0],
-            fail_on_new_problem: flags[1],
-            sequential_test: judged.0,
-            deadline: judged.1,
-            isolate: judged.2,
-            site: judged.3,
-            adaptive: flags[2],
-            manual: flags[3],
+    use tidegate_model::gate::field::Slot;
+
+    let values = (any::<bool>(), any::<u32>(), ppm(), ppm(), span(), few(words()));
+    proptest::collection::vec(values, Gate::default().fields().count())
+        .prop_map(|values| {
+            let mut gate = Gate::default();
+            for (field, (is_set, number, share, stop, span, mut names)) in gate.fields().zip(values) {
+                match field.slot {
+                    Slot::Flag(value) => *value = is_set,
+                    Slot::Count(value) => *value = number,
+                    Slot::Limit(value) => *value = is_set.then_some(number),
+                    Slot::Share(value) => *value = is_set.then_some(share),
+                    Slot::Wait(value) => *value = span,
+                    Slot::Timeout(value) => *value = is_set.then_some(span),
+                    Slot::Name(value) => *value = names.pop(),
+                    Slot::Names(value) => *value = names,
+                    Slot::Test(value) => *value = is_set.then_some(SequentialTest { tolerate: share, stop }),
+                }
+            }
+            gate
         })
         .boxed()
 }

@@ -312,6 +312,7 @@ fn policies() -> impl Strategy<Value = Policy> {
     });
     let deadline = (1..1_000_000_u64).prop_map(Span::from_millis);
     let judged = (option::of(test), option::of(deadline), btree_set(words(), 0..3), option::of(words()));
+    #[allow(clippy::needless_update, reason = "gates gain fields")]
     let gate = (0..100_000_u64, 1..100_u32, limits, 0..5_u32, any::<[bool; 4]>(), judged).prop_map(
         |(bake, min_sample, limits, approvals, flags, (sequential_test, deadline, isolate, site))| Gate {
             bake: Span::from_millis(bake),
@@ -328,6 +329,7 @@ fn policies() -> impl Strategy<Value = Policy> {
             site,
             adaptive: flags[2] && sequential_test.is_some() && deadline.is_some(),
             manual: flags[3],
+            ..Gate::default()
         },
     );
     let gate = prop_oneof![Just(Gate::default()), gate];

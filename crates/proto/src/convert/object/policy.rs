@@ -1,8 +1,8 @@
 //! Policies, stages, exposures, gates.
 
-use tidegate_model::{Exposure, Gate, RampStep, SequentialTest, Span, Trigger};
+use tidegate_model::{Exposure, Gate, RampStep, SequentialTest, Trigger};
 
-use crate::convert::fields::{Field, enumeration, inners, share, share_if};
+use crate::convert::fields::{Field, enumeration, inners, share};
 use crate::convert::message::{field, message};
 use crate::convert::oneof::oneof;
 use crate::error::Malformed;
@@ -49,69 +49,40 @@ field! {
     |field, value| inners(field, value.steps)
 }
 
-impl From<&Gate> for wire::Gate {
-    fn from(value: &Gate) -> Self {
-        let Gate {
-            bake,
-            min_sample,
-            max_failure_share,
-            max_failures,
-            min_success_share,
-            approvals,
-            allow_empty,
-            fail_on_new_problem,
-            sequential_test,
-            deadline,
-            isolate,
-            site,
-            adaptive,
-            manual,
-        } = value;
-        Self {
-            bake_ms: bake.as_millis(),
-            min_sample: *min_sample,
-            max_failure_ppm: max_failure_share.map(tidegate_model::Ppm::get),
-            max_failures: *max_failures,
-            min_success_ppm: min_success_share.map(tidegate_model::Ppm::get),
-            approvals: *approvals,
-            allow_empty: *allow_empty,
-            fail_on_new_problem: *fail_on_new_problem,
-            tolerate_ppm: sequential_test.map(|test| test.tolerate.get()),
-            stop_ppm: sequential_test.map(|test| test.stop.get()),
-            deadline_ms: deadline.map(Span::as_millis),
-            isolate: isolate.clone(),
-            site: site.clone(),
-            adaptive: *adaptive,
-            manual: *manual,
+/// Like `message!`, but the sequential test is two fields on the wire.
+macro_rules! gate {
+    ($($field:ident as $wire:ident,)*) => {
+        impl From<&Gate> for wire::Gate {
+            fn from(value: &Gate) -> Self {
+                let (tolerate_ppm, stop_ppm) = value.sequential_test.map(|test| (test.tolerate.get(), test.stop.get())).unzip();
+                Self { $($wire: Field::write(&value.$field),)* tolerate_ppm, stop_ppm }
+            }
         }
-    }
+
+        impl TryFrom<wire::Gate> for Gate {
+            type Error = Malformed;
+
+            fn try_from(value: wire::Gate) -> Result<Self, Malformed> {
+                Ok(Self {
+                    $($field: Field::read(stringify!($wire), value.$wire)?,)*
+                    sequential_test: sequential_test(value.tolerate_ppm, value.stop_ppm)?,
+                })
+            }
+        }
+    };
 }
 
-impl TryFrom<wire::Gate> for Gate {
-    type Error = Malformed;
+gate! {
+    bake as bake_ms, min_sample as min_sample, max_failure_share as max_failure_ppm, max_failures as max_failures,
+    min_success_share as min_success_ppm, approvals as approvals, allow_empty as allow_empty,
+    fail_on_new_problem as fail_on_new_problem, deadline as deadline_ms, isolate as isolate, site as site, adaptive as adaptive,
+    manual as manual,
+}
 
-    fn try_from(value: wire::Gate) -> Result<Self, Malformed> {
-        Ok(Self {
-            bake: Span::from_millis(value.bake_ms),
-            min_sample: value.min_sample,
-            max_failure_share: share_if("max_failure_ppm", value.max_failure_ppm)?,
-            max_failures: value.max_failures,
-            min_success_share: share_if("min_success_ppm", value.min_success_ppm)?,
-            approvals: value.approvals,
-            allow_empty: value.allow_empty,
-            fail_on_new_problem: value.fail_on_new_problem,
-            sequential_test: match (value.tolerate_ppm, value.stop_ppm) {
-                (None, None) => None,
-                (tolerate, stop) => Some(SequentialTest {
-                    tolerate: share("tolerate_ppm", tolerate.unwrap_or_default())?,
-                    stop: share("stop_ppm", stop.unwrap_or_default())?,
-                }),
-            },
-            deadline: value.deadline_ms.map(Span::from_millis),
-            isolate: value.isolate,
-            site: value.site,
-            adaptive: value.adaptive,
-            manual: value.manual,
-        })
-    }
+fn sequential_test(tolerate: Option<u32>, stop: Option<u32>) -> Result<Option<SequentialTest>, Malformed> {
+    let test = SequentialTest {
+        tolerate: share("tolerate_ppm", tolerate.unwrap_or_default())?,
+        stop: share("stop_ppm", stop.unwrap_or_default())?,
+    };
+    Ok(tolerate.or(stop).map(|_| test))
 }

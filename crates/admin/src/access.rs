@@ -179,7 +179,7 @@ impl Admin {
             | Action::ActAsEdge
             | Action::FetchFiles => Role::Read,
             Action::WriteCatalog | Action::UploadFiles | Action::WriteFleet => Role::Operate,
-            Action::Execute(command) => tidegate_machine::role_needed(command),
+            Action::Execute(command) => tidegate_machine::role_to_submit(command),
             Action::ManageCluster => Role::Admin,
             Action::Backup => Role::Backup,
         };

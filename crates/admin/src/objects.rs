@@ -48,7 +48,7 @@ impl Admin {
             return self.execute(caller, request_id, command).await;
         }
         let mut run = self.dry_run(caller, request_id, command).await?;
-        let (code, message) = ("REVIEW_REQUIRED".to_owned(), "this change will need a second person's approval".to_owned());
+        let (code, message) = ("REVIEW_REQUIRED".to_owned(), run.review_notice().unwrap_or_default());
         let object = run.outcome.objects.first().and_then(|outcome| outcome.object.clone()).filter(|_| run.needs_review);
         run.outcome.warnings.extend(object.is_some().then_some(types::Warning { code, message, object }));
         Ok(run.outcome)

@@ -88,7 +88,10 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         match if is_valid { ticket.execute(cx, name, &reason).await } else { Err(invalid) } {
             Ok(reply) => return Ok(reply),
             Err(RequestError::Rejected(rejection)) if rejection.code == "REVIEW_REQUIRED" => {
-                let notice = "Proposed. Nothing changes until it is approved: send this page's address to a reviewer.".to_owned();
+                // The rejection names an object only if the command has stopped it.
+                let waiting =
+                    if rejection.object.is_some() { "The stop is already in effect. The rest waits" } else { "Nothing changes" };
+                let notice = format!("Proposed. {waiting} until it is approved: send this page's address to a reviewer.");
                 return Ok(Reply::Redirect { to: format!("/changes/{}", rejection.current_version()), notice, session: None });
             }
             Err(error) if error.code() == "CONFLICT" => {

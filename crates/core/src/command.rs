@@ -83,16 +83,6 @@ impl Command {
         (SCHEMA, self).encode(&mut out);
         Digest::of("command", &out)
     }
-
-    /// True if it can only stop offers.
-    #[must_use]
-    pub fn only_stops(&self) -> bool {
-        match self {
-            Self::Transition(transition) => released::Command::Transition(transition.clone()).only_stops(),
-            Self::ControllerStep(command) => matches!(command.step, crate::StepAction::Fail { .. }),
-            _ => false, // A batch may hold anything.
-        }
-    }
 }
 
 impl From<TrustChange> for Command {

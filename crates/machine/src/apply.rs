@@ -5,16 +5,18 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, TrustChange};
+use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, Role, TrustChange};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::edit::Edit;
 use crate::limits;
 use crate::outcome::Outcome;
+use crate::permissions::{self, Permission};
 use crate::rejection::{Cause, Code, Rejection};
 use crate::replaced::Replaced;
 use crate::requests::RequestRecord;
-use crate::settings::{CONTROLLER, is_for_the_controller, role_needed};
+use crate::review::split;
+use crate::settings::{CONTROLLER, is_for_the_controller};
 use crate::state::State;
 use crate::{commands, readiness, review, scope};
 
@@ -34,22 +36,18 @@ pub struct Applied {
 }
 
 /// Applies the entry at `index`. Deterministic, and never panics. A rejection changes only log time, the request table and the
-/// audit head; REVIEW_REQUIRED also stores a proposal.
+/// audit head. The exception is a command that needs review: its stops take effect, and the rest is stored as a proposal.
 pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     state.applied_index = index;
     state.log_time = state.log_time.max(entry.proposed_at);
     state.requests.evict_expired(state.log_time);
 
     let digest = entry.command.digest();
-    let refusal = |state: &State, cause: Cause| cause.into_rejection(|object| version_of(state, object));
     let (result, changes, replayed) = match admit(state, entry, digest) {
         Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
         Ok(Admitted::Replay(result)) => (result, Changes::default(), true),
         Ok(Admitted::New) => {
-            let (result, changes) = match execute_guarded(state, index, entry) {
-                Ok((outcome, changes)) => (Ok(outcome), changes),
-                Err(cause) => (Err(refusal(state, cause)), Changes::default()),
-            };
+            let (result, changes) = execute_guarded(state, index, entry);
             let record = RequestRecord { digest, index, at: state.log_time, result: result.clone() };
             let key = (entry.principal.clone(), entry.request_id.clone());
             state.requests.insert(Arc::new((key, record)));
@@ -99,11 +97,8 @@ enum Admitted {
 
 /// Authorizes the caller and detects retries.
 fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause> {
-    let (principal, needs) = (&entry.principal, role_needed(&entry.command));
-    let has = state.role_of(principal);
-    if !has.is_some_and(|has| has.includes(needs)) {
-        return Err(Cause::Forbidden { principal: principal.clone(), has, needs });
-    }
+    permissions::check_submission(state, entry)?;
+    let principal = &entry.principal;
     if is_for_the_controller(&entry.command) && principal.as_str() != CONTROLLER {
         return Err(Cause::ControllerOnly { principal: principal.clone() });
     }
@@ -117,7 +112,7 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
     match state.requests.get(principal, &entry.request_id) {
         Some(record) if record.digest == digest => Ok(Admitted::Replay(record.result.clone())),
         Some(_) => Err(Cause::RequestIdReused { principal: principal.clone(), request_id: entry.request_id.clone() }),
-        None if state.requests.has_capacity(&entry.command) => Ok(Admitted::New),
+        None if permissions::has_capacity(state, entry) => Ok(Admitted::New),
         None => Err(Cause::RequestTableFull { max: limits::REQUESTS_MAX }),
     }
 }
@@ -126,17 +121,46 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
 pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
 /// Executes the command if it stays within the caller's scope and needs no review.
-fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
+fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> (Result<Outcome, Rejection>, Changes) {
     let Entry { principal, command, .. } = entry;
     let (edit, result) = attempt(state, index, entry);
-    if let Some(terms) = state.trust.terms.get(principal) {
-        scope::check(&edit, command, (principal, terms), result.as_ref().err())?;
+    let terms = state.trust.terms.get(principal);
+    let in_scope = terms.map_or(Ok(()), |terms| scope::check(&edit, command, (principal, terms), result.as_ref().err()));
+    match in_scope.and(result).and_then(|()| permissions::check(state, &edit, entry)) {
+        Ok(Permission::Granted) => {
+            let (outcome, changes) = commit(state, edit);
+            (Ok(outcome), changes)
+        }
+        Ok(Permission::AfterReview(role)) => {
+            let (rejection, changes) = stop_and_propose(state, &edit, entry, role);
+            (Err(rejection), changes)
+        }
+        Err(cause) => (Err(refusal(state, cause)), Changes::default()),
     }
-    result?;
-    if principal.as_str() != CONTROLLER && review::needs_review(state, &edit, command) {
-        return Err(review::propose(state, &edit, entry));
+}
+
+/// Commits the stops in `whole`, and proposes the rest. The stops stay even if the rest cannot be proposed.
+fn stop_and_propose(state: &mut State, whole: &Edit, entry: &Entry, role: Role) -> (Rejection, Changes) {
+    let mut stops = Edit::new(state, whole.config_version, entry);
+    if permissions::go_by_impact(state) {
+        split::copy_stops(whole, &mut stops);
     }
-    Ok(commit(state, edit))
+    let Some(first) = stops.changed().next().map(|(name, ..)| name.clone()) else {
+        let cause = review::propose(state, whole, entry, role);
+        return (refusal(state, cause), Changes::default());
+    };
+    let (_, changes) = commit(state, stops);
+    let rest = split::remainder(entry, &changes.0);
+    let (edit, result) = attempt(state, state.applied_index, &rest);
+    let cause = result.err().unwrap_or_else(|| review::propose(state, &edit, &rest, role));
+    let mut rejection = refusal(state, cause);
+    rejection.message = with_stops(&rejection.message, &changes.0);
+    rejection.subject.get_or_insert(first);
+    (rejection, changes)
+}
+
+fn with_stops(text: &str, stops: &[CatalogChange]) -> String {
+    format!("{text}; already in effect: {}", split::describe_stops(stops))
 }
 
 /// Executes the command regardless of its caller.
@@ -156,7 +180,8 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
     Ok((outcome, changes))
 }
 
-fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result<(), Cause>) {
+/// Executes the command without committing it.
+pub(crate) fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result<(), Cause>) {
     let mut edit = Edit::new(state, state.genesis.version_base.saturating_add(index), entry);
     let result = commands::execute(&mut edit, &entry.command).and_then(|()| readiness::check_new_uses(&edit));
     (edit, result)
@@ -193,7 +218,10 @@ fn write_audit(
     replayed: bool,
 ) -> AuditRecord {
     let objects: Vec<_> = changes.iter().map(CatalogChange::reference).collect();
-    let Description { action, reason } = Description::of(entry, objects.iter().zip(replaced), state.settings.cluster_version);
+    // The record of a refused command says all that was attempted.
+    let done = objects.iter().zip(replaced).filter(|_| result.is_ok());
+    let Description { action, reason } = Description::of(entry, done, state.settings.cluster_version);
+    let action = if result.is_err() && !changes.is_empty() { with_stops(&action, changes) } else { action };
     let reason = match entry.command.as_trust() {
         Some(TrustChange::Approve(id) | TrustChange::Reject(id)) if result.is_ok() => {
             state.trust.proposals.get(id).map(|proposal| format!("{} proposed: {}", proposal.proposer, proposal.action))
@@ -221,6 +249,6 @@ fn write_audit(
     record
 }
 
-fn version_of(state: &State, object: &tidegate_model::ObjectRef) -> Option<u64> {
-    state.catalog.get(object).map(|object| object.version())
+fn refusal(state: &State, cause: Cause) -> Rejection {
+    cause.into_rejection(|object| state.catalog.get(object).map(|object| object.version()))
 }

@@ -30,6 +30,8 @@ pub(crate) struct Edit {
     // The same names, to look them up.
     is_named: BTreeSet<ObjectRef>,
     warnings: Vec<Warning>,
+    /// The products in which it clears the failures of a device. Those are kept outside this state.
+    pub(crate) cleared: BTreeSet<ProductId>,
     /// Log time of the entry.
     pub(crate) now: Timestamp,
     /// The config version of the entry, if it changes the catalog.
@@ -83,7 +85,8 @@ impl Edit {
             named: Vec::new(),
             is_named: BTreeSet::new(),
             warnings: Vec::new(),
-            now: state.log_time,
+            cleared: BTreeSet::new(),
+            now: state.log_time.max(entry.proposed_at),
             config_version,
             principal: entry.principal.clone(),
             seed: entry.seed,

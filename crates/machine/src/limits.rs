@@ -5,8 +5,10 @@ use tidegate_model::Span;
 /// Entries of the request table. At the limit, writes fail with `REQUEST_TABLE_FULL` until the oldest expire. Early eviction
 /// would let a retry take effect twice.
 pub const REQUESTS_MAX: usize = 1_000_000;
-/// Extra entries for stop commands (pause, withdraw, disable, discard), so that a full table cannot block an emergency stop.
+/// Extra entries for stops, so that a full table cannot block an emergency stop.
 pub const REQUESTS_RESERVE: usize = 10_000;
+/// Objects in a repeated stop that changes nothing. A larger one is an ordinary write, and may not use a reserve.
+pub const REPEATED_STOP_OBJECTS_MAX: usize = 16;
 /// Minimum retention of a response, in log time.
 pub const REQUEST_AGE: Span = Span::from_days(1);
 /// Expired responses that one entry evicts, which bounds its latency.

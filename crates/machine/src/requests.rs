@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use tidegate_model::{Command, Digest, Principal, RequestId, Timestamp};
+use tidegate_model::{Digest, Principal, RequestId, Timestamp};
 
 use crate::limits;
 use crate::outcome::Outcome;
@@ -89,9 +89,9 @@ impl RequestTable {
         self.by_index.values()
     }
 
-    /// True if the command's response can be stored. Stop commands may use the reserve.
-    pub(crate) fn has_capacity(&self, command: &Command) -> bool {
-        self.len() < capacity(command)
+    /// True if another response can be stored. `is_stop` is only asked when nothing but the reserve is left.
+    pub(crate) fn has_capacity(&self, is_stop: impl FnOnce() -> bool) -> bool {
+        self.len() < limits::REQUESTS_MAX || self.len() < limits::REQUESTS_MAX + limits::REQUESTS_RESERVE && is_stop()
     }
 
     /// Returns false, and stores nothing, if the key or index exists.
@@ -139,21 +139,10 @@ impl RequestTable {
     }
 }
 
-fn capacity(command: &Command) -> usize {
-    if command.only_stops() { limits::REQUESTS_MAX + limits::REQUESTS_RESERVE } else { limits::REQUESTS_MAX }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::{ReleaseId, Transition, Verb};
-
     use super::*;
-
-    fn transition(verb: Verb) -> Command {
-        let release = ReleaseId::new("r1").unwrap();
-        Command::Transition(Transition { release, expected_version: None, reason: None, verb })
-    }
 
     fn insert(table: &mut RequestTable, number: u64, secs: i64) -> bool {
         let key = (Principal::new("ops").unwrap(), RequestId::new(&format!("q{number}")).unwrap());
@@ -165,13 +154,11 @@ mod tests {
 
     #[test]
     fn a_full_table_still_takes_emergency_stops() {
-        assert_eq!(capacity(&transition(Verb::Resume { acknowledge: true })), limits::REQUESTS_MAX);
-        assert_eq!(capacity(&Command::Apply(Vec::new())), limits::REQUESTS_MAX);
-        for stop in [Verb::Pause, Verb::Disable, Verb::Discard] {
-            assert_eq!(capacity(&transition(stop)), limits::REQUESTS_MAX + limits::REQUESTS_RESERVE);
-        }
-        // A batch may hold anything, so it may not use the reserve.
-        assert_eq!(capacity(&Command::Batch(vec![transition(Verb::Pause)])), limits::REQUESTS_MAX);
+        let accepts =
+            |counted| [false, true].map(|is_stop| RequestTable { counted, ..RequestTable::default() }.has_capacity(|| is_stop));
+        assert_eq!(accepts(limits::REQUESTS_MAX - 1), [true, true]);
+        assert_eq!(accepts(limits::REQUESTS_MAX), [false, true]);
+        assert_eq!(accepts(limits::REQUESTS_MAX + limits::REQUESTS_RESERVE), [false, false]);
     }
 
     #[test]

@@ -1,24 +1,24 @@
 //! Two-person review: holds a command back as a proposal, and executes it in the entry of its second approval.
 
-mod exempt;
+pub(crate) mod split;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::{Command, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, TrustChange};
+use tidegate_model::{
+    Command, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, Role, TrustChange,
+};
 
-pub(crate) use self::exempt::needs_review;
-use self::exempt::{approved_permit, permit_of};
 use crate::audit::Description;
 use crate::edit::Edit;
 use crate::limits::{PERMIT_RETRY_TIME, PROPOSAL_LIFETIME, PROPOSALS_MAX, PROPOSALS_PER_OWNER_MAX};
 use crate::rejection::{Cause, Code};
 use crate::scope;
-use crate::settings::{CONTROLLER, role_needed};
+use crate::settings::CONTROLLER;
 use crate::state::State;
 
 /// Stores the entry as a proposal, unless its owner has an equal one open. `edit` has its effects. Returns the caller's response.
-pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry) -> Cause {
+pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry, role: Role) -> Cause {
     let (owner, trust) = (state.trust.owner_of(&entry.principal), Arc::make_mut(&mut state.trust));
     let own: Vec<_> = trust.open_proposals(edit.now).filter(|other| other.owner == owner.name).collect();
     if let Some(same) =
@@ -37,7 +37,7 @@ pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry) -> Cause {
         command: Some(entry.command.clone()),
         action: Description::of(entry, [], edit.settings.cluster_version).action,
         proposer: entry.principal.clone(),
-        role: role_needed(&entry.command),
+        role,
         products: scope::reached(edit, &entry.command).into_iter().collect::<Option<_>>().unwrap_or_default(),
         objects: dependencies(edit),
         approvals: owner.is_person.then(|| (owner.name.clone(), entry.principal.clone())).into_iter().collect(),
@@ -154,6 +154,17 @@ fn require_open(edit: &Edit, Proposal { id, note, expires_at, state, .. }: &Prop
         ProposalState::Approved => format!("change {id} is already approved"),
     };
     Err(Cause::Trust(Code::Conflict, message))
+}
+
+fn permit_of(proposal: &Proposal) -> Option<&Permit> {
+    if let TrustChange::Permit(permit) = proposal.command.as_ref()?.as_trust()? { Some(permit) } else { None }
+}
+
+pub(crate) fn approved_permit(edit: &Edit, permit: &Permit) -> Option<u64> {
+    let owner = edit.trust.owner_of(&edit.principal).name;
+    let mut approved =
+        edit.trust.proposals.values().filter(|other| other.state == ProposalState::Approved && edit.now < other.expires_at);
+    approved.find(|other| other.owner == owner && permit_of(other) == Some(permit)).map(|other| other.id)
 }
 
 /// Starts the time in which an approved operation can be retried.

@@ -1,6 +1,6 @@
 //! Cluster-wide settings, API tokens and authorization.
 
-use tidegate_model::{Command, Digest, Principal, ProductChange, Role, TrustChange};
+use tidegate_model::{Command, Digest, Principal, Role, TrustChange};
 
 /// Newest cluster version that this build knows.
 pub const CLUSTER_VERSION_MAX: u32 = 8;
@@ -89,9 +89,9 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
     }
 }
 
-/// The minimum role for a command. A batch needs the highest role of its parts.
+/// The role that may submit a command, by what it writes to. Its [`Impact`](crate::Impact) may then need a higher one.
 #[must_use]
-pub fn role_needed(command: &Command) -> Role {
+pub fn role_to_submit(command: &Command) -> Role {
     match command {
         Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) => Role::Operate,
         Command::Settings(_) | Command::Token(_) | Command::CascadeDelete(_) | Command::Ambiguous(_) => Role::Admin,
@@ -99,7 +99,7 @@ pub fn role_needed(command: &Command) -> Role {
         Command::Batch(commands) => {
             // Nested batches are rejected later, so their content is ignored.
             let parts = commands.iter().filter(|command| !matches!(command, Command::Batch(_)));
-            parts.map(role_needed).max().unwrap_or(Role::Operate)
+            parts.map(role_to_submit).max().unwrap_or(Role::Operate)
         }
     }
 }
@@ -113,24 +113,6 @@ fn role_for_trust(change: &TrustChange) -> Role {
             Role::Admin
         }
         TrustChange::Permit(permit) => permit.role.max(Role::Operate),
-        TrustChange::Product { change, .. } if is_routine(change) => Role::Operate,
-        TrustChange::Product { .. } => Role::Admin,
-    }
-}
-
-/// Whether a change only revokes, or is vouched for by the repository's keys. One operator may make it.
-pub(crate) fn is_routine(change: &ProductChange) -> bool {
-    match change {
-        ProductChange::RevokeIssuer(_)
-        | ProductChange::RevokeBatch(_)
-        | ProductChange::RevokeDevices(_)
-        | ProductChange::CloseEnrolment(_) => true,
-        ProductChange::Metadata(update) => update.expected_version > 0,
-        ProductChange::Review(_)
-        | ProductChange::Identity(_)
-        | ProductChange::AddIssuer(_)
-        | ProductChange::OpenEnrolment { .. }
-        | ProductChange::StopSigning
-        | ProductChange::ReinstateDevices(_) => false,
+        TrustChange::Product { .. } => Role::Operate,
     }
 }

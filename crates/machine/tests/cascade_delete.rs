@@ -2,7 +2,7 @@
 
 use tidegate_machine::limits::CASCADE_OBJECTS_MAX;
 use tidegate_machine::settings::CASCADE_DELETE;
-use tidegate_machine::{Applied, Code, State, apply, role_needed};
+use tidegate_machine::{Applied, Code, State, apply, role_to_submit};
 use tidegate_model::{
     AttestationKind, AttestationSpec, Bundle, CascadeDelete, Cohort, Command, Delete, Device, DeviceKey, FleetLimitOverrides,
     FleetLimitsChange, ObjectRef, Policy, Product, ProductId, ReleaseSpec, Role, SettingsChange, Spec, Transition, Trigger, Verb,
@@ -102,7 +102,7 @@ fn a_reference_from_another_product_blocks_the_deletion() {
 #[test]
 fn the_deletion_needs_an_admin_the_current_revision_and_an_entry_of_its_own() {
     let mut state = with_both();
-    assert_eq!(role_needed(&Command::Batch(vec![cascade(None)])), Role::Admin);
+    assert_eq!(role_to_submit(&Command::Batch(vec![cascade(None)])), Role::Admin);
     check_refused(&mut state, cascade(Some(2)), Code::Conflict, "expected 2");
     check_refused(&mut state, Command::Batch(vec![cascade(None), world::beginning()]), Code::InvalidObject, "no other command");
     let cascade_delete = Some(CascadeDelete { product: os(), expected_version: None });

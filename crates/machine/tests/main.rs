@@ -5,6 +5,7 @@ mod cascade_delete;
 mod cluster_version;
 mod epoch;
 mod fleet_limits;
+mod impact;
 mod lifecycle;
 mod lively;
 mod replication;

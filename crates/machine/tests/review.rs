@@ -17,7 +17,7 @@ use crate::world::{PUBLISH, WITHDRAW, bundle, document, moves, principal, releas
 
 type Offer = (Option<ReleaseId>, Bundle);
 
-fn put(spec: Spec) -> Command {
+pub fn put(spec: Spec) -> Command {
     Command::Apply(vec![document(spec)])
 }
 
@@ -76,7 +76,7 @@ fn unapproved_offer(approved: &Catalog, state: &State) -> Option<String> {
 }
 
 /// Each would weaken a guard or invent a person.
-fn escalations() -> Vec<Command> {
+pub fn escalations() -> Vec<Command> {
     let enrolment = Enrolment {
         batch: BatchId::new("b").unwrap(),
         hash: Digest([1; 32]),

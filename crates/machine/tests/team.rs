@@ -1,6 +1,7 @@
 //! A state with tokens: the admins `alice` and `bob`, Alice's second token `alice-2`, and the pipeline `ci`.
 
-use tidegate_machine::{Code, State, apply};
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
+use tidegate_machine::{Applied, Code, State, apply};
 use tidegate_model::{Command, Digest, Owner, ProductChange, Role, TokenGrant, TokenTerms, TrustChange};
 
 use crate::world::{Move, START, entry, log, os, principal, run};
@@ -26,7 +27,7 @@ pub fn guard(change: ProductChange) -> TrustChange {
 impl Team {
     pub fn after(mut history: Vec<Move>) -> Self {
         history.retain(|step| !step.command.parts().iter().any(|part| matches!(part, Command::Token(_))));
-        let state = run(&log(&history)).0;
+        let state = run(&log(&history)).0.at_cluster_version(CLUSTER_VERSION_MAX);
         let mut team = Self { secs: state.log_time().as_millis() / 1_000 - START, state };
         for (name, owner) in [("alice", "alice"), ("alice-2", "alice"), ("bob", "bob")] {
             team.send("alice", grant(name, Role::Admin, person(owner))).unwrap();
@@ -43,9 +44,13 @@ impl Team {
     }
 
     pub fn send(&mut self, who: &str, command: impl Into<Command>) -> Result<(), Code> {
+        self.apply(who, command).result.map(drop).map_err(|rejection| rejection.code)
+    }
+
+    pub fn apply(&mut self, who: &str, command: impl Into<Command>) -> Applied {
         let index = self.state.applied_index() + 1;
         let entry = entry(index, self.secs, who, &format!("q{index}"), command.into());
-        apply(&mut self.state, index, &entry).result.map(drop).map_err(|rejection| rejection.code)
+        apply(&mut self.state, index, &entry)
     }
 
     /// Returns the command that approves it.

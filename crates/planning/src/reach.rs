@@ -1,8 +1,7 @@
 //! Which devices a rollout admits, and which transitions need confirmation because they admit all devices at once.
 
-use tidegate_model::{
-    CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Timestamp, Transition, Trigger, Verb,
-};
+use tidegate_machine::Impact;
+use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Timestamp, Trigger};
 
 use crate::{RolloutView, plural};
 
@@ -83,18 +82,10 @@ impl Reach {
     }
 }
 
-/// The confirmation prompt for a transition that newly admits the entire cohort at once; `None` for any other.
-pub fn confirmation(view: &RolloutView<'_>, transition: &Transition) -> Option<String> {
+/// The confirmation prompt for a change that newly admits the entire cohort at once; `None` for any other.
+pub fn confirmation(view: &RolloutView<'_>, impact: &Impact) -> Option<String> {
     let (release, policy, current) = (view.release, view.policy(), view.stage_index());
-    let admits_all = |index: usize| policy.stages.get(index).is_some_and(admits_all_at_once);
-    let is_needed = match (&transition.verb, release.rollout.state) {
-        (Verb::Publish { .. }, RolloutState::Draft) => admits_all(0),
-        (Verb::Resume { .. }, RolloutState::Paused) => admits_all(current),
-        (Verb::Advance { domain: None }, RolloutState::Active) => !admits_all(current) && admits_all(current + 1),
-        // Without a reason, early completion is rejected anyway.
-        (Verb::Complete, RolloutState::Active) => transition.reason.is_some() && !admits_all(current),
-        _ => false, // Other verbs admit no devices, or are illegal in this state.
-    };
+    let is_needed = impact.opens_to_all.contains(&release.id);
     let when = match &policy.trigger {
         Trigger::At(at) if *at > view.as_of => format!("from {at}"),
         Trigger::Now | Trigger::At(_) | Trigger::After(_) => "at once".to_owned(),

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
 use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
 use tidegate_eligibility::Snapshot;
-use tidegate_machine::Code;
 use tidegate_machine::settings::CONTROLLER;
+use tidegate_machine::{Code, Impact, State, describe_stops, may_use_reserve};
 use tidegate_model::{Catalog, CatalogChange, Command, Entry, Principal, RequestId, Seed, Timestamp, TrustChange};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::types::v1 as types;
@@ -50,8 +50,23 @@ pub struct DryRun {
     pub at: Timestamp,
     /// The difference.
     pub changes: Arc<[CatalogChange]>,
-    /// Whether all this would happen only after a second person's approval.
+    /// What it does to the exposure of devices.
+    pub impact: Impact,
+    /// Whether it would need a second person's approval.
     pub needs_review: bool,
+    /// The stops that would take effect ahead of that approval.
+    pub early_stops: Arc<[CatalogChange]>,
+}
+
+impl DryRun {
+    /// What would wait for a review, and what would not. `None` if the write needs no review.
+    #[must_use]
+    pub fn review_notice(&self) -> Option<String> {
+        self.needs_review.then(|| match &*self.early_stops {
+            [] => "this change will need a second person's approval".to_owned(),
+            stops => format!("{} at once; the rest will need a second person's approval", describe_stops(stops)),
+        })
+    }
 }
 
 impl Write {
@@ -101,11 +116,21 @@ impl Replica {
         let mut state = published.state.clone();
         let applied = tidegate_machine::apply(&mut state, published.state.applied_index() + 1, &entry);
         if applied.result.as_ref().is_err_and(|rejection| rejection.code == Code::ReviewRequired) {
-            return as_approved(&published, &entry);
+            return Ok(DryRun { early_stops: applied.changes, ..as_approved(&published, &entry)? });
         }
         let outcome = types::Outcome { config_version, ..outcome(codec::result_out(&applied.result))? };
         let (after, at) = (state.catalog().clone(), state.log_time());
-        Ok(DryRun { outcome, before: published.snapshot, after, at, changes: applied.changes, needs_review: false })
+        let (impact, changes) = (Impact::of_entry(&published.state, &entry), applied.changes);
+        Ok(DryRun {
+            outcome,
+            before: published.snapshot,
+            after,
+            at,
+            changes,
+            impact,
+            needs_review: false,
+            early_stops: Arc::default(),
+        })
     }
 
     /// Returns what a proposed command would do if it were approved now.
@@ -211,7 +236,7 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Ok(types::Result { kind: Some(types::result::Kind::Rejection(rejection)) });
         }
-        match self.consensus.propose(payload, priority(&write.command), deadline).await {
+        match self.consensus.propose(payload, priority(&published.state, &entry), deadline).await {
             Ok(proposed) => codec::decode_result(&proposed.response).map_err(|_| {
                 // Only a poisoned state machine returns anything else. The entry is committed.
                 AttemptError::Final(write.unknown_outcome())
@@ -295,7 +320,9 @@ fn as_approved(published: &Published, entry: &Entry) -> Result<DryRun> {
         after: state.catalog().clone(),
         at: state.log_time(),
         changes,
+        impact: Impact::of_entry(&published.state, entry),
         needs_review: true,
+        early_stops: Arc::default(),
     })
 }
 
@@ -325,12 +352,12 @@ impl From<RequestError> for AttemptError {
     }
 }
 
-/// When disk space is low, only commands that stop rollouts or free space are accepted.
-fn priority(command: &Command) -> Priority {
+/// When disk space is low, only entries that stop offers or free space are accepted. Other nodes learn of their commit at once.
+fn priority(state: &State, entry @ Entry { command, .. }: &Entry) -> Priority {
     let frees_space = matches!(command, Command::Delete(_));
     // A person may have to log in before pausing.
     let is_login = matches!(command.as_trust(), Some(TrustChange::Login(_)));
-    if command.only_stops() || frees_space || is_login { Priority::Emergency } else { Priority::Ordinary }
+    if frees_space || is_login || may_use_reserve(state, entry) { Priority::Emergency } else { Priority::Ordinary }
 }
 
 fn outcome(result: types::Result) -> Result<types::Outcome> {

@@ -95,11 +95,11 @@ impl Preview {
 
     fn describe(&mut self, run: &DryRun, counts_consequence: bool) {
         self.changed = run.changes.len();
-        self.plan
-            .effects
-            .extend(run.needs_review.then(|| "This takes effect only after a second person has approved it.".to_owned()));
+        self.plan.effects.extend(run.review_notice().map(|notice| text::sentence(&notice)));
         let warnings = run.outcome.warnings.iter().filter(|warning| warning.code != "NOTHING_TO_CLEAR");
         self.warnings = warnings.map(|warning| warning.message.clone()).collect();
+        let opened = run.impact.opens_to_all.iter().take(SUMMARY_ROWS);
+        self.warnings.extend(opened.map(|release| format!("no stage will limit {release}: its entire cohort can take it.")));
         for name in run.changes.iter().take(PAGE_ROWS).map(CatalogChange::reference) {
             let (before, after) = (run.before.catalog().get(&name), run.after.get(&name));
             self.diffs.push(Diff::of(&name, before.as_ref(), after.as_ref()));

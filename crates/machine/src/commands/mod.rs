@@ -12,6 +12,8 @@ mod transition;
 
 use tidegate_model::{Command, Invalid, TrustChange};
 
+pub(crate) use self::transition::progress::halt;
+pub(crate) use self::transition::withdraw::roll_back;
 use crate::edit::Edit;
 use crate::rejection::{Cause, Code};
 use crate::{limits, review};

@@ -1,8 +1,6 @@
 //! Tests of reach summaries and confirmation prompts.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::BTreeMap;
-
 use tidegate_model::{Policy, ReleaseId};
 
 use super::*;
@@ -71,32 +69,10 @@ fn an_inserted_release_ignores_its_policy() {
 
 #[test]
 fn only_admitting_all_devices_needs_confirmation() {
-    let step = |verb, reason: Option<&str>| Transition {
-        reason: reason.map(str::to_owned),
-        ..Transition::new(ReleaseId::new("r1").unwrap(), verb)
-    };
-    let publish = || step(Verb::Publish { supersede: false, insert_unphased: false }, None);
-    let advance = || step(Verb::Advance { domain: None }, None);
-    let resume = || step(Verb::Resume { acknowledge: false }, None);
-    let (draft, active, paused) = (RolloutState::Draft, RolloutState::Active, RolloutState::Paused);
-    let cases = BTreeMap::from([
-        ("without a policy", ("", draft, 0, publish(), true)),
-        ("a first stage that is not for all", (STAGES, draft, 0, publish(), false)),
-        ("a published one", ("", active, 0, publish(), false)),
-        ("to the second stage", (STAGES, active, 0, advance(), false)),
-        ("to the last stage", (STAGES, active, 1, advance(), true)),
-        ("past the last stage", (STAGES, active, 2, advance(), false)),
-        ("resumed for some", (STAGES, paused, 1, resume(), false)),
-        ("resumed for all", (STAGES, paused, 2, resume(), true)),
-        ("completed early", (STAGES, active, 1, step(Verb::Complete, Some("now")), true)),
-        ("completed in time", (STAGES, active, 2, step(Verb::Complete, Some("now")), false)),
-        ("paused", ("", active, 0, step(Verb::Pause, None), false)),
-    ]);
-    for (case, (stages, state, index, step, is_needed)) in cases {
-        let status = status(stages, state, index, None, Some(7));
-        assert_eq!(confirmation(&status.view(), &step).is_some(), is_needed, "{case}");
-    }
-    let prompt = confirmation(&status("", draft, 0, None, Some(7)).view(), &publish()).unwrap();
+    let (draft, mut impact) = (status("", RolloutState::Draft, 0, None, Some(7)), Impact::default());
+    assert_eq!(confirmation(&draft.view(), &impact), None);
+    impact.opens_to_all.push(draft.release.id.clone());
+    let prompt = confirmation(&draft.view(), &impact).unwrap();
     assert_eq!(prompt, "r1 will be offered to all devices in cohort stable (7 known devices) at once. Continue?");
 }
 

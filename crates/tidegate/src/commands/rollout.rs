@@ -10,9 +10,11 @@ pub mod wait;
 use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
+use tidegate_machine::Impact;
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    CohortId, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _, Transition, Verb,
+    CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
+    Transition, Verb,
 };
 use tidegate_planning::reach::{self, Reach};
 use tidegate_planning::{RolloutView, graph};
@@ -176,7 +178,7 @@ fn is_confirmed(command: &Rollout) -> bool {
         // `--insert-unphased` is itself a confirmation.
         Rollout::Publish { yes, insert_unphased, .. } => yes.yes || *insert_unphased,
         Rollout::Resume { yes, .. } | Rollout::Advance { yes, .. } | Rollout::Complete { yes, .. } => yes.yes,
-        _ => true, // No other verb admits devices.
+        _ => true, // The other commands have no --yes, and never prompt.
     }
 }
 
@@ -187,7 +189,10 @@ async fn confirm_full_exposure(client: &Client, transition: &Transition) -> Outc
         Err(Error::Refused(_)) => return Ok(()), // The transition will fail with a more specific error.
         Err(error) => return Err(error.into()),
     };
-    reach::confirmation(&view(&status)?, transition).map_or(Ok(()), |prompt| confirm::ask(&prompt))
+    let view = view(&status)?;
+    let (catalog, _) = lookup::catalog(client, &view.release.product).await?;
+    let impact = Impact::of_command(&catalog, Command::Transition(transition.clone()), view.as_of);
+    reach::confirmation(&view, &impact).map_or(Ok(()), |prompt| confirm::ask(&prompt))
 }
 
 /// The rollout's current status; `None` on an error or timeout.

@@ -4,10 +4,10 @@
 
 mod advance;
 mod consent;
-mod progress;
+pub(super) mod progress;
 mod promote;
 mod publish;
-mod withdraw;
+pub(super) mod withdraw;
 
 pub(super) use publish::draw_salt;
 pub(super) use withdraw::roll_back;
@@ -154,6 +154,7 @@ fn set_disabled(edit: &mut Edit, request: &TransitionRequest, action: Action, di
 fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Result<(), Cause> {
     request.allow(Action::Clear)?;
     let release = request.body();
+    edit.cleared.insert(release.product.clone());
     let memory = ObjectRef::Hold(memory_id(&release.product, device, &release.bundle));
     if edit.get(&memory).is_some() {
         edit.remove(&memory);

@@ -1,6 +1,6 @@
 //! Pause, resume and complete.
 
-use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, StageState};
+use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, RolloutState, StageState};
 
 use super::TransitionRequest;
 use crate::commands::stage_change;
@@ -11,10 +11,18 @@ use crate::stages;
 
 /// ACTIVE -> PAUSED. Nothing is offered until it resumes.
 pub(super) fn pause(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
-    let mut release = request.moved(request.allow(Action::Pause)?);
-    release.rollout.paused_at = Some(edit.now);
+    request.allow(Action::Pause)?;
+    let mut release = request.body().clone();
+    halt(edit, &mut release, request.reason.clone());
     edit.put(release, BumpRevision::Yes);
     Ok(())
+}
+
+/// Pauses an ACTIVE rollout.
+pub(crate) fn halt(edit: &Edit, release: &mut Release, reason: String) {
+    let rollout = &mut release.rollout;
+    (rollout.state, rollout.paused_at, rollout.reason) = (RolloutState::Paused, Some(edit.now), reason);
+    stage_change::clear_held(rollout);
 }
 
 /// PAUSED -> ACTIVE with the same salt, stage and exposure. Ramps and bakes resume where they stopped.

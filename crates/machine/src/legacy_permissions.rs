@@ -1,13 +1,15 @@
-//! What one caller may do under review. It is an allowlist over a command's effects, so a new command or field needs review by default.
+//! The permissions below cluster version 8, which go by the name of a command. They are frozen, so that old logs replay unchanged.
 
 use tidegate_model::{
-    Bundle, BundleState, Command, Object, ObjectRef, Permit, Policy, ProductChange, Proposal, ProposalState, Release, ReleaseId,
-    RolloutState, StoredBody as _, TokenChange, Trigger, TrustChange,
+    Bundle, BundleState, Command, Object, ObjectRef, ProductChange, Release, Role, RolloutState, TokenChange, TrustChange,
+    released,
 };
 
 use crate::edit::Edit;
+use crate::impact::is_inert;
+use crate::review::approved_permit;
 use crate::scope;
-use crate::settings::is_routine;
+use crate::settings::role_to_submit;
 use crate::state::State;
 
 /// Whether a command, which turned `state` into `edit`, needs a second person.
@@ -22,7 +24,7 @@ pub(crate) fn needs_review(state: &State, edit: &Edit, command: &Command) -> boo
     let is_reviewed = |name: &ObjectRef| edit.products_of(name).any(|product| trust.reviews(product.as_ref()));
     let opens = |part: &Command| match part {
         // Some verbs have effects outside the catalog.
-        Command::Transition(transition) => !part.only_stops() && is_reviewed(&ObjectRef::Release(transition.release.clone())),
+        Command::Transition(transition) => !is_stop(part) && is_reviewed(&ObjectRef::Release(transition.release.clone())),
         _ => {
             scope::outside_catalog(part).is_some_and(|product| trust.reviews(product.as_ref()))
                 && !is_exempt_setting(state, edit, part)
@@ -59,14 +61,6 @@ fn is_exempt_change(edit: &Edit, change: (&ObjectRef, Option<&Object>, Option<&O
     }
 }
 
-/// Whether a release was never published, and only a caller's command can publish it.
-fn is_inert(edit: &Edit, id: &ReleaseId) -> bool {
-    let is_draft = |release: &Release| !release.linked && release.rollout.state == RolloutState::Draft;
-    let policy = edit.get(&ObjectRef::Policy(id.clone()));
-    edit.before().releases().get(id).into_iter().chain(&edit.release(id)).all(|stored| is_draft(&stored.body))
-        && !policy.as_ref().and_then(Policy::of).is_some_and(|policy| matches!(policy.body.trigger, Trigger::After(_)))
-}
-
 /// Whether a release was only paused, disabled or withdrawn, without a revert and without opening the path behind it.
 fn only_stops(before: &Release, after: &Release, edits_releases: bool) -> bool {
     let (old, new) = (&before.rollout, &after.rollout);
@@ -80,13 +74,34 @@ fn only_stops(before: &Release, after: &Release, edits_releases: bool) -> bool {
         && (old == new || is_stopped && !edits_releases)
 }
 
-pub(super) fn permit_of(proposal: &Proposal) -> Option<&Permit> {
-    if let TrustChange::Permit(permit) = proposal.command.as_ref()?.as_trust()? { Some(permit) } else { None }
+/// Whether a change only revokes, or is vouched for by the repository's keys. One operator may make it.
+fn is_routine(change: &ProductChange) -> bool {
+    match change {
+        ProductChange::RevokeIssuer(_)
+        | ProductChange::RevokeBatch(_)
+        | ProductChange::RevokeDevices(_)
+        | ProductChange::CloseEnrolment(_) => true,
+        ProductChange::Metadata(update) => update.expected_version > 0,
+        ProductChange::Review(_)
+        | ProductChange::Identity(_)
+        | ProductChange::AddIssuer(_)
+        | ProductChange::OpenEnrolment { .. }
+        | ProductChange::StopSigning
+        | ProductChange::ReinstateDevices(_) => false,
+    }
 }
 
-pub(super) fn approved_permit(edit: &Edit, permit: &Permit) -> Option<u64> {
-    let owner = edit.trust.owner_of(&edit.principal).name;
-    let mut approved =
-        edit.trust.proposals.values().filter(|other| other.state == ProposalState::Approved && edit.now < other.expires_at);
-    approved.find(|other| other.owner == owner && permit_of(other) == Some(permit)).map(|other| other.id)
+pub(crate) fn role_needed(command: &Command) -> Role {
+    let changes_guard =
+        |part: &Command| matches!(part.as_trust(), Some(TrustChange::Product { change, .. }) if !is_routine(change));
+    if command.parts().iter().any(changes_guard) { Role::Admin } else { role_to_submit(command) }
+}
+
+/// Whether the command may use the request table's reserve.
+pub(crate) fn is_stop(command: &Command) -> bool {
+    match command {
+        Command::Transition(transition) => released::Command::Transition(transition.clone()).only_stops(),
+        Command::ControllerStep(step) => released::Command::ControllerStep(step.clone()).only_stops(),
+        _ => false, // A batch may hold anything.
+    }
 }

@@ -1,0 +1,110 @@
+//! Splits a command that needs review into its stops, which take effect at once, and the rest, which is proposed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tidegate_model::{
+    Bundle, BundleState, CatalogChange, Command, Entry, Object, ObjectRef, Ppm, Release, Rollout, RolloutState, Stored, Verb,
+};
+
+use crate::commands::{halt, roll_back};
+use crate::edit::{BumpRevision, Edit};
+use crate::impact::{stops, widens};
+use crate::limits::AUDIT_NAMES_MAX;
+
+/// Writes the stops among the changes of `whole` to `part`, an empty edit of the same state. The result widens nothing.
+pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) {
+    let changes: Vec<_> = whole.changed().filter(|(_, before, after)| stops(*before, *after, whole.now)).collect();
+    // A copy sorts after its origin, whose withdrawal is safe only once the copy is stopped.
+    for (name, before, after) in changes.into_iter().rev() {
+        match (before, after) {
+            (Some(Object::Release(old)), Some(Object::Release(new))) => stop_release(part, old, &new.body),
+            (Some(Object::Bundle(old)), _) => {
+                part.put(Bundle { state: BundleState::Recalled, ..old.body.clone() }, BumpRevision::Yes);
+            }
+            (_, Some(object @ Object::Hold(hold))) => {
+                // A hold on something that the command creates has nothing to stop yet.
+                if !widens(part, name, before, after) && object.uses().iter().all(|used| part.get(used).is_some()) {
+                    part.put(hold.body.clone(), BumpRevision::Yes);
+                }
+            }
+            _ => {} // No other change is a stop.
+        }
+    }
+}
+
+fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release) {
+    let mut release = Release { disabled: before.body.disabled || wanted.disabled, ..before.body.clone() };
+    let (state, reason) = (release.rollout.state, wanted.rollout.reason.clone());
+    match (state, wanted.rollout.state) {
+        (RolloutState::Active, RolloutState::Paused) => halt(part, &mut release, reason),
+        (RolloutState::RolledBack, _) => reduce_revert(&mut release.rollout, &wanted.rollout),
+        (RolloutState::Active | RolloutState::Paused | RolloutState::Completed, RolloutState::RolledBack) => {
+            let mut withdrawn = Stored { body: release.clone(), ..**before };
+            roll_back(part, &mut withdrawn.body, reason);
+            let [old, new] = [Arc::clone(before), Arc::new(withdrawn.clone())].map(Object::Release);
+            // A superseding release inherits the salt and roster only from one that is still in progress.
+            let is_superseded = state != RolloutState::Completed && wanted.next != release.next;
+            if !is_superseded && !widens(part, &old.reference(), Some(&old), Some(&new)) {
+                release = withdrawn.body;
+            } else if state == RolloutState::Active {
+                halt(part, &mut release, "its withdrawal was proposed for review".to_owned());
+            }
+        }
+        _ => {} // It is only disabled.
+    }
+    part.put(release, BumpRevision::Yes);
+}
+
+/// Keeps only the rollbacks that `wanted` offers too.
+fn reduce_revert(rollout: &mut Rollout, wanted: &Rollout) {
+    if rollout.revert_to == wanted.revert_to {
+        rollout.revert_share = rollout.revert_share.min(wanted.revert_share);
+    } else {
+        (rollout.revert_to, rollout.revert_share) = (None, Ppm::EVERYBODY);
+    }
+}
+
+/// The entry as it can be executed after its stops. Stops can be repeated, except for a pause. The stopped objects lose their
+/// preconditions, which have been checked: the proposal lapses if they change again.
+pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange]) -> Entry {
+    let stopped: BTreeSet<ObjectRef> = stops.iter().map(CatalogChange::reference).collect();
+    let adjust = |part: &mut Command| match part {
+        Command::Transition(transition) if stopped.contains(&ObjectRef::Release(transition.release.clone())) => {
+            transition.expected_version = None;
+            transition.verb != Verb::Pause
+        }
+        Command::Apply(documents) => {
+            for document in documents.iter_mut().filter(|document| stopped.contains(&document.spec.reference(&entry.principal))) {
+                document.expected_version = None;
+            }
+            true
+        }
+        _ => true, // It has stopped nothing.
+    };
+    let mut rest = entry.clone();
+    match &mut rest.command {
+        Command::Batch(parts) => parts.retain_mut(adjust),
+        single => _ = adjust(single),
+    }
+    rest
+}
+
+/// Describes the stops that take effect ahead of a review. The audit chain hashes this text.
+#[must_use]
+pub fn describe_stops(stops: &[CatalogChange]) -> String {
+    let describe = |change: &CatalogChange| {
+        let state = match change {
+            CatalogChange::Put(Object::Release(release)) => match release.body.rollout.state {
+                RolloutState::RolledBack => "withdrawn",
+                RolloutState::Paused if !release.body.disabled => "paused",
+                _ => "disabled", // That is the only other stop.
+            },
+            CatalogChange::Put(Object::Bundle(_)) => "recalled",
+            _ => "set", // A hold.
+        };
+        format!("{} is {state}", change.reference())
+    };
+    let more = (stops.len() > AUDIT_NAMES_MAX).then(|| format!("and {} more", stops.len() - AUDIT_NAMES_MAX));
+    stops.iter().take(AUDIT_NAMES_MAX).map(describe).chain(more).collect::<Vec<_>>().join(", ")
+}

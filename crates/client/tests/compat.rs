@@ -9,10 +9,16 @@ use sha2::{Digest as _, Sha256};
 #[allow(warnings, clippy::all, reason = "frozen")]
 #[path = "../../../tests/compat/rust"]
 mod frozen {
+    pub mod commands_c6ae0b7;
     mod names_411c108;
     pub mod sdk_411c108;
     pub mod sdk_b9395c0;
     mod traits_411c108;
+}
+
+#[test]
+fn a_program_written_against_c6ae0b7_runs() {
+    frozen::commands_c6ae0b7::main().unwrap();
 }
 
 #[test]

@@ -4,4 +4,5 @@
 mod frozen_samples;
 mod frozen_trust;
 mod generators;
+mod released;
 mod round_trip;

@@ -21,6 +21,7 @@ struct ProvenSnapshot {
     proof: Option<Proof>,
     published: Arc<Published>,
     freshness: Freshness,
+    monitoring_age: Option<Duration>,
     /// `None` for a hypothetical check.
     max_staleness: Option<Duration>,
 }
@@ -40,6 +41,10 @@ impl SnapshotGuard for ProvenSnapshot {
 
     fn staleness(&self) -> Option<Duration> {
         self.freshness.staleness(self.proof.as_ref()?)
+    }
+
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.monitoring_age
     }
 }
 
@@ -81,12 +86,15 @@ impl Admin {
         if let Some(bound) = max_staleness {
             // The decision checks the resulting staleness.
             let _fresh = freshness.ensure_fresh(bound).await;
+            if let Some(proof) = node.events.pending_proof().filter(|_| node.replica.is_fresh()) {
+                proof.settled().await;
+            }
         }
         // The proof first: a snapshot that is loaded after it covers it.
         let proof = freshness.proof();
         let published = node.replica.read_local()?;
         let now = Timestamp::from_millis(request.at_ms.unwrap_or_else(|| freshness.decision_wall_ms()));
-        let held = ProvenSnapshot { proof, published, freshness, max_staleness };
+        let held = ProvenSnapshot { proof, published, freshness, monitoring_age: node.events.monitoring_age(), max_staleness };
         let decided = decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain);
         let node = node.replica.config.node.to_string();
         let retry_after_s = |after: Span| after.as_millis().div_ceil(1_000);

@@ -95,6 +95,10 @@ impl Origin for EdgeOrigin {
         self.replica.staleness()
     }
 
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.events.monitoring_age()
+    }
+
     fn decision_time_ms(&self) -> i64 {
         self.replica.decision_time().as_millis()
     }

@@ -1,4 +1,5 @@
-//! The steps of a check: decide on a snapshot, apply the stop list, and only **then** read the snapshot's age.
+//! The steps of a check: decide on a snapshot, withhold unmonitored rollouts, apply the stop list, and only **then** read the
+//! snapshot's age.
 //!
 //! A process stall between these steps makes the response look older, never fresher. Beyond the staleness bound the response is
 //! `SNAPSHOT_STALE`, whatever was decided: no update is always safe, a wrong one is not.
@@ -12,6 +13,7 @@ use tidegate_model::{Artifact, ReleaseId, Span, Timestamp, TrustTable, VersionTe
 
 use crate::files;
 use crate::limits::RETRY_SOON_MS;
+use crate::monitoring::{gated_target, is_monitored};
 use crate::offer::Offer;
 use crate::response::CheckResponse;
 use crate::trace::{Trace, TraceLine};
@@ -35,6 +37,10 @@ pub trait SnapshotGuard {
 
     /// Age of the snapshot: reads the clock at the moment of the call. `None` means unknown, and counts as too old.
     fn staleness(&self) -> Option<Duration>;
+
+    /// Time since reports that are sent here were last proven to be recorded and judged; `None` before the first proof. Beyond the
+    /// staleness bound, gated rollouts in progress are withheld.
+    fn monitoring_age(&self) -> Option<Duration>;
 }
 
 /// Why an offer is refused although the snapshot allows it.
@@ -62,6 +68,8 @@ pub struct Decided<'s> {
     decision: Decision<'s>,
     artifacts: Cow<'s, [Artifact]>,
     trace: Vec<TraceLine>,
+    /// The release that the device would have got with a recent proof of monitoring.
+    pub withheld: Option<&'s ReleaseId>,
     /// Identifies the snapshot.
     pub stamp: Stamp,
     /// The decision time.
@@ -96,7 +104,7 @@ pub fn decide<'s>(guard: &'s (impl SnapshotGuard + ?Sized), request: &Request<'_
         // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
-    conclude(guard, request, decision, lines, now)
+    conclude(guard, request, Query::Update, decision, lines, now)
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
@@ -107,7 +115,7 @@ pub fn decide_query<'s>(
     now: Timestamp,
 ) -> Verdict<'s> {
     let decision = tidegate_eligibility::decide_query(guard.snapshot(), request, query, now);
-    let decided = conclude(guard, request, decision, Vec::new(), now);
+    let decided = conclude(guard, request, query, decision, Vec::new(), now);
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
     Verdict {
         reason: decision.reason,
@@ -116,21 +124,43 @@ pub fn decide_query<'s>(
     }
 }
 
-/// Applies the stop list, and then reads the snapshot's age.
+/// Withholds an unmonitored rollout, applies the stop list, and then reads the snapshot's age.
 #[inline]
 fn conclude<'s>(
-    guard: &(impl SnapshotGuard + ?Sized),
+    guard: &'s (impl SnapshotGuard + ?Sized),
     request: &Request<'_>,
-    decision: Decision<'s>,
-    trace: Vec<TraceLine>,
+    query: Query<'_>,
+    mut decision: Decision<'s>,
+    mut trace: Vec<TraceLine>,
     now: Timestamp,
 ) -> Decided<'s> {
+    let may_withhold = decision.target.is_some() && lacks_monitoring(guard);
+    let withheld = if may_withhold { gated_target(guard.snapshot().catalog(), &decision) } else { None };
+    if let Some(release) = withheld {
+        decision = fall_back(guard.snapshot(), request, query, now);
+        if trace.pop().is_some() {
+            trace.extend(TraceLine::withheld(release, decision.reason));
+        }
+    }
     let decision = apply_stops(guard, decision);
     let artifacts = files::fitting(&decision, guard.snapshot(), request);
     let max_staleness = staleness_bound(guard, request.product);
     // Must come last: the clock is read after the decision.
     let staleness = guard.staleness();
-    Decided { decision, artifacts, trace, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+    Decided { decision, artifacts, trace, withheld, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+}
+
+/// Whether gated rollouts must be withheld. Hypothetical checks assume monitoring.
+pub(crate) fn lacks_monitoring(guard: &(impl SnapshotGuard + ?Sized)) -> bool {
+    guard.max_staleness().is_some_and(|bound| !is_monitored(guard.monitoring_age(), bound))
+}
+
+/// The decision without gated rollouts. Unless it has a target, it is `SNAPSHOT_STALE`: devices then keep what they have downloaded,
+/// and ask another node.
+#[cold]
+fn fall_back<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
+    let decision = tidegate_eligibility::decide_unmonitored(snapshot, request, query, now);
+    if decision.target.is_some() { decision } else { denied_as_stale(decision) }
 }
 
 /// The tighter of the process's and the product's staleness bounds.
@@ -164,8 +194,7 @@ impl<'s> Decided<'s> {
 
     /// What replaces the decision if the snapshot was too old.
     fn stale_refusal(&self) -> Option<Decision<'s>> {
-        (self.is_stale() && self.decision.reason != Reason::InvalidRequest)
-            .then(|| Decision { retry_after: Span::from_millis(RETRY_SOON_MS), ..denied(self.decision, Reason::SnapshotStale) })
+        (self.is_stale() && self.decision.reason != Reason::InvalidRequest).then(|| denied_as_stale(self.decision))
     }
 
     /// Builds the response to the device. `retry_after_s` converts the poll interval to seconds. An offer expires after that
@@ -231,6 +260,10 @@ fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
         next_eligible_at: None,
         ..decision
     }
+}
+
+fn denied_as_stale(decision: Decision<'_>) -> Decision<'_> {
+    Decision { retry_after: Span::from_millis(RETRY_SOON_MS), ..denied(decision, Reason::SnapshotStale) }
 }
 
 /// Rounds up to milliseconds, so that a response never understates its age.

@@ -1,9 +1,9 @@
 //! A feed without a device, decided in the same order as a check: the snapshot, the stop list, and then the snapshot's age.
 
-use tidegate_eligibility::{FeedCandidate, FeedKind, Phasing, Reason, Snapshot};
+use tidegate_eligibility::{FeedCandidate, FeedKind, Phasing, Reason, Snapshot, needs_monitoring};
 use tidegate_model::{Bundle, Cohort, Release, Timestamp};
 
-use crate::decide::{SnapshotGuard, exceeds, staleness_bound};
+use crate::decide::{SnapshotGuard, exceeds, lacks_monitoring, staleness_bound};
 
 /// The releases that a cohort offers to any reader. As with [`crate::Offer`], only a decision creates one.
 #[derive(Clone, Debug)]
@@ -29,6 +29,9 @@ impl<'s> Feed<'s> {
     pub fn decide(guard: &'s (impl SnapshotGuard + ?Sized), cohort: &'s Cohort, now: Timestamp) -> Self {
         let mut feed = Self::of(guard.snapshot(), cohort, FeedKind::Live, now);
         feed.entries.retain(|entry| guard.stopped(Some(entry.release.id.as_str()), entry.bundle.id.as_str()).is_none());
+        if lacks_monitoring(guard) {
+            feed.entries.retain(|entry| !needs_monitoring(guard.snapshot().catalog(), entry.release));
+        }
         let bound = staleness_bound(guard, cohort.product.as_str());
         // The clock is read last.
         if exceeds(guard.staleness(), bound) {

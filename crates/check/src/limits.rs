@@ -1,5 +1,7 @@
 //! Every limit of a check, with what happens when it is reached.
 
+use std::time::Duration;
+
 /// Maximum size of a request body or query; a larger one is rejected. Twice 64 KiB, so that a 64 KiB string gets an error that
 /// names its field.
 pub const CHECK_BYTES_MAX: usize = 128 * 1024;
@@ -13,3 +15,5 @@ pub const CHECK_TAGS_MAX: usize = 256;
 pub const TRACE_LINES_MAX: usize = 2_048;
 /// Retry delay after a stale response.
 pub const RETRY_SOON_MS: u64 = 2_000;
+/// A proof of monitoring is valid for at least this long, so that it cannot expire between two probes.
+pub const MONITORING_BOUND_MIN: Duration = Duration::from_secs(2);

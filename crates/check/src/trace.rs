@@ -1,6 +1,7 @@
 //! A bounded, readable trace of a decision.
 
 use tidegate_eligibility::{Entry, Reason, Request, Snapshot, TraceSink};
+use tidegate_model::ReleaseId;
 
 use crate::files;
 use crate::limits::TRACE_LINES_MAX;
@@ -45,6 +46,20 @@ pub struct TraceLine {
     pub code: &'static str,
     /// Human-readable description.
     pub detail: String,
+}
+
+impl TraceLine {
+    /// The last lines of a decision that ended with `reason` because `release` is withheld.
+    pub(crate) fn withheld(release: &ReleaseId, reason: Reason) -> [Self; 2] {
+        let withheld = Self {
+            step: "withheld",
+            subject: release.to_string(),
+            release: Some(release.to_string()),
+            code: Reason::SnapshotStale.as_str(),
+            detail: format!("{release} is withheld until device reports are recorded and judged again"),
+        };
+        [withheld, Self::from(&Entry::Decided { reason })]
+    }
 }
 
 impl From<&Entry<'_>> for TraceLine {

@@ -227,6 +227,7 @@ pub(crate) trait Port: Send + Sync + 'static {
         priority: Priority,
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
+    fn confirm_writable(&self, priority: Priority, deadline: Instant) -> BoxFuture<'static, Result<(), ProposeError>>;
     fn read_index(&self, deadline: Instant) -> BoxFuture<'static, Result<u64, ReadError>>;
     fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, RpcError>>;
     fn discover(&self, peer_addr: String, deadline: Instant) -> BoxFuture<'static, Result<Member, DiscoverError>>;
@@ -261,6 +262,14 @@ impl Handle {
     /// See [`ProposeError`]; after [`ProposeError::UnknownOutcome`] only an idempotent request may be sent again.
     pub async fn propose(&self, payload: Bytes, priority: Priority, deadline: Instant) -> Result<Proposed, ProposeError> {
         self.port.propose(payload, priority, deadline).await
+    }
+
+    /// Confirms without a write that a proposal would succeed: this leader admits it, reaches a majority, and commits its entries.
+    ///
+    /// # Errors
+    /// What the proposal would have failed with.
+    pub async fn confirm_writable(&self, priority: Priority, deadline: Instant) -> Result<(), ProposeError> {
+        self.port.confirm_writable(priority, deadline).await
     }
 
     /// Linearizable read barrier, on any node: returns once everything acknowledged before the call is published here. The leader

@@ -380,6 +380,7 @@ impl Startup {
             contacts: Arc::clone(&peers.contacts),
             received: ArcSwapOption::empty(),
             unready: ArcSwapOption::empty(),
+            low_disks: Default::default(),
         };
         Core {
             rounds: Arc::new(Rounds::new(raft.clone(), Arc::clone(&counters), self.faults)),

@@ -106,6 +106,10 @@ impl Port for Inner {
         self.forward(ProposeError::Stopped, |node| node.propose(payload, priority, deadline))
     }
 
+    fn confirm_writable(&self, priority: Priority, deadline: Instant) -> BoxFuture<'static, Result<(), ProposeError>> {
+        self.forward(ProposeError::Stopped, |node| node.confirm_writable(priority, deadline))
+    }
+
     fn read_index(&self, deadline: Instant) -> BoxFuture<'static, Result<u64, ReadError>> {
         self.forward(ReadError::Stopped, |node| node.read_index(deadline))
     }

@@ -13,6 +13,7 @@ pub mod full_snapshot;
 mod history;
 pub mod incoming;
 pub mod limits;
+mod monitoring_age;
 pub mod origin;
 pub mod replica;
 mod reporter;

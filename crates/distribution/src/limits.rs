@@ -67,3 +67,5 @@ pub const PING_TIMEOUT: Duration = Duration::from_secs(3);
 pub const ADMIN_PING: Duration = Duration::from_secs(20);
 /// Concurrent streams per admin connection.
 pub const ADMIN_STREAMS_MAX: u32 = 256;
+/// How long reports stay with an upstream that has no recent proof of monitoring. It limits reconnects while no upstream has one.
+pub const UNMONITORED_STAY: Duration = Duration::from_secs(2);

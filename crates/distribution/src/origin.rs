@@ -78,6 +78,9 @@ pub trait Origin: Send + Sync + 'static {
     /// The proven age of any catalog that is loaded after this call.
     fn staleness(&self) -> Option<Duration>;
 
+    /// Time since reports that are sent here were last proven to be recorded and judged.
+    fn monitoring_age(&self) -> Option<Duration>;
+
     /// The decision time, in Unix milliseconds.
     fn decision_time_ms(&self) -> i64;
 

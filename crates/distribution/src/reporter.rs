@@ -1,5 +1,7 @@
 //! Unary calls from an edge to its upstreams: reports, relayed requests and file pieces.
 
+use std::time::Duration;
+
 use tidegate_proto::edge::v1::snapshot_service_client::SnapshotServiceClient;
 use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
@@ -10,7 +12,8 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::limits::{CALL_TIMEOUT, REPORT_CONNECTION_AGE_MAX};
+use crate::limits::{CALL_TIMEOUT, REPORT_CONNECTION_AGE_MAX, UNMONITORED_STAY};
+use crate::monitoring_age;
 use crate::upstream::{StreamError, Upstreams};
 
 /// The metadata of a `RESOURCE_EXHAUSTED` that names the product whose quota is the cause. Older builds neither send nor read it.
@@ -92,6 +95,29 @@ impl Reporter {
     /// See [`ReportError`].
     pub async fn report(&self, report: &ReportRequest) -> Result<ReportResponse, ReportError> {
         self.call_with_failover(report, |mut client, report| async move { client.report(report).await }).await
+    }
+
+    /// Sends an empty report, and returns the age of the upstream's proof of monitoring. If that or the round trip exceeds `age_max`,
+    /// later reports go to the next upstream.
+    pub async fn probe_monitoring(&self, age_max: Duration) -> Option<Duration> {
+        let (number, mut client) = match self.client().await {
+            Ok(found) => found,
+            Err((number, _)) => {
+                self.fail_over(number).await;
+                return None;
+            }
+        };
+        let call = client.report(self.upstreams.authorized(ReportRequest::default()));
+        let Ok(Ok(response)) = tokio::time::timeout(age_max.min(CALL_TIMEOUT), call).await else {
+            self.fail_over(number).await;
+            return None;
+        };
+        let age = monitoring_age::read(&response);
+        let has_stayed = self.current.lock().await.client.as_ref().is_some_and(|(_, since)| since.elapsed() >= UNMONITORED_STAY);
+        if has_stayed && age.is_none_or(|age| age > age_max) {
+            self.fail_over(number).await;
+        }
+        age
     }
 
     /// Relays a device request.

@@ -21,6 +21,7 @@ use crate::follow_error::FollowError;
 use crate::followers::Registration;
 use crate::full_snapshot::{self, FullSnapshot};
 use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
+use crate::monitoring_age;
 use crate::origin::{Origin, StampedCatalog};
 use crate::scope::Scope;
 use crate::shutdown::is_true;
@@ -71,7 +72,8 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let edge::ReportRequest { events, sightings, .. } = request.get_ref();
         let mut products = events.iter().map(|event| &event.product).chain(sightings.iter().map(|sighting| &sighting.product));
         require_scope(&request, |scope| products.all(|product| scope.contains(product)))?;
-        self.0.report(request.into_inner()).await.map(Response::new)
+        let counts = self.0.report(request.into_inner()).await?;
+        Ok(monitoring_age::attach(Response::new(counts), self.0.monitoring_age()))
     }
 
     async fn relay(&self, request: Request<edge::RelayRequest>) -> Result<Response<edge::RelayResponse>, Status> {

@@ -130,6 +130,10 @@ impl Origin for FakeOrigin {
     fn staleness(&self) -> Option<Duration> {
         *self.staleness.lock().unwrap()
     }
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.staleness()
+    }
+
     fn decision_time_ms(&self) -> i64 {
         1_000
     }

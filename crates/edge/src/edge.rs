@@ -151,6 +151,7 @@ impl Edge {
         let copies = write_disk_copies(Arc::clone(shared), copy, (versions, written), self.shell.stopping());
         spawner.spawn("disk copy", Box::pin(copies));
         spawner.spawn("event delivery", Box::pin(Arc::clone(reports).deliver(self.shell.stopping())));
+        spawner.spawn("monitoring", Box::pin(crate::monitoring::run(Arc::clone(shared), self.shell.stopping())));
         spawner.spawn("sightings", Box::pin(forward_sightings(Arc::clone(shared), self.shell.stopping())));
     }
 

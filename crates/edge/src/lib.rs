@@ -17,6 +17,7 @@ pub mod limits;
 mod admin;
 mod backlog;
 mod metrics;
+mod monitoring;
 mod networks;
 mod origin;
 mod payloads;

@@ -40,3 +40,5 @@ pub const PROBE_MIN: Duration = Duration::from_millis(20);
 pub const PIECE_PART_BYTES: u32 = 256 * 1024;
 /// The least time between two warnings that a quota refuses events.
 pub const QUOTA_WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// The age at which the proof of monitoring is renewed, and the longest delay between probes once it has expired.
+pub const MONITORING_INTERVAL: Duration = Duration::from_secs(1);

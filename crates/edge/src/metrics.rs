@@ -14,6 +14,7 @@ pub(crate) struct Metrics {
     pub(crate) config_version: Gauge,
     pub(crate) objects: Gauge,
     pub(crate) ready: Gauge,
+    pub(crate) rollouts_withheld: Gauge,
     pub(crate) connected: Gauge,
     pub(crate) staleness: Level,
     pub(crate) stops: Gauge,
@@ -52,6 +53,11 @@ impl Metrics {
         gauge("config_version", "Config version of the snapshot", &this.config_version);
         gauge("objects", "Objects of the snapshot", &this.objects);
         gauge("ready", "1 if checks are answered from a fresh snapshot", &this.ready);
+        gauge(
+            "rollouts_withheld",
+            "1 while gated rollouts are withheld because reports cannot be delivered or judged",
+            &this.rollouts_withheld,
+        );
         gauge("connected", "1 while an upstream is followed", &this.connected);
         gauge("stops", "Stops in force that the snapshot does not hold yet", &this.stops);
         gauge("followers", "Edges and programs that follow this edge", &this.followers);

@@ -69,6 +69,10 @@ impl Origin for EdgeOrigin {
         self.shared.freshness.current_staleness()
     }
 
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.shared.monitoring.age()
+    }
+
     fn decision_time_ms(&self) -> i64 {
         self.shared.freshness.decision_wall_ms()
     }

@@ -110,6 +110,11 @@ impl Reports {
         result
     }
 
+    /// Whether events go to the disk, because the last attempt to forward some has failed.
+    pub(crate) fn is_queueing(&self) -> bool {
+        self.is_offline.load(Ordering::Relaxed)
+    }
+
     /// Relays a device request to a node.
     pub(crate) async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, EventLogError> {
         self.reporter.relay(request).await.map_err(|error| {

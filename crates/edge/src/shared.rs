@@ -9,7 +9,7 @@ use arc_swap::ArcSwap;
 use tidegate_distribution::replica::ReplicaError;
 use tidegate_distribution::{Authorization, Guards, Scope, Upstreams};
 use tidegate_gateway::admission::{Rules, Sender, admit};
-use tidegate_gateway::{DeviceToken, EventLogError, IngestCounts, event_rules};
+use tidegate_gateway::{DeviceToken, EventLogError, IngestCounts, MonitoringProof, event_rules};
 use tidegate_model::Timestamp;
 use tidegate_pieces::PieceCache;
 use tidegate_platform::{Freshness, Network, Platform};
@@ -33,6 +33,7 @@ pub(crate) struct Shared {
     pub(crate) snapshots: SnapshotStore,
     pub(crate) guards: ArcSwap<Guards>,
     pub(crate) freshness: Freshness,
+    pub(crate) monitoring: MonitoringProof,
     /// Sent upstream, and required by the admin listener.
     pub(crate) authorization: Authorization,
     pub(crate) followers: Arc<Semaphore>,
@@ -70,6 +71,7 @@ impl Shared {
             snapshots: SnapshotStore::default(),
             guards: ArcSwap::default(),
             freshness: Freshness::new(Arc::clone(&platform.clock), config.max_staleness),
+            monitoring: MonitoringProof::new(Arc::clone(&platform.clock)),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             metrics,
             is_open: AtomicBool::new(true),
@@ -119,6 +121,10 @@ impl Shared {
     /// Whether the edge is open and fresh.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_open() && self.freshness.current_staleness().is_some_and(|age| age <= self.config.max_staleness)
+    }
+
+    pub(crate) fn withholds_rollouts(&self) -> bool {
+        !tidegate_check::is_monitored(self.monitoring.age(), self.config.max_staleness)
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -176,7 +182,9 @@ impl Shared {
         let clock =
             self.freshness.clock_alarm_ms().map(|ahead_ms| format!("the wall clock is {ahead_ms} ms ahead of the upstream's"));
         let disconnected = (!self.is_connected()).then(|| "not connected to an upstream".to_owned());
-        self.rejections().into_iter().chain(clock).chain(disconnected).collect()
+        let withheld = (self.is_ready() && self.withholds_rollouts())
+            .then(|| "gated rollouts are withheld: device reports cannot be delivered or judged".to_owned());
+        self.rejections().into_iter().chain(clock).chain(disconnected).chain(withheld).collect()
     }
 
     pub(crate) fn refresh_metrics(&self) {
@@ -186,6 +194,7 @@ impl Shared {
         metrics.config_version.set(compiled.as_ref().map_or(0, |compiled| gauge(compiled.verified.stamp.config_version)));
         metrics.objects.set(compiled.as_ref().map_or(0, |compiled| gauge(compiled.verified.catalog.len() as u64)));
         metrics.ready.set(i64::from(self.is_ready()));
+        metrics.rollouts_withheld.set(i64::from(self.withholds_rollouts()));
         metrics.connected.set(i64::from(self.is_connected()));
         metrics.staleness.set(self.freshness.current_staleness().map_or(-1.0, |age| age.as_secs_f64()));
         metrics.stops.set(gauge(self.snapshots.stops_count() as u64));

@@ -8,7 +8,8 @@ use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_distribution::{Guards, StopCode};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
-    DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource, Status,
+    DeviceToken, EventLogError, IngestCounts, MonitoringProof, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource,
+    Status,
 };
 use tidegate_model::{Catalog, Timestamp, TrustTable};
 use tidegate_platform::freshness::Proof;
@@ -53,6 +54,10 @@ impl SnapshotGuard for CatalogGuard<'_> {
     fn staleness(&self) -> Option<Duration> {
         self.shared.freshness.staleness(self.proof.as_ref()?)
     }
+
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.shared.monitoring.age()
+    }
 }
 
 impl SnapshotSource for Source {
@@ -77,6 +82,10 @@ impl SnapshotSource for Source {
             // The caller checks staleness again.
             let _is_fresh = self.0.freshness.ensure_fresh(bound).await.is_ok();
         })
+    }
+
+    fn pending_proof(&self) -> Option<&MonitoringProof> {
+        Some(&self.0.monitoring).filter(|proof| proof.is_pending())
     }
 
     fn record_sighting(

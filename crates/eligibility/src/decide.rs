@@ -33,6 +33,7 @@ use crate::decide::verdict::Failure;
 use crate::decision::{Decision, InstallMode, Source, Target, Urgency};
 use crate::facts::Facts;
 use crate::limits;
+use crate::monitoring::Monitoring;
 use crate::query::Query;
 use crate::reason::Reason;
 use crate::request::Request;
@@ -43,7 +44,7 @@ use crate::trace::{Entry, TraceSink, Tracer};
 /// Decides an update check at `now`. Pure and total; allocates nothing.
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, now, &mut Tracer(None))
+    answer(snapshot, request, &Query::Update, Monitoring::Assumed, now, &mut Tracer(None))
 }
 
 /// The platform that decisions assume for a device: what the request names, completed from the device's record.
@@ -57,7 +58,7 @@ pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Plat
 /// As [`decide`], for any [`Query`]. For a device without a position, time and memory grow with the releases of its cohort.
 #[must_use]
 pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &query, now, &mut Tracer(None))
+    answer(snapshot, request, &query, Monitoring::Assumed, now, &mut Tracer(None))
 }
 
 /// As [`decide`], but skips normalization. All strings must already be normalized ([`crate::spelling::plain`]) and tag lists
@@ -65,7 +66,7 @@ pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Qu
 #[must_use]
 pub fn decide_plain<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     debug_assert!(!request.is_well_formed() || request.is_expanded(), "{request:?}");
-    decide_normalized(snapshot, request, &Query::Update, request.is_well_formed(), now, &mut Tracer(None))
+    decide_normalized(snapshot, request, &Query::Update, Monitoring::Assumed, request.is_well_formed(), now, &mut Tracer(None))
 }
 
 /// As [`decide`], and records every step and candidate in `trace`. Time and memory are linear in the path length.
@@ -75,7 +76,14 @@ pub fn decide_traced<'s>(
     now: Timestamp,
     trace: &mut dyn TraceSink<'s>,
 ) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, now, &mut Tracer(Some(trace)))
+    answer(snapshot, request, &Query::Update, Monitoring::Assumed, now, &mut Tracer(Some(trace)))
+}
+
+/// As [`decide_query`], but a candidate that [needs monitoring](crate::needs_monitoring) fails with `SNAPSHOT_STALE`. Earlier releases,
+/// reverts and overrides are still offered.
+#[must_use]
+pub fn decide_unmonitored<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
+    answer(snapshot, request, &query, Monitoring::Lost, now, &mut Tracer(None))
 }
 
 /// The result of the steps, without the fields that all decisions share.
@@ -128,17 +136,18 @@ fn answer<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
     query: &Query<'_>,
+    monitoring: Monitoring,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
 ) -> Decision<'s> {
     if !request.is_well_formed() {
-        return decide_normalized(snapshot, request, query, false, now, tracer);
+        return decide_normalized(snapshot, request, query, monitoring, false, now, tracer);
     }
     if request.is_tidy() {
-        return decide_normalized(snapshot, request, query, true, now, tracer);
+        return decide_normalized(snapshot, request, query, monitoring, true, now, tracer);
     }
     let tidied = request.tidied();
-    tidied.with(request, |request| decide_normalized(snapshot, request, query, tidied.is_valid(), now, tracer))
+    tidied.with(request, |request| decide_normalized(snapshot, request, query, monitoring, tidied.is_valid(), now, tracer))
 }
 
 /// Steps 1 and 2, and the common fields. `REPLICA_BEHIND` precedes `UNKNOWN_PRODUCT`, so that reads stay monotonic.
@@ -146,6 +155,7 @@ fn decide_normalized<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
     query: &Query<'_>,
+    monitoring: Monitoring,
     is_valid: bool,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
@@ -157,7 +167,9 @@ fn decide_normalized<'s>(
     } else if request.min_config_version.is_some_and(|min| min > config_version) {
         Reason::ReplicaBehind.into()
     } else {
-        found.map_or(Reason::UnknownProduct.into(), |(view, product)| in_product(view, product, request, query, now, tracer))
+        found.map_or(Reason::UnknownProduct.into(), |(view, product)| {
+            in_product(view, product, request, query, monitoring, now, tracer)
+        })
     };
     tracer.record(Entry::Decided { reason: answer.reason });
     let product = found.map(|(_, product)| product);
@@ -180,11 +192,13 @@ fn in_product<'s>(
     product: &'s Product,
     request: &Request<'_>,
     query: &Query<'_>,
+    monitoring: Monitoring,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
 ) -> Answer<'s> {
     let dotted = OnceCell::new();
-    let context = Context::new(view, product, request, now, &dotted);
+    let mut context = Context::new(view, product, request, now, &dotted);
+    context.monitoring = monitoring;
     match context.kind {
         DeviceKind::Decommissioned => return Reason::DeviceDecommissioned.into(),
         DeviceKind::Unknown => return Reason::UnknownDevice.into(),

@@ -7,16 +7,16 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tidegate_controller::{Health, is_gate_failure};
 use tidegate_machine::Code;
-use tidegate_model::Command;
-use tidegate_platform::Backoff;
+use tidegate_model::{Command, HoldKind, Spec};
+use tidegate_platform::{Backoff, BootTime};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::Result;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::events::Events;
 use crate::limits::{
     CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, IDLE_MAX, STEP_BACKOFF_MAX,
-    STEP_BACKOFF_MIN, STEPS_IN_FLIGHT_MAX,
+    STEP_BACKOFF_MIN, STEPS_IN_FLIGHT_MAX, VERDICT_INTERVAL_MAX,
 };
 
 pub(crate) async fn run(service: Arc<Events>) {
@@ -58,6 +58,7 @@ pub(crate) async fn run(service: Arc<Events>) {
                 changed = versions.changed() => changed.is_ok(),
                 changed = leadership.changed() => changed.is_ok(),
                 () = service.records.changed() => true,
+                () = service.monitor.controller.idle() => true,
             }
         };
         if timeout_at(wake_at, changed).await.is_ok_and(|is_open| !is_open) {
@@ -80,6 +81,7 @@ struct Round {
     /// The time until a step may become due; `None` if one is due already, or none is scheduled.
     wait: Option<Duration>,
     config_version: u64,
+    began_at: BootTime,
     took: Duration,
 }
 
@@ -98,15 +100,25 @@ impl Events {
         let arrivals = || self.records.with_replicated(Health::arrivals);
         let (arrivals_before, mut computed_for) = (arrivals(), Duration::ZERO);
         for _ in 0..CONTROLLER_ROUNDS_MAX {
-            let Ok(Round { due, wait, config_version, took }) = self.evaluate().await else { return Next::Retry };
+            let Ok(Round { due, wait, config_version, began_at, took }) = self.evaluate().await else { return Next::Retry };
             computed_for += took;
+            let mut unwritten = due.iter().filter(|command| is_verdict(command)).count();
+            if unwritten == 0 {
+                self.monitor.controller.record_judged(began_at);
+            }
             if due.is_empty() {
                 let delay = wait.unwrap_or(CONTROLLER_INTERVAL_MAX).clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX);
                 return Next::After { delay, computed_for };
             }
             let (mut due, mut has_progressed) = (due.into_iter(), false);
             while due.len() > 0 {
-                let results = join_all(due.by_ref().take(STEPS_IN_FLIGHT_MAX).map(|command| self.propose_step(command))).await;
+                let batch: Vec<Command> = due.by_ref().take(STEPS_IN_FLIGHT_MAX).collect();
+                let verdicts: Vec<bool> = batch.iter().map(is_verdict).collect();
+                let results = join_all(batch.into_iter().map(|command| self.propose_step(command))).await;
+                unwritten -= results.iter().zip(verdicts).filter(|step| *step == (&StepResult::Applied, true)).count();
+                if unwritten == 0 {
+                    self.monitor.controller.record_judged(began_at);
+                }
                 if results.contains(&StepResult::Failed) {
                     return Next::Retry;
                 }
@@ -121,22 +133,29 @@ impl Events {
         if arrivals() == arrivals_before { Next::Retry } else { Next::After { delay: Duration::ZERO, computed_for } }
     }
 
-    /// Proposes only gate failures, as reports arrive: a step that keeps being rejected must not let a bad release continue. Never
-    /// returns.
+    /// Proposes only verdicts, as reports arrive: a step that keeps being rejected must not let a bad release continue. Never returns.
     async fn stop_failing_releases(self: &Arc<Self>) {
-        'reports: loop {
+        loop {
             if !self.controller.is_scanning().await {
-                self.records.changed().await;
+                let _has_changed = timeout(VERDICT_INTERVAL_MAX, self.records.changed()).await.is_ok();
             }
-            let Ok(Round { due, took, .. }) = self.evaluate().await else { break };
-            for command in due.into_iter().filter(is_gate_failure) {
-                if self.propose_step(command).await != StepResult::Applied {
-                    break 'reports;
-                }
+            let Ok(Round { due, config_version, began_at, took, .. }) = self.evaluate().await else {
+                tokio::time::sleep(STEP_BACKOFF_MIN).await;
+                continue;
+            };
+            let mut results = Vec::new();
+            for command in due.into_iter().filter(is_verdict) {
+                results.push(self.propose_step(command).await);
+            }
+            if results.iter().all(|result| *result == StepResult::Applied) {
+                self.monitor.controller.record_judged(began_at);
+            } else if results.contains(&StepResult::Rejected) {
+                // A rejection takes a log entry, and only another state can change it.
+                let _is_open =
+                    self.replica.snapshots.versions().wait_for(|(_, version)| *version != config_version).await.is_ok();
             }
             self.rest(took).await;
         }
-        std::future::pending().await
     }
 
     /// Keeps the controller from monopolizing a core. Changes meanwhile stay pending. A rollout that waits for a scan cuts it short.
@@ -154,7 +173,7 @@ impl Events {
             let due = controller.due(state, health, now);
             let next = if due.is_empty() { controller.next_due(state, health, now) } else { None };
             let wait = next.map(|at| Duration::from_millis(at.since(now).as_millis()));
-            Round { due, wait, config_version: state.config_version(), took: clock.boot().since(began_at) }
+            Round { due, wait, config_version: state.config_version(), began_at, took: clock.boot().since(began_at) }
         });
         round.await
     }
@@ -175,6 +194,14 @@ impl Events {
             Some(types::Result { kind: None }) | None => StepResult::Failed,
         }
     }
+}
+
+/// Whether a gated rollout is unsafe until the command is written: a gate failure, or a hold for a failing group of devices or for
+/// refused reports.
+fn is_verdict(command: &Command) -> bool {
+    let begins_hold = |spec: &Spec| matches!(spec, Spec::Hold(hold) if hold.kind != HoldKind::Backoff && hold.until.is_none());
+    is_gate_failure(command)
+        || matches!(command, Command::Apply(documents) if documents.iter().any(|document| begins_hold(&document.spec)))
 }
 
 fn idle_time(computed_for: Duration) -> Duration {

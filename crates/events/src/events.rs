@@ -23,6 +23,7 @@ use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
 use crate::fleet_store::DiskUsage;
 use crate::limits::REGISTER_STALENESS_MAX;
+use crate::monitor::Monitor;
 use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::registers::{self, Registers};
@@ -44,6 +45,7 @@ pub struct Events {
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
     pub(crate) shed: ShedCounter,
+    pub(crate) monitor: Monitor,
     pub(crate) outages: Outages,
     pub(crate) controller: SharedController,
     /// Waits to be forwarded to the leader.

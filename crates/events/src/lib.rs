@@ -8,7 +8,7 @@
 //! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
 //! keep evidence in memory only (`replicate`). The log loads in the background (`loader`), and its state is refused until then
 //! (`availability`). `shedding` enforces the quotas, `expiry` the retention, and `forget` erases devices, which `scrub` then removes from
-//! disk. Start with [`Events`].
+//! disk. `monitoring` proves that all this works. Start with [`Events`].
 
 mod admission;
 mod archive;
@@ -37,6 +37,8 @@ pub mod limits;
 mod loader;
 mod log_state;
 mod members;
+mod monitor;
+mod monitoring;
 mod news;
 pub mod offline;
 mod outage_record;
@@ -69,5 +71,6 @@ pub use read::{Page, check_filter};
 pub use records::Records;
 pub use service::{DATA_DIR, EventsBuilder, EventsConfig};
 pub use state::EventState;
+pub use tidegate_check::{MonitoringGap, needs_monitoring};
 pub use tidegate_controller::Shedding;
 pub use usage::ProductUsage;

@@ -166,10 +166,14 @@ pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
-/// Interval between checks whether the event log takes reports.
-pub const OUTAGE_PROBE_INTERVAL: Duration = Duration::from_millis(500);
-/// It does if its proof of freshness is at most this old. With an older one, the check requests a probe.
-pub const OUTAGE_PROOF_AGE_MAX: Duration = Duration::from_millis(1_500);
+/// Interval between probes of monitoring while a rollout has a gate. With an election, it must fit into the staleness bound.
+pub const MONITORING_INTERVAL: Duration = Duration::from_millis(250);
+/// The same without such a rollout.
+pub const MONITORING_IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// Delay after a failed probe.
+pub const MONITORING_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// While other steps back off, the controller looks for verdicts at least this often.
+pub const VERDICT_INTERVAL_MAX: Duration = Duration::from_secs(1);
 /// While a rollout has a gate, the leader logs an empty entry after this long without one.
 pub const KEEP_ALIVE_IDLE_MIN: Span = Span::from_secs(25);
 /// Interval at which it tests that.

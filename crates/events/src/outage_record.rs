@@ -14,7 +14,7 @@ pub(crate) struct Outages {
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Observed {
-    /// When the event log last had a majority, and this node had its entries.
+    /// When reports were last proven to be recorded and judged.
     pub(crate) available_at: Option<BootTime>,
     pub(crate) ended: Option<Outage>,
 }

@@ -1,28 +1,15 @@
-//! Finds out when the event log took no reports. Every node does, because any of them may lead the controller next.
+//! Finds out when reports were not recorded or not judged. Every node does, because any of them may lead the controller next.
 
 use std::sync::Arc;
 
 use tidegate_controller::{Outage, is_any_rollout_gated};
 use tidegate_model::{Span, Timestamp};
+use tidegate_platform::BootTime;
 
 use crate::codec;
 use crate::events::Events;
-use crate::limits::{KEEP_ALIVE_IDLE_MIN, KEEP_ALIVE_INTERVAL, OUTAGE_PROBE_INTERVAL, OUTAGE_PROOF_AGE_MAX};
+use crate::limits::{KEEP_ALIVE_IDLE_MIN, KEEP_ALIVE_INTERVAL};
 use crate::outage_record::Observed;
-
-pub(crate) async fn watch(service: Arc<Events>) {
-    loop {
-        let freshness = service.log.freshness().into_owned();
-        if !service.uses_log() || (service.is_loaded() && freshness.ensure_fresh(OUTAGE_PROOF_AGE_MAX).await.is_ok()) {
-            let ended = service.latest_outage(service.replica.now());
-            let observed = Observed { available_at: Some(service.replica.platform.clock.boot()), ended };
-            if std::mem::replace(&mut *service.outages.observed(), observed).ended != ended {
-                service.records.notify_changed();
-            }
-        }
-        tokio::time::sleep(OUTAGE_PROBE_INTERVAL).await;
-    }
-}
 
 /// On the leader: logs the time while gated rollouts get no reports, so that a restart does not mistake that for an outage.
 pub(crate) async fn keep_alive(service: Arc<Events>) {
@@ -40,7 +27,18 @@ pub(crate) async fn keep_alive(service: Arc<Events>) {
 }
 
 impl Events {
-    /// The latest outage. One that still lasts ends at `now`, so the controller need not wait for [`watch`].
+    /// Records that monitoring worked at `as_of`, which ends an outage.
+    pub(crate) fn record_monitored(&self, as_of: BootTime) {
+        if self.outages.observed().available_at >= Some(as_of) {
+            return;
+        }
+        let ended = self.latest_outage(self.replica.now());
+        if std::mem::replace(&mut *self.outages.observed(), Observed { available_at: Some(as_of), ended }).ended != ended {
+            self.records.notify_changed();
+        }
+    }
+
+    /// The latest outage. One that still lasts ends at `now`, so the controller need not wait for a probe.
     pub(crate) fn latest_outage(&self, now: Timestamp) -> Option<Outage> {
         if !self.uses_log() {
             return None;

@@ -18,12 +18,13 @@ use crate::events::Events;
 use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStore};
 use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
+use crate::monitor::Monitor;
 use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::state::Growth;
 use crate::{
-    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, outages,
-    peer_requests, propose, retention, scrub, usage,
+    admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
+    outages, peer_requests, propose, retention, scrub, usage,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -102,6 +103,7 @@ impl EventsBuilder {
             archive,
             fleet_usage,
             sightings,
+            monitor: Monitor::new(&replica.platform.clock),
             outages: Outages::new(replica.now()),
             replica,
             discards,
@@ -112,6 +114,8 @@ impl EventsBuilder {
         });
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
+        config_peers.add(&events, monitoring::handle_probe);
+        log_peers.add(&events, monitoring::handle_probe);
         let handle = || Arc::clone(&events);
         tasks.spawn("event forwarding", forward::run(handle(), to_forward));
         tasks.spawn("event proposals", propose::run(handle(), to_propose));
@@ -123,7 +127,7 @@ impl EventsBuilder {
         tasks.spawn("event indexing", indexing::run(handle()));
         tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
         tasks.spawn("fleet capacity", usage::watch_capacity(handle()));
-        tasks.spawn("event log outages", outages::watch(handle()));
+        tasks.spawn("monitoring", monitoring::run(handle()));
         tasks.spawn("event log keep-alive", outages::keep_alive(handle()));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));

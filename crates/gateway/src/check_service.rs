@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either};
 use tidegate_check::limits::RETRY_SOON_MS;
-use tidegate_check::{BorrowedRequest, CheckRequest, CheckResponse, Decided, NoDecision};
+use tidegate_check::{BorrowedRequest, CheckRequest, CheckResponse, Decided, NoDecision, needs_monitoring};
 use tidegate_eligibility::{Request, Stamp};
 use tidegate_model::{Catalog, Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
@@ -76,7 +76,8 @@ impl CheckService {
         write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
     ) -> CheckFuture<'a, T> {
         let first_try = self.with_decision(&request, &token, |catalog, decided, borrowed| {
-            match decided.max_staleness.filter(|_| decided.is_stale()) {
+            let awaits_proof = decided.withheld.is_some() && self.source.pending_proof().is_some();
+            match decided.max_staleness.filter(|_| decided.is_stale() || awaits_proof) {
                 Some(bound) => Ok(Err(bound)),
                 None => self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write).map(Ok),
             }
@@ -89,6 +90,7 @@ impl CheckService {
         Either::Right(Box::pin(async move {
             self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
+            self.await_first_proof().await;
             self.with_decision(&request, &token, |catalog, decided, borrowed| {
                 self.encode(catalog, decided, (&request, borrowed), &token, jitter, &write)
             })
@@ -138,6 +140,7 @@ impl CheckService {
     /// stays stale, all decisions are negative. Also returns the start time, for the latency metric.
     pub(crate) async fn pin_snapshot(&self) -> Result<(PinnedSnapshot<'_>, BootTime), Refusal> {
         let started = self.clock.boot();
+        self.await_first_proof().await;
         let bound = self.source.max_staleness();
         match self.source.current() {
             None => return Err(self.not_ready()),
@@ -147,6 +150,19 @@ impl CheckService {
         self.source.ensure_fresh(bound).await;
         let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         Ok((guard, started))
+    }
+
+    /// Waits for a [pending proof](SnapshotSource::pending_proof), if it can change any decision.
+    async fn await_first_proof(&self) {
+        let Some(proof) = self.source.pending_proof() else { return };
+        let is_needed = self.source.current().is_some_and(|guard| {
+            let catalog = guard.snapshot().catalog();
+            guard.staleness().is_some() && catalog.releases().values().any(|stored| needs_monitoring(catalog, &stored.body))
+        });
+        if is_needed {
+            // Boxed to keep the futures of all other requests small.
+            Box::pin(proof.settled()).await;
+        }
     }
 
     pub(crate) fn elapsed_since(&self, started: BootTime) -> Duration {

@@ -118,3 +118,5 @@ pub const RANGES_MAX: usize = 1_000;
 
 /// Flags of one OpenFeature bulk response; more are refused with 400.
 pub const FLAGS_MAX: usize = 10_000;
+/// For how long after a start a check for a gated rollout may wait for the first proof of monitoring. Then the rollout is withheld.
+pub const FIRST_PROOF_WAIT: Duration = Duration::from_secs(3);

@@ -13,6 +13,7 @@ use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportResponse};
 
 use crate::admission::DeviceToken;
 use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
+use crate::monitoring_proof::MonitoringProof;
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
 
@@ -70,6 +71,12 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// Tries to make the current snapshot at most `bound` old, by a probe that all callers share. Returns within 200 ms whether
     /// or not the probe succeeds, and immediately if it is known to fail.
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
+
+    /// The first proof of monitoring, if the process has just started and expects it soon. Waiting for it keeps an ordinary restart
+    /// from withholding rollouts.
+    fn pending_proof(&self) -> Option<&MonitoringProof> {
+        None
+    }
 
     /// Records a sighting, once per check and after the decision, which was made on `catalog` at `at`. Must not block.
     fn record_sighting(

@@ -52,6 +52,9 @@ const GAUGES: &[Definition] = &[
     ("tidegate_event_log_is_leader", "1 on the leader of the event log", |s| (s.event_raft.role == Role::Leader).into()),
     ("tidegate_event_archive_bytes", "Size of the install event archive", |s| s.events.archive.bytes()),
     ("tidegate_fleet_state_loaded", "0 while the fleet state loads, or has failed", |s| s.events.is_loaded().into()),
+    ("tidegate_rollouts_withheld", "1 while gated rollouts are withheld because reports cannot be recorded or judged", |s| {
+        s.events.monitoring_gap().is_some().into()
+    }),
     ("tidegate_fleet_store_bytes", "Size of the files that hold devices, attempts and event ids", |s| {
         s.events.fleet_store_bytes()
     }),

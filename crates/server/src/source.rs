@@ -11,8 +11,8 @@ use tidegate_consensus::{MemberKind, MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_events::Events;
 use tidegate_gateway::{
-    DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, Payload, PayloadUnavailable, PinnedSnapshot,
-    ReadConsistency, RegisterWrite, SnapshotSource, Status,
+    DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, MonitoringProof, Payload, PayloadUnavailable,
+    PinnedSnapshot, ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{BundleId, Catalog, DeviceKey, Outcomes, ProductId, PublicKey, ReleaseId, Timestamp, TrustTable};
 use tidegate_pieces::PieceCache;
@@ -40,6 +40,7 @@ impl Source {
 /// A state held for one check, with the freshness proof taken before it was loaded.
 struct HeldState<'a> {
     replica: &'a Replica,
+    events: &'a Events,
     proof: Option<Proof>,
     published: arc_swap::Guard<Arc<Published>>,
 }
@@ -65,6 +66,10 @@ impl SnapshotGuard for HeldState<'_> {
     fn staleness(&self) -> Option<Duration> {
         self.replica.consensus.freshness().staleness(self.proof.as_ref()?)
     }
+
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.events.monitoring_age()
+    }
 }
 
 impl SnapshotSource for Source {
@@ -81,7 +86,8 @@ impl SnapshotSource for Source {
         }
         let published = replica.snapshots.peek();
         // Before the first entry there is nothing to decide on.
-        (published.state.applied_index() > 0).then(|| Box::new(HeldState { replica, proof, published }) as PinnedSnapshot<'_>)
+        (published.state.applied_index() > 0)
+            .then(|| Box::new(HeldState { replica, events: &self.events, proof, published }) as PinnedSnapshot<'_>)
     }
 
     fn decision_now(&self) -> Timestamp {
@@ -97,6 +103,10 @@ impl SnapshotSource for Source {
             // The caller checks the staleness again afterwards.
             let _is_fresh = self.replica.consensus.freshness().ensure_fresh(bound).await.is_ok();
         })
+    }
+
+    fn pending_proof(&self) -> Option<&MonitoringProof> {
+        self.events.pending_proof()
     }
 
     fn record_sighting(
@@ -161,6 +171,7 @@ impl SnapshotSource for Source {
             alarms.push("the digest of this node differs from another node's: it has stopped serving".to_owned());
         }
         alarms.extend(self.events.unavailable_reason());
+        alarms.extend(self.events.monitoring_gap().map(|gap| format!("gated rollouts are withheld: {gap}")));
         let status = self.replica.consensus.status();
         if status.is_disk_low {
             alarms.push("the disk is nearly full: only emergency writes are accepted".to_owned());

@@ -120,7 +120,7 @@ impl<Rt: Runtime> Core<Rt> {
         if !self.is_leader() {
             return Err(ProposeError::NotLeader { leader: self.leader() });
         }
-        if priority == Priority::Ordinary && self.is_disk_low() {
+        if priority == Priority::Ordinary && (self.is_disk_low() || self.records.quorum_needs_reserve()) {
             return Err(ProposeError::DiskLow);
         }
         if let Some(ahead_ms) = self.clock_skew_ms() {
@@ -170,6 +170,16 @@ impl<Rt: Runtime> Core<Rt> {
         })
     }
 
+    async fn confirm_writable(&self, priority: Priority, deadline: Instant) -> Result<(), ProposeError> {
+        self.check_proposal(&Bytes::new(), priority)?;
+        let (appended, mut published) = (self.metrics(|metrics| metrics.last_log_index), self.published.clone());
+        let confirmed = async {
+            matches!(self.rounds.confirm().await, Confirmation::Confirmed { .. })
+                && published.wait_for(|applied| *applied >= appended).await.is_ok()
+        };
+        if tokio::time::timeout_at(deadline, confirmed).await == Ok(true) { Ok(()) } else { Err(ProposeError::UnknownOutcome) }
+    }
+
     /// Requests a read index from the leader, once.
     async fn confirm(&self, nonce: u64, limit: Duration, kind: ReadIndexKind) -> Result<ReadIndex, Option<u64>> {
         match self.leader() {
@@ -194,6 +204,7 @@ impl<Rt: Runtime> Core<Rt> {
             supported_version: self.supported_version,
             echo: self.peer_clocks.echo_to(leader),
             unready: self.records.unready(),
+            is_disk_low: self.is_disk_low(),
             wants_members: kind == ReadIndexKind::WithMembers,
         };
         let sent_at = self.peer_clocks.now();
@@ -393,6 +404,10 @@ impl<Rt: Runtime> Shared<Rt> {
 
 impl<Rt: Runtime> ReadIndexSource for Shared<Rt> {
     fn request(&self, nonce: u64) -> BoxFuture<'static, Option<ReadIndex>> {
+        // A log that cannot be written may be holding back a pause, so the node must go stale even if it has a quorum.
+        if self.0.awaits_disk_space() {
+            return std::future::ready(None).boxed();
+        }
         self.run(|core| async move { core.confirm(nonce, PROBE_TIMEOUT, ReadIndexKind::WithMembers).await.ok() })
     }
 }
@@ -409,6 +424,10 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>> {
         self.run(|core| async move { core.propose_counted(payload, priority, deadline).await })
+    }
+
+    fn confirm_writable(&self, priority: Priority, deadline: Instant) -> BoxFuture<'static, Result<(), ProposeError>> {
+        self.run(|core| async move { core.confirm_writable(priority, deadline).await })
     }
 
     fn read_index(&self, deadline: Instant) -> BoxFuture<'static, Result<u64, ReadError>> {

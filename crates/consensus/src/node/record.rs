@@ -2,11 +2,11 @@
 //!
 //! The leader includes it in every probe response. A node without a leader shows its local view.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use openraft::async_runtime::watch::WatchReceiver;
 use tidegate_platform::BootTime;
 use tidegate_proto::peer::v1 as wire;
@@ -32,6 +32,8 @@ pub(crate) struct MemberRecords<Rt: Runtime> {
     pub(crate) received: ArcSwapOption<LeaderRecord>,
     /// Why this node serves no checks.
     pub(crate) unready: ArcSwapOption<String>,
+    /// The members whose last request to this node reported a nearly full disk.
+    pub(crate) low_disks: ArcSwap<BTreeSet<u64>>,
 }
 
 /// The member status received from a leader.
@@ -53,6 +55,26 @@ impl<Rt: Runtime> MemberRecords<Rt> {
     /// Why this node serves no checks; empty if it does.
     pub(crate) fn unready(&self) -> String {
         self.unready.load().as_deref().cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn set_disk_low(&self, node: u64, is_low: bool) {
+        if self.low_disks.load().contains(&node) != is_low {
+            self.low_disks.rcu(|low| {
+                low.iter().copied().filter(|other| *other != node).chain(is_low.then_some(node)).collect::<BTreeSet<_>>()
+            });
+        }
+    }
+
+    /// Whether a commit would draw on a follower's reserve. Followers cannot refuse entries, so the leader must protect it.
+    pub(crate) fn quorum_needs_reserve(&self) -> bool {
+        let low = self.low_disks.load();
+        if low.is_empty() {
+            return false;
+        }
+        let members = self.cluster_members.load();
+        let is_away = |id| id != self.me && matches!(self.contacts.presence(id).0, Presence::Away { .. });
+        let with_space = members.voters().filter(|voter| !low.contains(&voter.id) && !is_away(voter.id)).count();
+        members.voters().any(|voter| low.contains(&voter.id)) && with_space * 2 <= members.voters().count()
     }
 
     /// All members, by id.

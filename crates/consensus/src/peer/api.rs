@@ -220,6 +220,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let round_trip = message.echo.as_ref().map(|echo| self.peer_clocks.round_trip(echo));
         self.peer_clocks.record_sample(sender, message.wall_ms, message.supported_version, round_trip);
         self.records.contacts.set_unready(sender, &message.unready);
+        self.records.set_disk_low(sender, message.is_disk_low);
         let result = self.confirm_read(&message).await;
         let members = if message.wants_members { self.records.for_members() } else { Vec::new() };
         Ok(Response::new(wire::ReadIndexResponse {

@@ -9,6 +9,7 @@ use crate::decide::holds::{Active, Blocked, HoldVerdict, windows_open_from};
 use crate::decide::phase;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
+use crate::monitoring::{Monitoring, is_gated_rollout};
 use crate::reason::Reason;
 
 /// All checks.
@@ -27,6 +28,9 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     // Check 17 runs late, so that a more specific failure is reported first.
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());
+    }
+    if context.monitoring == Monitoring::Lost && is_gated_rollout(view.release(), &view.policy.body) {
+        return Err(Reason::SnapshotStale.into());
     }
     // Check 13: nothing but the user is missing.
     if context.needs_user(view) && !context.bypasses(view).allow(Check::NeedsUser) {

@@ -9,6 +9,7 @@ use crate::decide::bypasses::Bypasses;
 use crate::decide::position::{self, GraphPosition};
 use crate::decision::InstallMode;
 use crate::facts::Facts;
+use crate::monitoring::Monitoring;
 use crate::request::{Mode, Request, present};
 use crate::table::KeyHash;
 use crate::version::{self, VersionRef, greater};
@@ -41,6 +42,7 @@ pub(super) struct Context<'s, 'a> {
     /// Where in its cohort's graph the device is.
     pub(super) place: GraphPosition,
     pub(super) kind: DeviceKind,
+    pub(super) monitoring: Monitoring,
 }
 
 impl<'s: 'a, 'a> Context<'s, 'a> {
@@ -93,7 +95,21 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             .max(record.map_or(0, |device| device.security_epoch))
             .max(known_bundle.map_or(0, |known| known.bundle().security_epoch))
             .max(of_known);
-        Self { view, product, cohort, facts, now, bundle, reported_version, version, has_unclear_version, epoch, place, kind }
+        Self {
+            view,
+            product,
+            cohort,
+            facts,
+            now,
+            bundle,
+            reported_version,
+            version,
+            has_unclear_version,
+            epoch,
+            place,
+            kind,
+            monitoring: Monitoring::Assumed,
+        }
     }
 
     /// The context of a feed: only the cohort is known.
@@ -117,6 +133,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             epoch: 0,
             place: GraphPosition::default(),
             kind: DeviceKind::Served,
+            monitoring: Monitoring::Assumed,
         }
     }
 

@@ -185,6 +185,8 @@ pub struct Script {
     pub snapshot: Option<Snapshot>,
     /// Age of views, as the clock shows it now.
     pub staleness: Option<Duration>,
+    /// Age of the proof of monitoring.
+    pub monitoring_age: Option<Duration>,
     /// Added to the age whenever the decision time is read, to simulate a stall.
     pub stop: Duration,
     /// The decision time.
@@ -241,6 +243,10 @@ impl SnapshotGuard for FakeGuard<'_> {
         script.calls.push("staleness");
         script.staleness
     }
+
+    fn monitoring_age(&self) -> Option<Duration> {
+        self.0.script.lock().unwrap().monitoring_age
+    }
 }
 
 impl Fake {
@@ -249,6 +255,7 @@ impl Fake {
         let script = Script {
             snapshot: Some(snapshot(9)),
             staleness: Some(Duration::from_micros(11_500)),
+            monitoring_age: Some(Duration::ZERO),
             stop: Duration::ZERO,
             now: NOW,
             probe: None,

@@ -4,7 +4,7 @@
 pub struct Question {
     #[prost(
         oneof = "question::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20, 30, 31, 32, 33"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 34, 35, 20, 30, 31, 32, 33"
     )]
     pub kind: ::core::option::Option<question::Kind>,
 }
@@ -45,6 +45,12 @@ pub mod question {
         /// Check whether a file is missing, and update the holds; to the leader.
         #[prost(message, tag = "11")]
         RecheckFile(super::RecheckFile),
+        /// Confirm that reports can be recorded; to the leader of the event log.
+        #[prost(message, tag = "34")]
+        Recording(super::MonitoringProbe),
+        /// Confirm that recorded reports are judged; to the leader of the configuration.
+        #[prost(message, tag = "35")]
+        Judging(super::MonitoringProbe),
         /// Record an operation in the audit log: an encoded EntryEnvelope. To the leader, which answers with an empty result.
         #[prost(bytes, tag = "20")]
         Operation(::prost::bytes::Bytes),
@@ -79,6 +85,9 @@ pub struct Write {
     #[prost(uint64, tag = "5")]
     pub timeout_ms: u64,
 }
+/// Writes nothing. A leader that cannot confirm refuses it as busy, and one that predates it as invalid.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MonitoringProbe {}
 /// A membership change on behalf of an administrator.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Change {
@@ -240,7 +249,10 @@ pub struct ProgressQuestion {
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 31, 33")]
+    #[prost(
+        oneof = "answer::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 34, 30, 31, 33"
+    )]
     pub kind: ::core::option::Option<answer::Kind>,
 }
 /// Nested message and enum types in `Answer`.
@@ -277,6 +289,9 @@ pub mod answer {
         /// A file.
         #[prost(message, tag = "10")]
         Payload(super::PayloadAnswer),
+        /// How long before a MonitoringProbe its subject last worked.
+        #[prost(uint64, tag = "34")]
+        MonitoringAgeMs(u64),
         /// Digests of the fleet state.
         #[prost(message, tag = "30")]
         FleetDigests(super::FleetDigestsAnswer),
@@ -711,6 +726,9 @@ pub struct ReadIndexRequest {
     /// Requests `members` in the response.
     #[prost(bool, tag = "7")]
     pub wants_members: bool,
+    /// The sender's log has only its reserve left.
+    #[prost(bool, tag = "8")]
+    pub is_disk_low: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Echo {

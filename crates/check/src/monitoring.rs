@@ -1,0 +1,40 @@
+//! Fails closed: a gated rollout is offered only with a recent proof that device reports are recorded and judged.
+
+use std::fmt;
+use std::time::Duration;
+
+use tidegate_eligibility::{Decision, Source, needs_monitoring};
+use tidegate_model::{Catalog, ReleaseId};
+
+use crate::limits::MONITORING_BOUND_MIN;
+
+/// The part of monitoring that has no recent proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MonitoringGap {
+    /// Reports do not reach the event log.
+    NotRecorded,
+    /// The controller does not evaluate them, or cannot write its verdict.
+    NotJudged,
+}
+
+impl fmt::Display for MonitoringGap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotRecorded => "device reports cannot be recorded",
+            Self::NotJudged => "device reports cannot be judged",
+        })
+    }
+}
+
+/// Whether a proof of monitoring is recent enough for a process with this staleness bound. A product's tighter bound does not apply:
+/// unlike freshness, the proof cannot be renewed for a single check.
+#[must_use]
+pub fn is_monitored(age: Option<Duration>, max_staleness: Duration) -> bool {
+    age.is_some_and(|age| age <= max_staleness.max(MONITORING_BOUND_MIN))
+}
+
+/// The gated rollout in progress that a decision would expose the device to.
+pub(crate) fn gated_target<'s>(catalog: &Catalog, decision: &Decision<'s>) -> Option<&'s ReleaseId> {
+    let id = decision.target?.release.filter(|_| decision.source == Some(Source::Release))?;
+    needs_monitoring(catalog, &catalog.releases().get(id)?.body).then_some(id)
+}

@@ -165,7 +165,8 @@ impl Node {
         }
         let (mut config, _) = Config::load([fragment]).expect("the settings of a run are valid");
         // Below the configurable minimums, so that a short run covers segment rotation, snapshots, purges and garbage collection.
-        config.retention = Retention { snapshot_entries: 120, log_entries_kept: 60, segment_bytes: 128 * 1024 };
+        config.retention =
+            Retention { snapshot_entries: 120, log_entries_kept: 60, segment_bytes: 128 * 1024, ..Retention::production() };
         config.payload_gc_grace = Duration::from_secs(20);
         config.cluster_id = u128::from(self.seed) + 1;
         config
@@ -275,7 +276,8 @@ impl Launcher for Node {
     async fn start_events(&self, group: RaftGroup<EventState>, _: Arc<Loading>) -> Result<Service, StartError> {
         let RaftGroup { mut settings, platform, application: mut inner, peers } = group;
         // So small that a node needs the leader's snapshot after a few seconds of absence.
-        settings.retention = Retention { snapshot_entries: 16, log_entries_kept: 2, segment_bytes: 128 * 1024 };
+        settings.retention =
+            Retention { snapshot_entries: 16, log_entries_kept: 2, segment_bytes: 128 * 1024, ..Retention::production() };
         let Broken { log, defect, .. } = self.broken;
         inner.counts_duplicates = defect == Some(Defect::EventsCountAgain);
         let application =

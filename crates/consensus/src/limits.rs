@@ -154,3 +154,12 @@ pub const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Consecutive empty appends to a follower that lacks entries. Then its replication stream is restarted.
 pub const STUCK_APPENDS_MAX: usize = 8;
+
+/// A snapshot is built when the log has grown by one in this many bytes of the last snapshot.
+pub const SNAPSHOT_LOG_PART: u64 = 2;
+
+/// The factor by which that threshold rises while a follower receives a snapshot. Beyond it, the follower may need a second one.
+pub const SNAPSHOT_DEFERRAL_FACTOR: u64 = 4;
+
+/// Interval between checks of the log's size.
+pub const COMPACTION_INTERVAL: Duration = Duration::from_millis(500);

@@ -445,6 +445,10 @@ impl Startup {
         spawner.spawn("read-rounds", Box::pin(Arc::clone(&core.rounds).run(core.health.stopping())));
         spawner.spawn("consensus-metrics", Box::pin(watchers::follow_metrics(Arc::clone(core))));
         spawner.spawn("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
+        spawner.spawn(
+            "log-size-watch",
+            Box::pin(watchers::watch_log_size(Arc::clone(core), self.settings.retention.snapshot_bytes)),
+        );
         spawner.spawn("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));
         spawner.spawn("clock-watch", Box::pin(watchers::watch_clock(Arc::clone(core))));
         spawner.spawn("commit-notes", Box::pin(persist_commits(Arc::clone(core))));

@@ -69,6 +69,9 @@ impl Timing {
 pub struct Retention {
     /// Entries after which a new snapshot is built.
     pub snapshot_entries: u64,
+    /// Bytes of entries after which a snapshot of a small state is built; see [`log_bytes_max`](crate::SnapshotStatus::log_bytes_max).
+    /// At most half as many are kept behind a snapshot.
+    pub snapshot_bytes: u64,
     /// Entries kept in the log although a snapshot covers them, so that a node that was away briefly needs no snapshot.
     pub log_entries_kept: u64,
     /// Bytes of one log segment.
@@ -76,10 +79,15 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// What production runs with: a snapshot every 50,000 entries, 20,000 entries kept, segments of 16 MiB.
+    /// What production runs with: a snapshot every 50,000 entries or 16 MiB, 20,000 entries kept, segments of 16 MiB.
     #[must_use]
     pub const fn production() -> Self {
-        Self { snapshot_entries: 50_000, log_entries_kept: 20_000, segment_bytes: 16 * 1024 * 1024 }
+        Self {
+            snapshot_entries: 50_000,
+            snapshot_bytes: 16 * 1024 * 1024,
+            log_entries_kept: 20_000,
+            segment_bytes: 16 * 1024 * 1024,
+        }
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use crate::limits::{SNAPSHOT_DEFERRAL_FACTOR, SNAPSHOT_LOG_PART};
+
 /// One member as the membership records it. A changed field is a changed member: addresses are not updated in place.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Member {
@@ -128,6 +130,17 @@ pub struct SnapshotStatus {
     pub bytes: u64,
     /// A follower is receiving or installing a snapshot of this node. It will need the entries after that one.
     pub is_sending: bool,
+}
+
+impl SnapshotStatus {
+    /// Bytes of entries after which the next snapshot is due. They grow with the state, so that snapshots cost a constant factor per
+    /// logged byte.
+    #[must_use]
+    pub fn log_bytes_max(self, bytes_min: u64) -> u64 {
+        // A new snapshot would purge the entries that the receiver needs next, and it would have to start over.
+        let factor = if self.is_sending { SNAPSHOT_DEFERRAL_FACTOR } else { 1 };
+        (self.bytes / SNAPSHOT_LOG_PART).max(bytes_min).saturating_mul(factor)
+    }
 }
 
 /// A wall clock that is more than [`CLOCK_SKEW_MAX`](tidegate_platform::limits::CLOCK_SKEW_MAX) off.

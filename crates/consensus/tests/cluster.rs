@@ -110,7 +110,8 @@ async fn a_backlog_of_64_mib_catches_up() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_behind_the_purged_log_gets_a_snapshot() {
-    let retention = Retention { snapshot_entries: 100, log_entries_kept: 50, segment_bytes: 1024 * 1024 };
+    let retention =
+        Retention { snapshot_entries: 100, log_entries_kept: 50, segment_bytes: 1024 * 1024, ..Retention::production() };
     let mut cluster = Cluster::led(retention).await;
     let leader = cluster.leader().await;
     let away = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();

@@ -14,7 +14,8 @@ use support::disks::Disk;
 use support::{Cluster, eventually, in_secs};
 
 /// Small segments, so that a few payloads use up the reserve; nothing is purged, which would free disk space.
-const RETENTION: Retention = Retention { snapshot_entries: 1_000_000, log_entries_kept: 1_000_000, segment_bytes: 256 * 1024 };
+const RETENTION: Retention =
+    Retention { snapshot_entries: 1_000_000, log_entries_kept: 1_000_000, segment_bytes: 256 * 1024, ..Retention::production() };
 
 async fn cluster() -> (Cluster, BTreeMap<u64, Disk>) {
     let disks: BTreeMap<u64, Disk> = (1..=3).map(|id| (id, Disk::default())).collect();
@@ -68,6 +69,48 @@ async fn a_follower_with_a_full_disk_does_not_block_the_cluster() {
     }
     cluster.applied_everywhere(last, 10).await;
     cluster.assert_equal_ledgers();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_leader_protects_the_reserve_of_its_quorum_and_goes_stale_once_that_is_used_up() {
+    let (cluster, disks) = cluster().await;
+    let leader = cluster.leader().await;
+    let handle = cluster.handle(leader);
+    let followers: Vec<u64> = disks.keys().copied().filter(|id| *id != leader).collect();
+    followers.iter().for_each(|id| disks[id].fill());
+    let refused = eventually("a refusal", 30, async || {
+        for id in &followers {
+            // The request tells the leader about the disk.
+            cluster.handle(*id).read_index(in_secs(5)).await.unwrap();
+        }
+        handle.propose(large(1), Priority::Ordinary, in_secs(5)).await.err()
+    });
+    assert_eq!(refused.await, ProposeError::DiskLow);
+    assert_eq!(handle.confirm_writable(Priority::Ordinary, in_secs(5)).await, Err(ProposeError::DiskLow));
+    handle.confirm_writable(Priority::Emergency, in_secs(5)).await.unwrap();
+    handle.propose(Bytes::from_static(b"pause"), Priority::Emergency, in_secs(5)).await.unwrap();
+
+    eventually("the end of the reserve", 30, async || handle.propose(large(2), Priority::Emergency, in_secs(1)).await.err())
+        .await;
+    assert!(handle.confirm_writable(Priority::Emergency, in_secs(1)).await.is_err());
+    for node in cluster.nodes.values() {
+        eventually("staleness", 30, async || node.handle().freshness().ensure_fresh(Duration::from_secs(2)).await.err()).await;
+    }
+    followers.iter().for_each(|id| disks[id].inner.set_capacity(None));
+    eventually("freshness", 30, async || handle.freshness().ensure_fresh(Duration::from_secs(1)).await.ok()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_few_large_entries_are_compacted() {
+    let cluster = Cluster::led(Retention { snapshot_bytes: 200_000, ..RETENTION }).await;
+    let first = cluster.propose(large(0)).await.index;
+    for number in 1..4 {
+        cluster.propose(large(number)).await;
+    }
+    for node in cluster.nodes.values() {
+        let status = eventually("a purge", 30, async || Some(node.handle().status()).filter(|it| it.purged_index >= first)).await;
+        assert_eq!((status.purged_index, status.snapshot_index), (first + 2, first + 3), "half of the limit is kept");
+    }
 }
 
 /// The leader's disk stalls: leadership goes to a node whose disk works, and the stalled one fails with `DiskStalled`.

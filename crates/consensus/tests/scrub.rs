@@ -14,7 +14,8 @@ use crate::support::{Echo, eventually, in_secs, settings};
 
 const MARKER: &[u8] = b"owner@example.org";
 /// Three entries fill a segment.
-const RETENTION: Retention = Retention { snapshot_entries: 1_000, log_entries_kept: 4, segment_bytes: 16 * 1024 };
+const RETENTION: Retention =
+    Retention { snapshot_entries: 1_000, log_entries_kept: 4, segment_bytes: 16 * 1024, ..Retention::production() };
 
 /// Keeps only the last entry.
 #[derive(Clone, Default)]

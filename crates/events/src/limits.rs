@@ -14,12 +14,8 @@ pub const WEBHOOK_STATES_MAX: usize = 1_000;
 pub const RAFT_GROUP: u32 = 1;
 /// Entries after which a snapshot of a small fleet is built. The threshold grows by the same factor as [`LOG_BYTES_MIN`].
 pub const SNAPSHOT_ENTRIES_MIN: u64 = 50_000;
-/// Entries after which a snapshot is built at any fleet size. The log's index takes 40 bytes of memory for each.
+/// Entries after which a snapshot is built at any fleet size. The log's index takes 48 bytes of memory for each.
 pub const SNAPSHOT_ENTRIES_MAX: u64 = 1_000_000;
-/// A snapshot is built when the log has grown by one in this many bytes of the last snapshot.
-pub const SNAPSHOT_LOG_PART: u64 = 2;
-/// The factor by which the thresholds rise while a follower receives a snapshot. Beyond it, the follower may need a second one.
-pub const SNAPSHOT_DEFERRAL_FACTOR: u64 = 4;
 /// Interval between checks whether a snapshot is due.
 pub const SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// For how long after a start requests wait for the fleet state. Later ones are refused at once, and leave their slots to checks.
@@ -30,7 +26,7 @@ pub const CATCH_UP_QUORUM_TIMEOUT: Duration = Duration::from_secs(10);
 pub const HANDOVER_INTERVAL: Duration = Duration::from_millis(500);
 /// Entries retained behind a snapshot. A node that lags further receives the snapshot.
 pub const LOG_ENTRIES_RETAINED: u64 = 1_000;
-/// Bytes of entries after which a snapshot of a small fleet is built. For a large one, see [`SNAPSHOT_LOG_PART`].
+/// Bytes of entries after which a snapshot of a small fleet is built. For a large one, see [`tidegate_consensus::SnapshotStatus`].
 pub const LOG_BYTES_MIN: u64 = 64 * 1024 * 1024;
 /// Bytes of one segment of the event log.
 pub const LOG_SEGMENT_BYTES: u64 = 2 * 1024 * 1024;
@@ -86,7 +82,7 @@ pub const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub const MEMBERS_INTERVAL: Duration = Duration::from_millis(500);
 /// Checks that must find a node absent from the cluster before it is removed from the event log.
 pub const ABSENT_MEMBER_CHECKS: u32 = 10;
-/// Checks that must find the catalog of the event log's leader stale before it transfers leadership.
+/// Checks that must find the event log's leader with a stale catalog or a full disk before it transfers leadership.
 pub const STALE_LEADER_CHECKS: u32 = 6;
 /// How long a node must have led a cluster without an event log before it initializes one.
 pub const INITIALIZE_DELAY: Duration = Duration::from_secs(4);

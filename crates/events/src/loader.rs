@@ -13,7 +13,7 @@ use crate::fleet_store::FleetStore;
 use crate::limits::CATCH_UP_QUORUM_TIMEOUT;
 use crate::log_state::LogState;
 use crate::records::Records;
-use crate::state::{EventState, Growth};
+use crate::state::EventState;
 
 /// What the runs of the event log share.
 pub struct Loader {
@@ -24,7 +24,6 @@ pub struct Loader {
     pub(crate) availability: Arc<Availability>,
     pub(crate) records: Arc<Records>,
     pub(crate) snapshots: Arc<SnapshotStore>,
-    pub(crate) growth: Arc<Growth>,
     pub(crate) archive: ArchiveWriter,
     /// Stays empty: each run gets a successor.
     pub(crate) fleet: FleetStore,
@@ -58,11 +57,10 @@ impl Run {
     /// Discards the fleet state, and returns the empty application of the group. Blocks.
     #[must_use]
     pub fn reset(&self) -> EventState {
-        let Loader { settings, records, snapshots, growth, archive, fleet, .. } = &*self.loader;
+        let Loader { settings, records, snapshots, archive, fleet, .. } = &*self.loader;
         records.install(LogState::default(), None);
-        growth.reset();
         let fleet = fleet.for_run(Arc::clone(&self.fault));
-        EventState::new(settings, Arc::clone(records), Arc::clone(snapshots), Arc::clone(growth), archive.clone(), fleet)
+        EventState::new(settings, Arc::clone(records), Arc::clone(snapshots), archive.clone(), fleet)
     }
 
     /// Connects the service to the started group, and makes the fleet state usable. After a long load or a fault, this first waits

@@ -27,17 +27,18 @@ pub(crate) async fn run(service: Arc<Events>) {
         ticks.tick().await;
         leader_since = service.replica.is_leader().then(|| leader_since.unwrap_or_else(Instant::now));
         // Probes carry it to the leader of the event log, which then does not choose this node as its successor.
-        let stale = || (!service.replica.is_fresh()).then(|| "its catalog is stale".to_owned());
-        service.log.set_unready(service.availability.reason().or_else(stale));
+        let stale = (!service.replica.is_fresh()).then_some("its catalog is stale");
+        let obstacle = stale.or_else(|| service.log.status().is_disk_low.then_some("its disk is full"));
+        service.log.set_unready(service.availability.reason().or_else(|| obstacle.map(str::to_owned)));
         if service.log.status().is_member() {
             if !service.log.leadership().borrow().is_local {
                 continue;
             }
-            // Attributing events needs a fresh catalog, which another node may have.
-            stale_checks = if service.replica.is_fresh() { 0 } else { STALE_LEADER_CHECKS.min(stale_checks + 1) };
+            // Recording events needs a fresh catalog and disk space, which another node may have.
+            stale_checks = if obstacle.is_none() { 0 } else { STALE_LEADER_CHECKS.min(stale_checks + 1) };
             let fresh_voter = || successors(service.log.status().members, service.log.node()).into_iter().next();
             if let Some(Member { id, .. }) = (stale_checks == STALE_LEADER_CHECKS).then(fresh_voter).flatten() {
-                tracing::warn!(node = id, "transferring leadership of the event log: this node's catalog is stale");
+                tracing::warn!(node = id, reason = obstacle, "transferring leadership of the event log");
                 stale_checks = 0;
                 // If the transfer fails, this node remains the leader.
                 drop(service.log.transfer_leader(Some(id), Instant::now() + PEER_TIMEOUT).await);

@@ -16,12 +16,11 @@ use crate::archive::EventArchive;
 use crate::availability::Availability;
 use crate::events::Events;
 use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStore};
-use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
+use crate::limits::{LOG_BYTES_MIN, LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
 use crate::monitor::Monitor;
 use crate::outage_record::Outages;
 use crate::records::Records;
-use crate::state::Growth;
 use crate::{
     admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
     outages, peer_requests, propose, retention, scrub, usage,
@@ -51,7 +50,6 @@ pub struct EventsBuilder {
     records: Arc<Records>,
     archive: Arc<EventArchive>,
     erasure_delay: Duration,
-    growth: Arc<Growth>,
     fleet_usage: DiskUsage,
 }
 
@@ -66,7 +64,7 @@ impl EventsBuilder {
         base: &Settings,
         platform: Platform,
     ) -> (Self, Loader) {
-        let (settings, growth) = (settings(base), Arc::new(Growth::default()));
+        let settings = settings(base);
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
         let snapshots = Arc::clone(&replica.snapshots);
         let fleet = FleetStore::new(settings.data_dir.join(FLEET_DIR), config.fleet_cache_bytes, platform.clone());
@@ -81,18 +79,17 @@ impl EventsBuilder {
             availability: Arc::clone(&availability),
             records: Arc::clone(&records),
             snapshots,
-            growth: Arc::clone(&growth),
             archive: writer,
             fleet,
         };
         let erasure_delay = config.erasure_delay;
-        (Self { log, availability, replica, records, archive, erasure_delay, growth, fleet_usage }, loader)
+        (Self { log, availability, replica, records, archive, erasure_delay, fleet_usage }, loader)
     }
 
     /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
     #[must_use]
     pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { log, availability, replica, records, archive, erasure_delay, growth, fleet_usage } = self;
+        let Self { log, availability, replica, records, archive, erasure_delay, fleet_usage } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
@@ -120,7 +117,7 @@ impl EventsBuilder {
         tasks.spawn("event forwarding", forward::run(handle(), to_forward));
         tasks.spawn("event proposals", propose::run(handle(), to_propose));
         tasks.spawn("event log members", members::run(handle()));
-        tasks.spawn("event log snapshots", compaction::run(handle(), growth));
+        tasks.spawn("event log snapshots", compaction::run(handle()));
         tasks.spawn("leader handover", handover::run(handle()));
         tasks.spawn("event backfill", restart_with_fleet_state(handle(), backfill::run));
         tasks.spawn("event retention", retention::run(handle()));
@@ -171,6 +168,7 @@ pub(crate) fn settings(settings: &Settings) -> Settings {
         },
         retention: Retention {
             snapshot_entries: SNAPSHOT_ENTRIES_MAX,
+            snapshot_bytes: LOG_BYTES_MIN,
             log_entries_kept: LOG_ENTRIES_RETAINED,
             segment_bytes: LOG_SEGMENT_BYTES,
         },

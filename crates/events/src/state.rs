@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError};
@@ -21,20 +20,6 @@ use crate::log_state::LogState;
 use crate::records::Records;
 use crate::registers;
 
-/// Bytes of entries since the last snapshot.
-#[derive(Debug, Default)]
-pub(crate) struct Growth(AtomicU64);
-
-impl Growth {
-    pub(crate) fn bytes(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn reset(&self) {
-        self.0.store(0, Ordering::Relaxed);
-    }
-}
-
 /// The Raft application of the event log.
 pub struct EventState {
     cluster_id: u128,
@@ -42,7 +27,6 @@ pub struct EventState {
     records: Arc<Records>,
     /// Poisoned to stop the node when an entry cannot be decoded.
     snapshots: Arc<SnapshotStore>,
-    growth: Arc<Growth>,
     archive: ArchiveWriter,
     /// Stays empty: `records` gets its successors.
     fleet: FleetStore,
@@ -56,7 +40,6 @@ impl EventState {
         settings: &tidegate_consensus::Settings,
         records: Arc<Records>,
         snapshots: Arc<SnapshotStore>,
-        growth: Arc<Growth>,
         archive: ArchiveWriter,
         fleet: FleetStore,
     ) -> Self {
@@ -66,7 +49,6 @@ impl EventState {
             epoch: settings.epoch,
             records,
             snapshots,
-            growth,
             archive,
             fleet,
             #[cfg(feature = "testing")]
@@ -84,7 +66,6 @@ impl EventState {
 
 impl Application for EventState {
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
-        self.growth.0.fetch_add(payload.len() as u64, Ordering::Relaxed);
         match codec::decode_entry(payload) {
             Ok(entry) => {
                 #[cfg(feature = "testing")]
@@ -119,7 +100,6 @@ impl Application for EventState {
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        self.growth.reset();
         let frozen = self.records.freeze(self.cluster_id, self.epoch);
         let arrivals = frozen.state.health.arrivals();
         Box::new(self.archive.archived(frozen, arrivals))
@@ -128,7 +108,6 @@ impl Application for EventState {
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
         let mut fleet = self.fleet.successor();
         let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
-        self.growth.reset();
         self.archive.reached(frozen.state.health.arrivals());
         self.records.install(frozen.state, Some(fleet));
         Ok(())

@@ -367,6 +367,11 @@ impl<Rt: Runtime> Core<Rt> {
         })
     }
 
+    pub(crate) fn snapshot_status(&self) -> SnapshotStatus {
+        let bytes = self.snapshots.store().latest().map_or(0, |meta| meta.bytes);
+        SnapshotStatus { bytes, is_sending: Arc::strong_count(&self.peers.snapshot_senders) > 1 }
+    }
+
     fn counters(&self) -> Counters {
         let t = &self.counters;
         Counters {
@@ -474,8 +479,7 @@ impl<Rt: Runtime> Port for Shared<Rt> {
     }
 
     fn snapshot_status(&self) -> SnapshotStatus {
-        let bytes = self.0.snapshots.store().latest().map_or(0, |meta| meta.bytes);
-        SnapshotStatus { bytes, is_sending: Arc::strong_count(&self.0.peers.snapshot_senders) > 1 }
+        self.0.snapshot_status()
     }
 
     fn status(&self) -> Status {

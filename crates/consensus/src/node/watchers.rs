@@ -1,4 +1,4 @@
-//! Background monitors: openraft's metrics, the disk, the quorum and the clock.
+//! Background monitors: openraft's metrics, the disk, the log's size, the quorum and the clock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,9 @@ use super::core::Core;
 use super::log::Pending;
 use crate::cluster_members::Members;
 use crate::fault::Fault;
-use crate::limits::{CLOCK_WATCH_INTERVAL, DISK_SLOW_MAX, DISK_STALL_MAX, MAJORITY_WATCH_INTERVAL, SUSPEND_GAP_MIN};
+use crate::limits::{
+    CLOCK_WATCH_INTERVAL, COMPACTION_INTERVAL, DISK_SLOW_MAX, DISK_STALL_MAX, MAJORITY_WATCH_INTERVAL, SUSPEND_GAP_MIN,
+};
 use crate::runtime::Runtime;
 use crate::status::Leadership;
 
@@ -86,6 +88,23 @@ pub(crate) async fn watch_disk<Rt: Runtime>(core: Arc<Core<Rt>>, pending: Pendin
             tracing::warn!(?stalled, successor, "the disk is slow, transferring leadership");
             // Refused only by a node that has stopped.
             let _ = core.raft.trigger().transfer_leader(successor).await;
+        }
+    }
+}
+
+/// Compacts the log by bytes. openraft only counts entries, and one entry may have a megabyte.
+pub(crate) async fn watch_log_size<Rt: Runtime>(core: Arc<Core<Rt>>, snapshot_bytes: u64) {
+    let mut stop = core.health.stopping();
+    while tick(&mut stop, COMPACTION_INTERVAL).await {
+        let last_beyond = |upto: Option<u64>, bytes| core.log.load().as_ref()?.store().last_beyond(upto?, bytes);
+        let bytes_max = core.snapshot_status().log_bytes_max(snapshot_bytes);
+        let (applied, snapshot) = core.metrics(|m| (m.last_applied.map(|id| id.index), m.snapshot.map(|id| id.index)));
+        // Both triggers are refused only by a node that has stopped.
+        if last_beyond(applied, bytes_max) > snapshot {
+            let _ = core.raft.trigger().snapshot().await;
+        }
+        if let Some(index) = last_beyond(snapshot, bytes_max / 2) {
+            let _ = core.raft.trigger().purge_log(index).await;
         }
     }
 }

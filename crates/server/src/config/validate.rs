@@ -274,6 +274,7 @@ impl Validator<'_> {
             snapshot_entries: snapshot_entries?,
             log_entries_kept: log_entries_kept?,
             segment_bytes: segment_bytes?,
+            ..Retention::production()
         })
     }
 

@@ -227,6 +227,12 @@ impl Log {
         self.shared().lock().unscrubbed_index
     }
 
+    /// The index of the newest entry that does not fit into `bytes` of payloads, counting back from `upto`; `None` if all fit.
+    #[must_use]
+    pub fn last_beyond(&self, upto: u64, bytes: u64) -> Option<u64> {
+        self.shared().lock().view.last_beyond(upto, bytes)
+    }
+
     /// The largest entry payload that this log takes, in bytes.
     #[must_use]
     pub fn entry_bytes_max(&self) -> usize {

@@ -19,6 +19,8 @@ pub(crate) struct RecordLocation {
 struct Slot {
     term: u64,
     node: u64,
+    /// Payload bytes of all earlier entries, including purged ones.
+    bytes_before: u64,
     /// `None` until the record is written.
     location: Option<RecordLocation>,
 }
@@ -37,6 +39,8 @@ pub(crate) struct View {
     purged: Option<LogId>,
     first: u64,
     slots: VecDeque<Slot>,
+    /// `bytes_before` of the next entry.
+    bytes_end: u64,
     payloads: VecDeque<Bytes>,
     payload_bytes: usize,
     payload_bytes_max: usize,
@@ -124,14 +128,18 @@ impl View {
             self.first = id.index;
         }
         assert_eq!(id.index, self.end(), "entries are pushed in order: checked before");
-        self.slots.push_back(Slot { term: id.term, node: id.node, location });
+        self.slots.push_back(Slot { term: id.term, node: id.node, bytes_before: self.bytes_end, location });
+        self.bytes_end += payload.len() as u64;
         self.payload_bytes += payload.len();
         self.payloads.push_back(payload);
         self.evict();
     }
 
     fn truncate(&mut self, from: u64) {
-        while self.end() > from && self.slots.pop_back().is_some() {
+        while self.end() > from
+            && let Some(slot) = self.slots.pop_back()
+        {
+            self.bytes_end = slot.bytes_before;
             if let Some(payload) = self.payloads.pop_back() {
                 self.payload_bytes -= payload.len();
             }
@@ -203,9 +211,35 @@ impl View {
         hits
     }
 
+    /// See [`Log::last_beyond`](crate::Log::last_beyond).
+    pub(crate) fn last_beyond(&self, upto: u64, bytes: u64) -> Option<u64> {
+        let next = usize::try_from(upto.checked_sub(self.first)?).ok()?.saturating_add(1);
+        let start = self.slots.get(next).map_or(self.bytes_end, |slot| slot.bytes_before).checked_sub(bytes)?;
+        let beyond = self.slots.partition_point(|slot| slot.bytes_before < start).checked_sub(1)?;
+        Some(self.first + beyond as u64)
+    }
+
     pub(crate) fn is_at(&self, id: LogId, location: RecordLocation) -> bool {
         let at = id.index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         at.and_then(|at| self.slots.get(at))
             .is_some_and(|slot| (slot.term, slot.node, slot.location) == (id.term, id.node, Some(location)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn byte_windows_follow_truncations_and_purges() {
+        let id = |index| LogId { term: 1, node: 1, index };
+        let mut view = View::new(0);
+        (1..=5).for_each(|index| view.push(id(index), vec![0; 10].into(), None));
+        assert_eq!([0, 19, 20, 39, 40].map(|bytes| view.last_beyond(4, bytes)), [Some(4), Some(3), Some(2), Some(1), None]);
+        view.truncate(4);
+        view.push(id(4), vec![0; 1].into(), None);
+        assert_eq!(view.last_beyond(4, 11), Some(2));
+        view.purge(id(2));
+        assert_eq!([view.last_beyond(4, 11), view.last_beyond(2, 0), view.last_beyond(9, 1)], [None, None, Some(3)]);
     }
 }

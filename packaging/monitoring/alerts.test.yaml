@@ -167,6 +167,19 @@ tests:
               summary: "edge-1 cannot deliver its sightings and drops new ones: rollouts see fewer devices"
               action: tidegate doctor; on an edge, check the link to its upstreams
       - {eval_time: 20m, alertname: TidegateSightingsDropped}
+  - name: withheld rollouts warn, except during a restart
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_rollouts_withheld{instance="node-1"}', values: 0x4 1x3}
+      - {series: 'tidegate_edge_rollouts_withheld{instance="edge-1"}', values: 1x8}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: TidegateRolloutsWithheld
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: edge-1}
+            exp_annotations:
+              summary: "edge-1 withholds gated rollouts: device reports cannot be recorded or judged"
+              action: tidegate doctor; tidegate explain rollouts-withheld
   - name: a filling quota warns, and shed reports are critical
     interval: 1m
     input_series:

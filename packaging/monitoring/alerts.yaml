@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot load its fleet state: it serves checks, but takes no install events"
           action: "tidegate doctor; tidegate explain nodes-down"
+      - alert: TidegateRolloutsWithheld
+        expr: tidegate_rollouts_withheld == 1 or tidegate_edge_rollouts_withheld == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} withholds gated rollouts: device reports cannot be recorded or judged"
+          action: "tidegate doctor; tidegate explain rollouts-withheld"
       - alert: TidegateDiskLow
         expr: tidegate_disk_low == 1
         labels: {severity: critical}

@@ -30,3 +30,4 @@ mod steering;
 mod trust;
 mod updaters;
 mod upgrade;
+mod withholding;

@@ -11,8 +11,12 @@ use crate::dev::Dev;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/monitoring");
 /// Edges have metrics of their own, a listener without TLS has no certificate, and an unsigned product no metadata.
-const ELSEWHERE: [&str; 3] =
-    ["tidegate_metadata_expires_timestamp_seconds", "tidegate_edge_ready", "tidegate_certificate_expires_timestamp_seconds"];
+const ELSEWHERE: [&str; 4] = [
+    "tidegate_metadata_expires_timestamp_seconds",
+    "tidegate_edge_ready",
+    "tidegate_edge_rollouts_withheld",
+    "tidegate_certificate_expires_timestamp_seconds",
+];
 
 fn read(file: &str) -> String {
     std::fs::read_to_string(Path::new(FOLDER).join(file)).expect("it is part of the repository")

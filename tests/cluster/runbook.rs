@@ -208,6 +208,11 @@ async fn divergence_alarm() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn rollouts_withheld() {
+    follow("rollouts-withheld.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn add_region() {
     follow("add-region.md").await;
 }

@@ -11,3 +11,4 @@ mod protocols;
 mod serve;
 mod sightings;
 mod support;
+mod withholding;

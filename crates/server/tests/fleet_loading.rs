@@ -1,40 +1,14 @@
 //! Checks and writes neither wait for the fleet state nor fail with it.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use tidegate_platform::spawn::Task;
-use tidegate_platform::{Platform, Spawner, TokioSpawner};
+use tidegate_platform::Platform;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 
 use crate::events::{Cluster, events};
 use crate::nodes::{Clients, config, free_port, product, ready, start, until};
-
-type Work = Box<dyn FnOnce() + Send>;
-
-/// Holds back the first step of loading.
-#[derive(Default)]
-struct SlowLoad(Mutex<Option<Work>>);
-
-impl SlowLoad {
-    fn resume(&self) {
-        TokioSpawner.spawn_blocking("resumed", self.0.lock().unwrap().take().unwrap());
-    }
-}
-
-impl Spawner for SlowLoad {
-    fn spawn(&self, name: &'static str, task: Task) {
-        TokioSpawner.spawn(name, task);
-    }
-
-    fn spawn_blocking(&self, name: &'static str, work: Work) {
-        if name == "fleet state reset" {
-            *self.0.lock().unwrap() = Some(work);
-        } else {
-            TokioSpawner.spawn_blocking(name, work);
-        }
-    }
-}
+use crate::withholding::Stall;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_loading_node_serves_checks_and_writes_but_no_fleet_state() {
@@ -45,7 +19,8 @@ async fn a_loading_node_serves_checks_and_writes_but_no_fleet_state() {
     clients.record(events(0..10)).await.unwrap();
     cluster.evidence(10).await;
     cluster.stop(2).await;
-    let load = Arc::new(SlowLoad::default());
+    let load = Arc::new(Stall::default());
+    load.hold("fleet state reset");
     cluster.start_on(2, Platform { spawner: load.clone(), ..Platform::system() }).await;
 
     let loading = cluster.clients(2).await;

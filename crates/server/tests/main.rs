@@ -22,3 +22,4 @@ mod three_nodes;
 mod tokens;
 mod watches;
 mod webhooks;
+mod withholding;

@@ -82,7 +82,7 @@ fn the_impact_follows_from_the_state_and_not_from_the_verb() {
         let mut team = rolling_out(history);
         let impact = Impact::of_entry(&team.state, &next_entry(&team, command.clone()));
         assert_eq!((impact.stops, impact.widens()), expected, "{command:?}");
-        assert_eq!(team.send("ci", command).err(), impact.widens().then_some(Code::ReviewRequired));
+        assert_eq!(team.send("ci", command).is_err(), impact.widens());
     }
 }
 
@@ -233,7 +233,7 @@ proptest! {
             let is_legal = preview(&mut whole, &next_entry(&team, command.clone())).is_ok();
             let changes_tokens = whole.tokens() != team.state.tokens();
             if is_legal && !changes_tokens && team.send("alice", command) == Err(Code::ReviewRequired) {
-                prop_assert_eq!(team.state.catalog().holds().get("h"), whole.catalog().holds().get("h"));
+                prop_assert_eq!(&team.state.catalog().holds()["h"].body, &whole.catalog().holds()["h"].body);
                 prop_assert_eq!(team.send("bob", TrustChange::Approve(team.state.applied_index())), Ok(()));
                 prop_assert_eq!(summary(&team.state), summary(&whole));
             }

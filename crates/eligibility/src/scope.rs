@@ -14,7 +14,7 @@ use crate::table::Table;
 /// The devices that an item applies to.
 pub(crate) enum Scope<'a> {
     Everybody,
-    Cohort(&'a CohortId),
+    Cohorts(Vec<&'a CohortId>),
     Devices(Vec<&'a DeviceKey>),
     Selector(&'a Selector),
 }
@@ -174,7 +174,7 @@ enum ListKey<'a> {
 fn keys_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
     let selector = match item.scope() {
         Scope::Everybody => return vec![ListKey::Everybody],
-        Scope::Cohort(cohort) => return vec![ListKey::Cohort(cohort.as_str())],
+        Scope::Cohorts(ids) => return ids.into_iter().map(|id| ListKey::Cohort(id.as_str())).collect(),
         Scope::Devices(keys) => return keys.into_iter().map(|key| ListKey::Device(key.as_str())).collect(),
         Scope::Selector(selector) => selector,
     };

@@ -1,14 +1,20 @@
 //! New releases without a policy of their own get that of their cohort.
 
-use tidegate_model::{ObjectRef, Policy, Release, ReleaseId};
+use tidegate_model::{ObjectRef, Policy, Release, ReleaseId, environment};
 
 use crate::edit::{BumpRevision, Edit};
 use crate::graph;
+use crate::settings::EXPOSURE_RULES;
 
 /// The default policy of the release's cohort, for this release.
 pub(crate) fn of(edit: &Edit, release: &Release) -> Option<Policy> {
     let cohort = edit.cohort(&release.product, &release.cohort)?;
-    cohort.body.default_policy.as_ref().map(|policy| policy.of(release.id.clone()))
+    let policy = if edit.settings.cluster_version >= EXPOSURE_RULES {
+        environment::default_policy(edit.before(), &cohort)
+    } else {
+        cohort.body.default_policy.as_ref()
+    };
+    policy.map(|policy| policy.of(release.id.clone()))
 }
 
 /// Assigns the cohort's default policy to a new draft without one. Insertions get none, since they ignore policies.

@@ -15,6 +15,9 @@ pub mod controller_step;
 pub mod default_policy;
 pub mod device;
 pub mod digest;
+// For the server; not part of the stable API.
+#[doc(hidden)]
+pub mod environment;
 pub mod evidence;
 pub mod exclusion;
 pub mod exposure;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, HoldId, OverrideId, Policy, Principal, Product, ProductId,
-    Release, ReleaseId, Stored,
+    AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, HoldId, HoldScope, OverrideId, Policy, Principal, Product,
+    ProductId, Release, ReleaseId, Stored, environment,
 };
 
 use crate::compile::copies::{self, Paused};
@@ -32,6 +32,10 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
     }
     for cohort in &touched.cohorts {
         update_cohort(view, product, cohort, catalog);
+    }
+    let all = if touched.product { view.names.cohorts.clone() } else { OrdSet::new() };
+    for cohort in BTreeSet::from_iter(all.iter().chain(&touched.cohorts).chain(graphs.keys())) {
+        update_parent(view, cohort, environment::parent(catalog, product, cohort), &mut touched.holds);
     }
     update_holds(view, product, &touched.holds, catalog);
     update_overrides(view, product, &touched.overrides, catalog);
@@ -191,6 +195,19 @@ fn graph(view: &ProductView, cohort: &CohortId) -> Graph {
     Graph::compile(ids.filter_map(|id| view.releases.get(id.as_str())).cloned())
 }
 
+/// Records which cohort this one was split off. If that changed, the holds on cohorts need recompiling.
+fn update_parent(view: &mut ProductView, cohort: &CohortId, parent: Option<&CohortId>, holds: &mut BTreeSet<HoldId>) {
+    if view.names.parents.get(cohort) == parent {
+        return;
+    }
+    match parent {
+        Some(parent) => view.names.parents.insert(cohort.clone(), parent.clone()),
+        None => view.names.parents.remove(cohort),
+    };
+    let on_cohorts = view.names.holds.iter().filter(|(_, view)| matches!(view.hold().scope, HoldScope::Cohort(_)));
+    holds.extend(on_cohorts.map(|(id, _)| id.clone()));
+}
+
 fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<HoldId>, catalog: &Catalog) {
     let (mut gone, mut new) = (Vec::new(), Vec::new());
     for id in ids {
@@ -202,7 +219,9 @@ fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<Hold
             let release = stored.body.release.as_ref();
             let named =
                 release.and_then(|release| catalog.releases().get(release)).filter(|named| named.body.product == *product);
-            let hold = Arc::new(HoldView::compile(&tidy(stored), named.map(|named| named.body.bundle.clone())));
+            let held = view.names.parents.iter().filter(|(_, parent)| stored.body.scope == HoldScope::Cohort((*parent).clone()));
+            let environments = held.map(|(cohort, _)| cohort.clone()).collect();
+            let hold = Arc::new(HoldView::compile(&tidy(stored), named.map(|named| named.body.bundle.clone()), environments));
             release.into_iter().for_each(|release| edit_set(&mut view.names.holds_on, release, id, true));
             view.names.holds.insert(id.clone(), hold.clone());
             new.push(hold);

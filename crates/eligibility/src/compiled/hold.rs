@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidegate_model::{BundleId, Hold, HoldKind, HoldScope, Selector, Stored};
+use tidegate_model::{BundleId, CohortId, Hold, HoldKind, HoldScope, Selector, Stored};
 
 use crate::scope::{Scope, ScopeIndex, Scoped};
 use crate::table::Table;
@@ -15,19 +15,21 @@ pub(crate) struct HoldView {
     pub(crate) stored: Arc<Stored<Hold>>,
     /// The bundles that it is limited to; a release stands for its bundle. Ordered, without repetition.
     pub(crate) bundles: Vec<BundleId>,
+    /// The cohorts that were split off the one that it names.
+    environments: Vec<CohortId>,
     /// The schedule of a window hold. Absent if it is invalid; the hold then always applies.
     pub(crate) openings: Option<Openings>,
 }
 
 impl HoldView {
     /// Compiles a hold. `bundle_of_release` is the bundle of the release that it names, if there is one.
-    pub(crate) fn compile(stored: &Arc<Stored<Hold>>, bundle_of_release: Option<BundleId>) -> Self {
+    pub(crate) fn compile(stored: &Arc<Stored<Hold>>, bundle_of_release: Option<BundleId>, environments: Vec<CohortId>) -> Self {
         let hold = &stored.body;
         let mut bundles: Vec<_> = hold.bundle.iter().cloned().chain(bundle_of_release).collect();
         bundles.sort();
         bundles.dedup();
         let window = hold.window.as_ref().filter(|_| hold.kind == HoldKind::Window);
-        Self { stored: stored.clone(), bundles, openings: window.and_then(Openings::compile) }
+        Self { stored: stored.clone(), bundles, environments, openings: window.and_then(Openings::compile) }
     }
 
     pub(crate) fn hold(&self) -> &Hold {
@@ -44,7 +46,7 @@ impl Scoped for HoldView {
         match &self.hold().scope {
             HoldScope::Device(key) => Scope::Devices(vec![key]),
             HoldScope::Selector(selector) => Scope::Selector(selector),
-            HoldScope::Cohort(cohort) => Scope::Cohort(cohort),
+            HoldScope::Cohort(cohort) => Scope::Cohorts(self.environments.iter().chain([cohort]).collect()),
             HoldScope::Product => Scope::Everybody,
         }
     }

@@ -37,6 +37,8 @@ pub(crate) struct ProductView {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Names {
     pub(crate) cohorts: OrdSet<CohortId>,
+    /// The cohorts that were split off another, each with that one.
+    pub(crate) parents: OrdMap<CohortId, CohortId>,
     pub(crate) bundles: OrdSet<BundleId>,
     /// Releases by cohort, linked or not.
     pub(crate) of_cohort: OrdMap<CohortId, OrdSet<ReleaseId>>,

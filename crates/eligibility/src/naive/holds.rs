@@ -1,6 +1,6 @@
 //! Holds, tried one by one.
 
-use tidegate_model::{BundleId, DeviceFacts, Hold, HoldKind, HoldScope, Release, Stored, Timestamp};
+use tidegate_model::{BundleId, DeviceFacts, Hold, HoldKind, HoldScope, Release, Stored, Timestamp, environment};
 
 use crate::naive::Denial;
 use crate::naive::device::Device;
@@ -24,7 +24,9 @@ impl Device<'_> {
             && match &hold.scope {
                 HoldScope::Device(key) => DeviceFacts::key(self) == Some(key.as_str()),
                 HoldScope::Selector(selector) => selector.matches(self),
-                HoldScope::Cohort(cohort) => self.cohort.is_some_and(|c| c.body.id == *cohort),
+                HoldScope::Cohort(cohort) => {
+                    self.cohort.is_some_and(|c| environment::is_within(self.catalog, &hold.product, &c.body.id, cohort))
+                }
                 HoldScope::Product => true,
             }
     }

@@ -24,6 +24,8 @@ use std::cell::OnceCell;
 use tidegate_model::platform::Platform;
 use tidegate_model::{DeviceKey, Product, ProductId, Timestamp};
 
+pub(crate) use self::check::incompatibility;
+pub(crate) use self::holds::is_hold_bypassed;
 use crate::compiled::{ProductView, ReleaseView};
 use crate::decide::candidate_search::Search;
 use crate::decide::context::{Context, DeviceKind};

@@ -7,7 +7,7 @@ use tidegate_model::{CohortId, Device, DeviceFacts, DottedVersion};
 use crate::request::Request;
 use crate::table::KeyHash;
 
-const FRAMEWORK_PREFIX: &str = "framework.";
+pub(crate) const FRAMEWORK_PREFIX: &str = "framework.";
 
 /// Record and request. For a registered device the authoritative attributes and the tags come from the record alone; of
 /// the rest the request wins, since only the device knows it.

@@ -28,6 +28,7 @@ mod scope;
 mod snapshot;
 pub mod spelling;
 mod table;
+pub mod targets;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod testing;

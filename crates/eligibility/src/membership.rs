@@ -63,23 +63,26 @@ impl<'c> Membership<'c> {
 
 /// Finds the rules that a device may match by its attribute values, so that a cohort for each site does not cost a scan of all sites.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct RuleIndex {
+pub(crate) struct RuleIndex {
     /// The first attribute of each selector.
     names: BTreeSet<String>,
     /// The hash of that attribute with each accepted value, and the position of the rule. Sorted.
     by_value: Vec<(u64, usize)>,
-    /// Rules with a selector that names no attribute.
+    /// The same for each device of a selector that names no attribute.
+    by_device: Vec<(u64, usize)>,
+    /// Rules with a selector that names neither.
     others: Vec<usize>,
 }
 
 impl RuleIndex {
-    fn of<'r>(rules: impl Iterator<Item = &'r [Selector]>) -> Self {
+    pub(crate) fn of<'r>(rules: impl Iterator<Item = &'r [Selector]>) -> Self {
         let mut index = Self::default();
         for (rule, selector) in
             rules.enumerate().flat_map(|(rule, selectors)| selectors.iter().map(move |selector| (rule, selector)))
         {
             let Some((name, values)) = selector.attributes.first_key_value() else {
-                index.others.push(rule);
+                index.by_device.extend(selector.devices.iter().map(|key| (hash("", key.as_str()), rule)));
+                index.others.extend(selector.devices.is_empty().then_some(rule));
                 continue;
             };
             if !index.names.contains(name) {
@@ -88,17 +91,19 @@ impl RuleIndex {
             index.by_value.extend(values.iter().map(|value| (hash(name, value), rule)));
         }
         index.by_value.sort_unstable();
+        index.by_device.sort_unstable();
         index
     }
 
     /// The first rule that `matches`.
-    fn first(&self, facts: &impl DeviceFacts, matches: impl Fn(&usize) -> bool) -> Option<usize> {
-        let by_attribute = self.names.iter().filter_map(|name| {
-            let wanted = hash(name, facts.attribute(name)?);
-            let from = self.by_value.partition_point(|(hash, _)| *hash < wanted);
-            self.by_value[from..].iter().take_while(|(hash, _)| *hash == wanted).map(|(_, rule)| *rule).find(&matches)
-        });
-        by_attribute.chain(self.others.iter().copied().find(&matches)).min()
+    pub(crate) fn first(&self, facts: &impl DeviceFacts, matches: impl Fn(&usize) -> bool) -> Option<usize> {
+        let search = |sorted: &[(u64, usize)], wanted: u64| {
+            let from = sorted.partition_point(|(hash, _)| *hash < wanted);
+            sorted[from..].iter().take_while(|(hash, _)| *hash == wanted).map(|(_, rule)| *rule).find(&matches)
+        };
+        let by_attribute = self.names.iter().filter_map(|name| search(&self.by_value, hash(name, facts.attribute(name)?)));
+        let by_device = facts.key().filter(|_| !self.by_device.is_empty()).and_then(|key| search(&self.by_device, hash("", key)));
+        by_attribute.chain(by_device).chain(self.others.iter().copied().find(&matches)).min()
     }
 }
 

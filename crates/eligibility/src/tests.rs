@@ -15,6 +15,7 @@ mod properties_resolution;
 mod queries;
 mod reasons;
 mod spelling;
+mod targets;
 mod topped_up_shares;
 mod twin;
 mod versions;

@@ -107,6 +107,12 @@ impl Openings {
         if self.is_open(now) { Some(now) } else { self.next_opening(now).map(Timestamp::from_millis) }
     }
 
+    /// When the current opening ends, or the next one begins.
+    pub(crate) fn next_edge(&self, now: Timestamp) -> Option<Timestamp> {
+        let closes = self.last_opening(now).map(|opened| opened.saturating_add(self.duration_ms));
+        closes.filter(|closes| *closes > now.as_millis()).or_else(|| self.next_opening(now)).map(Timestamp::from_millis)
+    }
+
     /// The last opening at or before `now`, in milliseconds.
     fn last_opening(&self, now: Timestamp) -> Option<i64> {
         let instant = jiff::Timestamp::from_millisecond(now.as_millis()).ok()?;

@@ -80,7 +80,7 @@ pub(super) fn compatible(context: &Context<'_, '_>, view: &ReleaseView) -> Resul
 }
 
 /// The first of the checks 8 to 10 that one of the requirements fails.
-pub(super) fn incompatibility(requirements: &[Option<&Requirement>], facts: &Facts<'_>) -> Option<Reason> {
+pub(crate) fn incompatibility(requirements: &[Option<&Requirement>], facts: &Facts<'_>) -> Option<Reason> {
     let mut first = None;
     for requirement in requirements.iter().flatten() {
         if !fits_hardware(requirement, facts) {

@@ -69,9 +69,13 @@ fn verdict(context: &Context<'_, '_>, unlimited: &Active, node: &Node, kind: Fee
     if node.next.is_none() && release.rollout.state == RolloutState::Active { phasing(node, context.now) } else { Ok(None) }
 }
 
-/// Checks 14 to 16: the current stage must admit all devices, or be a ramp that clients can apply.
+/// Checks 14 to 16: a reached stage must admit all devices, or the current one be a ramp that clients can apply.
 fn phasing(node: &Node, now: Timestamp) -> Result<Option<Phasing>, Reason> {
     let (view, release) = (&node.view, node.view.release());
+    let mut passed = view.reached.iter().filter(|reached| reached.is_for_everybody).filter_map(|reached| reached.passed);
+    if passed.any(|place| release.rollout.passed[place].exposure == Exposure::All) {
+        return Ok(None);
+    }
     let current = view.reached.last().filter(|reached| reached.is_current && reached.is_for_everybody);
     let stage = &view.policy.body.stages[current.ok_or(Reason::NotInStage)?.stage];
     if stage.domains.is_some() {

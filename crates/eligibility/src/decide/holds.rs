@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{HoldKind, Timestamp};
+use tidegate_model::{Hold, HoldKind, Timestamp};
 
 use crate::bypass::Check;
 use crate::compiled::HoldView;
@@ -44,8 +44,7 @@ const CLASSES: [(Class, HoldKind, Check); 10] = [
 ];
 
 impl Class {
-    fn of(view: &HoldView) -> Self {
-        let hold = view.hold();
+    fn of(hold: &Hold) -> Self {
         match hold.kind {
             HoldKind::Quarantine => Self::Quarantine,
             HoldKind::Repair => Self::Repair,
@@ -59,6 +58,15 @@ impl Class {
             HoldKind::Window => Self::Window,
         }
     }
+}
+
+/// Whether a release gets past an active hold in a background check.
+pub(crate) fn is_hold_bypassed(hold: &Hold, is_critical: bool, has_consent: bool) -> bool {
+    let mut active = Active::default();
+    active.add(Class::of(hold) as usize, NEVER);
+    let bypasses =
+        Bypasses { is_critical, is_interactive: false, interactive_bypasses_phase: false, critical_ignores_domains: false };
+    !matches!(active.test_holds(&bypasses, has_consent), HoldVerdict::Blocked(_))
 }
 
 /// Calls `each` for every hold of `index` that is active for the device at `now`.
@@ -107,7 +115,7 @@ pub(super) enum HoldVerdict {
 impl Active {
     pub(super) fn of(index: &ScopeIndex<HoldView>, facts: &Facts<'_>, now: Timestamp) -> Self {
         let mut active = Self::default();
-        visit_active(index, facts, now, |view| active.add(Class::of(view) as usize, view.hold().until.unwrap_or(NEVER)));
+        visit_active(index, facts, now, |view| active.add(Class::of(view.hold()) as usize, view.hold().until.unwrap_or(NEVER)));
         active
     }
 

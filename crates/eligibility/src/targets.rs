@@ -1,0 +1,205 @@
+//! The targets of a rollout: the devices of its cohort that would be offered the release if no stage limited it, registered or not.
+//!
+//! This works on the catalog, for fleet scans without a snapshot. It uses the checks of [`crate::decide()`], and a test shows that
+//! the two agree. A device that must first install a required release, or revert, is a target already.
+
+mod restriction;
+
+use tidegate_model::platform::Platform;
+use tidegate_model::{
+    Artifact, BundleId, Catalog, Device, DeviceFacts, Release, ReleaseId, Requirement, Timestamp, Urgency, Version,
+    VersionRequirement, VersionScheme, VersionText,
+};
+
+pub use self::restriction::Restriction;
+use crate::decide::incompatibility;
+use crate::facts::{FRAMEWORK_PREFIX, Facts};
+use crate::membership::RuleIndex;
+use crate::spelling::Tidy as _;
+use crate::version::VersionRef;
+use crate::{Reason, Request};
+
+/// How a device relates to a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Targeting {
+    /// A target that is offered the release once a stage admits it.
+    Ready,
+    /// A target that a hold, a closed window or an override keeps from the release for now.
+    Blocked(Reason),
+    /// Not a target.
+    Excluded(Mismatch),
+}
+
+/// Why a release is not for a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Mismatch {
+    /// No file fits its platform.
+    Platform,
+    /// It lacks the required hardware, OS or frameworks.
+    Requirement,
+    /// The release cannot be installed over what it runs.
+    Version,
+}
+
+/// Decides which devices are targets of one release, at one instant.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Targets {
+    release: ReleaseId,
+    bundle: BundleId,
+    /// The files of the bundle, if any is for a platform.
+    files: Vec<Artifact>,
+    requirements: [Option<Requirement>; 2],
+    /// The attributes that the requirements read.
+    required_names: Vec<String>,
+    scheme: VersionScheme,
+    version: Option<Version>,
+    from_version: Option<VersionRequirement>,
+    security_epoch: u64,
+    urgency: Urgency,
+    restrictions: Vec<Restriction>,
+    index: RuleIndex,
+}
+
+/// What [`Targets`] reads from the release that a device runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Installed<'c> {
+    version: Option<&'c VersionText>,
+    is_dead_end: bool,
+    is_reverted: bool,
+}
+
+impl Targets {
+    /// The targets at `now`. Reads all holds and overrides.
+    #[must_use]
+    pub fn of(catalog: &Catalog, release: &Release, now: Timestamp) -> Self {
+        let holds = catalog.holds().values().filter(|hold| hold.body.product == release.product);
+        let overrides = catalog.overrides().values().filter(|pin| pin.body.product == release.product);
+        let all = holds.map(|hold| Restriction::of_hold(catalog, hold)).chain(overrides.map(Restriction::of_override));
+        Self::under(catalog, release, all.filter(|restriction| restriction.state_at(now).0))
+    }
+
+    /// The targets under these active restrictions of the release's product.
+    #[must_use]
+    pub fn under(catalog: &Catalog, release: &Release, active: impl Iterator<Item = Restriction>) -> Self {
+        let bundle = catalog.bundles().get(&release.bundle).map(|stored| &stored.body);
+        let scheme =
+            catalog.products().get(&release.product).map_or(VersionScheme::SemVer, |product| product.body.version_scheme);
+        let version = release.version.as_ref().or(bundle.and_then(|bundle| bundle.version.as_ref()));
+        let files = bundle.map(|bundle| &bundle.artifacts).filter(|files| files.iter().any(|file| file.platform.is_some()));
+        let requirements = [bundle.map(|bundle| &bundle.requires), Some(&release.requirement)]
+            .map(|requirement| requirement.filter(|it| **it != Requirement::default()).map(Requirement::tidied));
+        let restrictions: Vec<_> = active.filter(|it| it.concerns(catalog, release)).collect();
+        let selectors: Vec<_> = restrictions.iter().map(Restriction::selector).collect();
+        Self {
+            release: release.id.clone(),
+            bundle: release.bundle.clone(),
+            files: files.cloned().unwrap_or_default(),
+            required_names: requirements.iter().flatten().flat_map(names_in).collect(),
+            requirements,
+            scheme,
+            version: version.and_then(|text| Version::parse(scheme, text.as_str()).ok()),
+            from_version: release.version_requirement.as_ref().and_then(|text| VersionRequirement::parse(scheme, text).ok()),
+            security_epoch: bundle.map_or(0, |bundle| bundle.security_epoch),
+            urgency: release.urgency.clone(),
+            index: RuleIndex::of(selectors.iter().map(|selector| std::slice::from_ref(&**selector))),
+            restrictions,
+        }
+    }
+
+    /// Classifies a device of the release's cohort, which runs the release `runs`.
+    #[must_use]
+    pub fn classify(
+        &self,
+        catalog: &Catalog,
+        facts: &impl DeviceFacts,
+        record: Option<&Device>,
+        runs: Option<&ReleaseId>,
+    ) -> Targeting {
+        self.classify_under(catalog, facts, record, runs, &[])
+    }
+
+    /// The same, with further active restrictions that name the device.
+    #[must_use]
+    pub fn classify_under(
+        &self,
+        catalog: &Catalog,
+        facts: &impl DeviceFacts,
+        record: Option<&Device>,
+        runs: Option<&ReleaseId>,
+        own: &[Restriction],
+    ) -> Targeting {
+        if !self.files.is_empty() && !Platform::of_device(|name| facts.attribute(name)).can_install(&self.files) {
+            return Targeting::Excluded(Mismatch::Platform);
+        }
+        if runs == Some(&self.release) {
+            return Targeting::Ready;
+        }
+        if !self.meets_requirements(facts) {
+            return Targeting::Excluded(Mismatch::Requirement);
+        }
+        let installed = runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !installed.is_reverted);
+        let version = installed.and_then(|installed| self.parse(installed.version?));
+        if installed.is_some_and(|installed| installed.is_dead_end)
+            || version.as_ref().is_some_and(|version| !self.is_reachable_from(version))
+            || record.is_some_and(|record| record.security_epoch > self.security_epoch)
+        {
+            return Targeting::Excluded(Mismatch::Version);
+        }
+        let has_consent =
+            || facts.key().zip(catalog.releases().get(&self.release)).is_some_and(|(key, it)| it.body.consents.contains(key));
+        let blocks = |restriction: &Restriction| {
+            restriction.limits(&self.release, &self.bundle)
+                && restriction.matches(facts)
+                && !restriction.is_bypassed(self.is_critical(version.as_ref()), has_consent())
+        };
+        let shared = || self.index.first(facts, |at| blocks(&self.restrictions[*at])).map(|at| &self.restrictions[at]);
+        own.iter().find(|it| blocks(it)).or_else(shared).map_or(Targeting::Ready, |it| Targeting::Blocked(it.reason()))
+    }
+
+    fn meets_requirements(&self, facts: &impl DeviceFacts) -> bool {
+        if self.required_names.is_empty() {
+            return true;
+        }
+        let attributes: Vec<_> =
+            self.required_names.iter().filter_map(|name| Some((name.as_str(), facts.attribute(name)?))).collect();
+        let request = Request { attributes: &attributes, ..Request::default() };
+        let facts = Facts { request: &request, device: None, key: None, cohort: None };
+        incompatibility(&self.requirements.each_ref().map(Option::as_ref), &facts).is_none()
+    }
+
+    fn is_reachable_from(&self, version: &Version) -> bool {
+        !self.version.as_ref().is_some_and(|own| own.is_below(version))
+            && self.from_version.as_ref().is_none_or(|requirement| VersionRef::of(version).satisfies(requirement))
+    }
+
+    fn is_critical(&self, version: Option<&Version>) -> bool {
+        match &self.urgency {
+            Urgency::Normal => false,
+            Urgency::Critical => true,
+            Urgency::CriticalBelow(bound) => {
+                version.zip(self.parse(bound)).is_some_and(|(version, bound)| version.is_below(&bound))
+            }
+        }
+    }
+
+    fn parse(&self, text: &VersionText) -> Option<Version> {
+        Version::parse(self.scheme, text.as_str()).ok()
+    }
+}
+
+impl<'c> Installed<'c> {
+    /// `None` if there is no such release.
+    #[must_use]
+    pub fn of(catalog: &'c Catalog, release: &ReleaseId) -> Option<Self> {
+        let release = &catalog.releases().get(release)?.body;
+        let (is_dead_end, is_reverted) = (release.dead_end, release.rollout.revert_to.is_some());
+        Some(Self { version: release.version.as_ref(), is_dead_end, is_reverted })
+    }
+}
+
+fn names_in(requirement: &Requirement) -> impl Iterator<Item = String> {
+    let frameworks = requirement.frameworks.iter().map(|framework| format!("{FRAMEWORK_PREFIX}{}", framework.name));
+    requirement.attributes.keys().cloned().chain(frameworks).chain(["os".to_owned()])
+}

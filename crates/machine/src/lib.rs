@@ -24,6 +24,7 @@ pub mod limits;
 pub mod outcome;
 mod permissions;
 pub mod precautions;
+pub mod promotion;
 mod readiness;
 pub mod rejection;
 mod replaced;

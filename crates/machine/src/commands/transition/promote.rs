@@ -10,8 +10,10 @@ use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::index::CohortKey;
 use crate::lifecycle::Action;
+use crate::promotion;
 use crate::readiness;
 use crate::rejection::{Cause, Code};
+use crate::settings::EXPOSURE_RULES;
 
 /// Stages the release's bundle in another cohort of the product, at the place of the latest.
 pub(super) fn promote(
@@ -49,6 +51,13 @@ pub(super) fn promote(
     let id = copy.id.clone();
     edit.put(copy, BumpRevision::Yes);
     default_policy::assign(edit, &id);
+    if edit.settings.cluster_version >= EXPOSURE_RULES {
+        let default = edit.policy(&id).map(|assigned| assigned.body.clone().into());
+        if let Some(gated) = promotion::gated_policy(&edit.policy_of(source).body, default.as_ref()) {
+            edit.put(gated.of(id.clone()), BumpRevision::Yes);
+            edit.name(ObjectRef::Policy(id));
+        }
+    }
     Ok(())
 }
 
@@ -59,12 +68,7 @@ fn next_number(edit: &Edit, request: &TransitionRequest, target: &CohortKey) -> 
         let rule = "must be given: only products with whole-number versions have a next number";
         return Err(request.invalid("keep_version", "false", rule));
     }
-    let numbers = edit.index().releases(target).filter_map(|id| match version_of(edit, id, VersionScheme::Integer) {
-        Some(Version::Integer(number)) => Some(number),
-        Some(Version::SemVer(_) | Version::Dotted(_)) | None => None,
-    });
-    let next = numbers.max().unwrap_or(0).checked_add(1);
-    let next = next.and_then(|number| VersionText::new(&number.to_string()).ok());
+    let next = promotion::next_number(edit.index().releases(target).filter_map(|id| edit.release(id)?.body.version.clone()));
     next.ok_or_else(|| request.invalid("keep_version", "false", "must be given: the cohort's version numbers are exhausted"))
 }
 
@@ -73,10 +77,8 @@ fn version_of(edit: &Edit, id: &ReleaseId, scheme: VersionScheme) -> Option<Vers
     Version::parse(scheme, release.body.version.as_ref()?.as_str()).ok()
 }
 
-/// `COHORT-VERSION`, or `COHORT-BUNDLE` for an unversioned one.
 fn default_id(request: &TransitionRequest, to: &CohortId, version: Option<&VersionText>) -> Result<ReleaseId, Cause> {
-    let end = version.map_or(request.body().bundle.as_str(), VersionText::as_str);
-    let text = format!("{to}-{end}");
+    let text = promotion::default_id(request.body(), to, version);
     ReleaseId::new(&text).map_err(|invalid| request.invalid("as", &text, format!("must be given: {}", invalid.rule)))
 }
 

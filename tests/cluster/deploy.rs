@@ -367,3 +367,41 @@ async fn promote_names_its_draft_and_the_way_around_a_taken_id() {
     assert_has(&site.run(line, 1).await.1, &["prod-1.0.0 already exists", "--as"]);
     assert_has(&site.run(&format!("{line} --as app-prod-1.0.0"), 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_promotion_is_staged_and_a_retry_returns_its_first_result() {
+    let site = Site::of(Cluster::start(1).await);
+    let cohorts = "{kind: cohort, id: beta, product: app}, {kind: cohort, id: prod, product: app}";
+    site.cluster.apply(&format!("[{{kind: product, id: app, version_scheme: integer}}, {cohorts}]")).await;
+    for line in [
+        "deploy FILE --product app --version 7 --cohort beta --no-wait --request-id a",
+        "rollout promote app-beta-7 --to prod --request-id b",
+    ] {
+        assert_eq!(site.run(line, 0).await.0, site.run(line, 0).await.0);
+    }
+    assert_has(&site.run("rollout publish prod-1 --request-id b", 1).await.1, &["REQUEST_ID_REUSED"]);
+    let (out, err) = site.run("rollout publish prod-1", 0).await;
+    assert!(out.contains("canary") && !err.contains("NOT_GATED"), "{out}{err}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_that_bypass_gates_or_version_order_warn() {
+    let site = Site::start("").await;
+    let path = site.cluster.folder.path().join("git.yaml");
+    let apply = async |manifest: &str| {
+        std::fs::write(&path, manifest).expect("the test's folder can be written");
+        site.run(&format!("apply -f {}", path.display()), 0).await.1
+    };
+    let lower = "[{kind: bundle, id: old, product: app, version: 0.9.0},
+        {kind: release, id: old, product: app, cohort: stable, bundle: old, previous: [app-1.0.0], adopt: completed}]";
+    assert_has(&apply(lower).await, &["NOT_GATED: old", "BELOW_HIGHER_VERSION: old has a lower version than app-1.0.0"]);
+    assert!(!apply(lower).await.contains("warning"), "an unchanged manifest publishes nothing");
+    assert_has(&site.run("release create 1.5.0 --file FILE --publish", 0).await.1, &["NOT_GATED: app-1.5.0"]);
+
+    let follower = |id: &str, more: &str| format!("{{kind: cohort, id: {id}, product: app, follows: stable{more}}}");
+    apply(&follower("open", "")).await;
+    apply(&follower("gated", ", default_policy: {stages: [{name: all, gate: {approvals: 1}}]}")).await;
+    let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    assert!(err.contains("FOLLOWER_NOT_GATED: cohort open") && err.matches("NOT_GATED").count() == 1, "{err}");
+    assert_has(&apply(&follower("late", "")).await, &["FOLLOWER_NOT_GATED: cohort late"]);
+}

@@ -179,7 +179,9 @@ async fn a_service_is_uploaded_sent_to_machines_and_reported() {
         targets: vec!["m1".to_owned(), "m2".to_owned()],
         ..RequestDeployPayloadToTargetsRequest::default()
     };
-    let release = owner.request_deploy_payload_to_targets(deploy).await.expect("it is published").into_inner().release;
+    let response = owner.request_deploy_payload_to_targets(deploy).await.expect("it is published");
+    assert!(response.metadata().get_all("tidegate-warning").iter().any(|warning| warning.as_bytes().starts_with(b"NOT_GATED: ")));
+    let release = response.into_inner().release;
     fleet::catch_up(&cluster).await;
     for (machine, is_target) in [("m1", true), ("m2", true), ("m3", false)] {
         let ask = json!({"product": "web", "device": machine, "version": "0.9.0"});

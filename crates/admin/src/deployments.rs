@@ -3,9 +3,9 @@
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
 use tidegate_gateway::admission::Sender;
-use tidegate_model::{BundleId, Command, DeviceKey, PAYLOADS, ProductId, VersionText};
+use tidegate_model::{BundleId, Command, DeviceKey, Document, PAYLOADS, ProductId, VersionText};
 use tidegate_planning::machines;
-use tidegate_planning::release::{FIRST_COHORT, Target};
+use tidegate_planning::release::{Target, containers};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::edge::v1::Sighting;
@@ -16,7 +16,7 @@ use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
 
-fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<tidegate_model::Document>> {
+fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<Document>> {
     codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
 }
 
@@ -33,15 +33,10 @@ impl Admin {
         if published.state.catalog().products().contains_key(&product) {
             return Ok(());
         }
-        let product = types::Product {
-            id: service.to_owned(),
-            version_scheme: types::VersionScheme::Semver.into(),
-            allow_unregistered: true,
-            default_cohort: Some(FIRST_COHORT.to_owned()),
-            ..types::Product::default()
-        };
-        let cohort = types::Cohort { id: FIRST_COHORT.to_owned(), product: service.to_owned(), ..types::Cohort::default() };
-        self.apply_specs(caller, vec![types::document::Spec::Product(product), types::document::Spec::Cohort(cohort)]).await
+        let specs = containers(&Target::new_product(product, None)).into_iter();
+        self.execute(caller, "", Command::Apply(specs.map(|spec| Document { spec, expected_version: None }).collect()))
+            .await
+            .map(drop)
     }
 
     async fn apply_specs(&self, caller: &Caller, specs: Vec<types::document::Spec>) -> Result<()> {
@@ -87,12 +82,12 @@ impl Admin {
         Ok(admin::UploadNewPayloadsResponse { bundle, sha256, size })
     }
 
-    /// Offers an uploaded version to the named machines.
+    /// Offers an uploaded version to the named machines. The warnings are separate, because the released response cannot gain a field.
     pub async fn request_deploy_payload_to_targets(
         &self,
         caller: &Caller,
         request: admin::RequestDeployPayloadToTargetsRequest,
-    ) -> Result<admin::RequestDeployPayloadToTargetsResponse> {
+    ) -> Result<(admin::RequestDeployPayloadToTargetsResponse, Vec<types::Warning>)> {
         let node = self.authorize(caller, Action::WriteCatalog)?;
         let admin::RequestDeployPayloadToTargetsRequest { service, version, targets, request_id } = request;
         caller.require(Some(&service))?;
@@ -109,10 +104,12 @@ impl Admin {
         let version = version.normalized(target.scheme).unwrap_or(version);
         let plan = machines::plan(catalog, &target, &bundle, &version, &targets)
             .map_err(|invalid| RequestError::field("version", &invalid.value, invalid.rule))?;
+        let mut warnings: Vec<types::Warning> = plan.warning.iter().map(Into::into).collect();
         if !plan.commands.is_empty() {
-            self.execute(caller, &request_id, Command::Batch(plan.commands)).await?;
+            warnings.extend(self.execute(caller, &request_id, Command::Batch(plan.commands)).await?.warnings);
         }
-        Ok(admin::RequestDeployPayloadToTargetsResponse { release: plan.release.map(|id| id.to_string()).unwrap_or_default() })
+        let release = plan.release.map(|id| id.to_string()).unwrap_or_default();
+        Ok((admin::RequestDeployPayloadToTargetsResponse { release }, warnings))
     }
 
     /// Records the version that a machine runs.

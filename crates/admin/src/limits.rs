@@ -38,6 +38,8 @@ pub const BACKUPS_MAX: usize = 2;
 pub const EXPORT_BUFFER_MAX: usize = 4;
 /// How often forgetting devices plans its catalog changes when concurrent writes interfere. Then it fails with their error.
 pub const FORGET_ATTEMPTS_MAX: usize = 4;
+/// How often a release is planned when concurrent writes interfere. Then it fails with `CONFLICT`.
+pub const DEPLOY_ATTEMPTS_MAX: usize = 3;
 /// How long a comparison of fleet digests waits for nodes to respond and reach a common index. The others are not compared.
 pub const FLEET_DIGESTS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Delay between digest requests to a lagging node.

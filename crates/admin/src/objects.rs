@@ -1,13 +1,14 @@
 //! Commands and single objects: what the operations of all kinds are built on.
 
 use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId, TrustChange};
+use tidegate_planning::publication::Publications;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{DryRun, RequestError, Result, Write, codec};
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
-use crate::downgrades;
 use crate::fields::id;
+use crate::warnings;
 
 impl Admin {
     /// Executes a command. An empty `request_id` is generated; a repeated one returns the first result.
@@ -25,20 +26,22 @@ impl Admin {
     async fn commit(node: &Backends, write: Write) -> Result<types::Outcome> {
         node.events.clear_evidence(&write).await?;
         let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
+        let publications = Publications::of(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let result = node.replica.write(write).await;
         // Also if the product was not found, so that a repeated deletion completes an interrupted one.
         if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
             node.events.forget_products(&deleted).await?;
         }
         let (mut outcome, published) = (result?, node.replica.snapshots.peek());
-        downgrades::warn(&mut outcome, published.state.catalog(), &published.state);
+        warnings::add(&mut outcome, &publications, published.state.catalog(), &published.state);
         Ok(outcome)
     }
 
     pub(crate) async fn dry_run(&self, caller: &Caller, request_id: &str, command: Command) -> Result<DryRun> {
         let (node, write) = self.prepare(caller, request_id, command)?;
+        let publications = Publications::of(&write.command);
         let mut run = node.replica.dry_run(write).await?;
-        downgrades::warn(&mut run.outcome, &run.after, &node.replica.snapshots.peek().state);
+        warnings::add(&mut run.outcome, &publications, &run.after, &node.replica.snapshots.peek().state);
         Ok(run)
     }
 
@@ -47,11 +50,7 @@ impl Admin {
         if !is_dry_run {
             return self.execute(caller, request_id, command).await;
         }
-        let mut run = self.dry_run(caller, request_id, command).await?;
-        let (code, message) = ("REVIEW_REQUIRED".to_owned(), run.review_notice().unwrap_or_default());
-        let object = run.outcome.objects.first().and_then(|outcome| outcome.object.clone()).filter(|_| run.needs_review);
-        run.outcome.warnings.extend(object.is_some().then_some(types::Warning { code, message, object }));
-        Ok(run.outcome)
+        Ok(warnings::dry_outcome(&self.dry_run(caller, request_id, command).await?))
     }
 
     /// Reads all objects, linearizably.

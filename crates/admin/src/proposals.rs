@@ -9,6 +9,7 @@ use tidegate_model::{
 };
 use tidegate_planning::comparison::FleetComparison;
 use tidegate_planning::plural;
+use tidegate_planning::publication::Publications;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{DryRun, RequestError, Result};
@@ -16,8 +17,8 @@ use tidegate_tuf::Root;
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::downgrades;
 use crate::scans::Demand;
+use crate::warnings;
 
 impl Admin {
     /// The open and recent proposals within the caller's scope.
@@ -49,7 +50,7 @@ impl Admin {
         match replica.preview_proposal(&published, proposal.proposer.clone(), command.clone()) {
             Ok(run) if run.changes.is_empty() => {}
             Ok(mut run) => {
-                downgrades::warn(&mut run.outcome, &run.after, &published.state);
+                warnings::add(&mut run.outcome, &Publications::of(command), &run.after, &published.state);
                 response.objects = objects(&run);
                 response.effects.extend(run.outcome.warnings.iter().map(|warning| warning.message.clone()));
                 let counted = self.impact(caller, command, &run, Demand::Refresh).await;

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamExt as _};
 use prost::Message;
 use tidegate_admin::{Admin, Caller, ResponseStream};
+use tidegate_proto::types::v1::Warning;
 use tidegate_replica::{RequestError, Result};
 use tonic::body::Body;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -17,6 +18,7 @@ use tonic::server::Grpc;
 use tonic::{Request, Response, Status, Streaming};
 use tower::service_fn;
 
+use crate::limits::METADATA_WARNINGS_MAX;
 use crate::metrics::ApiMetrics;
 use crate::status::to_status;
 
@@ -28,6 +30,8 @@ type Handler<In, Out> = fn(Arc<Admin>, Caller, In) -> BoxFuture<'static, Result<
 #[derive(Clone, Copy)]
 pub(crate) enum Rpc {
     Unary(Handler<Bytes, Bytes>),
+    /// For a response message that has no field for warnings.
+    UnaryWithWarnings(Handler<Bytes, (Bytes, Vec<Warning>)>),
     ServerStreaming(Handler<Bytes, Messages>),
     ClientStreaming(Handler<Messages, Bytes>),
 }
@@ -53,6 +57,12 @@ impl Rpc {
                 };
                 grpc.unary(service_fn(call), request).await
             }
+            Self::UnaryWithWarnings(handler) => {
+                let call = |request: Request<Bytes>| {
+                    handler(Arc::clone(admin), caller.clone(), request.into_inner()).map_ok(with_warnings).map_err(failed)
+                };
+                grpc.unary(service_fn(call), request).await
+            }
             Self::ServerStreaming(handler) => {
                 let call = |request: Request<Bytes>| {
                     handler(Arc::clone(admin), caller.clone(), request.into_inner()).map_ok(streamed).map_err(failed).boxed()
@@ -68,6 +78,17 @@ impl Rpc {
             }
         }
     }
+}
+
+/// Sends warnings as metadata. A message that is no valid header value is reduced to its code.
+fn with_warnings((message, warnings): (Bytes, Vec<Warning>)) -> Response<Bytes> {
+    let mut response = Response::new(message);
+    for Warning { code, message, .. } in warnings.iter().take(METADATA_WARNINGS_MAX) {
+        if let Ok(value) = format!("{code}: {message}").parse().or_else(|_| code.parse()) {
+            response.metadata_mut().append("tidegate-warning", value);
+        }
+    }
+    response
 }
 
 fn streamed(messages: Messages) -> Response<tonic::codegen::BoxStream<Bytes>> {

@@ -16,3 +16,5 @@ pub const LOGIN_BYTES_MAX: usize = 64 * 1024;
 pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Refused callers are logged at most this often.
 pub const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(1);
+/// Warnings in the metadata of a response, which clients limit to 8 KiB. Further ones are dropped.
+pub const METADATA_WARNINGS_MAX: usize = 8;

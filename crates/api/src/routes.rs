@@ -71,7 +71,7 @@ pub(crate) fn table() -> BTreeMap<String, Route> {
     ];
     let endpoints = endpoints().map(|(path, action, _)| (path, Route::Http(action)));
     let others = others.into_iter().chain(endpoints).map(|(path, route)| (path.to_owned(), route));
-    others.chain(unary_operations()).chain(streaming_operations()).collect()
+    others.chain(unary_operations()).chain([deploy_to_targets()]).chain(streaming_operations()).collect()
 }
 
 /// The largest request message at `path`.
@@ -96,7 +96,8 @@ fn unary_operations() -> Vec<(String, Route)> {
         ClusterService: init, join, add_learner, promote, remove, transfer_leader, drain, get_status, get_settings, update_settings,
             put_token, revoke_token, list_tokens, list_webhooks, verify;
         CohortService: put_cohort, get_cohort, list_cohorts, delete_cohort;
-        DeploymentService: request_deploy_payload_to_targets, report_running_version;
+        DeployService: deploy;
+        DeploymentService: report_running_version;
         DeviceService: put_device, get_device, list_devices, delete_device, check_for_update, record_install_event;
         EventService: list_events;
         ExclusionService: put_exclusion, get_exclusion, list_exclusions, delete_exclusion;
@@ -111,6 +112,16 @@ fn unary_operations() -> Vec<(String, Route)> {
             delete_rollout_policy, get_rollout_status, check_fleet;
         TrustService: get_trust, change_trust, push_metadata, list_proposals, get_proposal;
     }
+}
+
+fn deploy_to_targets() -> (String, Route) {
+    let rpc = Rpc::UnaryWithWarnings(|admin, caller, request| {
+        Box::pin(async move {
+            let (response, warnings) = admin.request_deploy_payload_to_targets(&caller, decode(request)?).await?;
+            Ok((encode(response), warnings))
+        })
+    });
+    (path("DeploymentService", "request_deploy_payload_to_targets"), Route::Operation(rpc))
 }
 
 fn streaming_operations() -> Vec<(String, Route)> {

@@ -25,6 +25,7 @@ mod as_device;
 mod check;
 mod client;
 mod cluster;
+mod deploy;
 mod error;
 mod events;
 mod fleet;

@@ -4,6 +4,7 @@
 //! Submitting the page executes that ticket, unless a field was edited: then the user gets a new preview. Only [`pause()`] skips this.
 
 mod create;
+mod deployment;
 mod devices;
 mod manifest;
 mod nodes;

@@ -182,7 +182,13 @@ impl State {
         }
     }
 
-    /// Recombines such a view with the request table of the same log index.
+    /// A view without signing and review, for a dry run of a release whose files have yet to be signed.
+    #[must_use]
+    pub fn without_trust(&self) -> Self {
+        Self { trust: Arc::default(), ..self.without_requests() }
+    }
+
+    /// Recombines a view with the request table of the same log index.
     #[must_use]
     pub fn with_requests(self, requests: RequestTable) -> Self {
         Self { requests, ..self }

@@ -6,9 +6,8 @@ use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, State};
 use tidegate_manifest::Source;
 use tidegate_model::{
-    BundleId, Catalog, CatalogChange, CohortId, Command, Entry, GraphPlacement, InstallMode, Policy, Ppm, Principal, ProductId,
-    Release, ReleaseId, RequestId, Rollout, RolloutState, Seed, Selector, Spec, Timestamp, Transition, Urgency, Verb,
-    VersionText,
+    BundleId, Catalog, CohortId, Command, Entry, GraphPlacement, InstallMode, Policy, Ppm, Principal, ProductId, Release,
+    ReleaseId, RequestId, Rollout, RolloutState, Seed, Selector, Spec, Timestamp, Transition, Urgency, Verb, VersionText,
 };
 
 use crate::RolloutView;
@@ -76,14 +75,19 @@ pub fn withdraw() -> Verb {
     Verb::Withdraw { revert_to: None, revert_share: Ppm::EVERYBODY, open_barrier: false }
 }
 
-/// A state machine with the product `web`.
-pub struct Cluster(State);
+/// A state machine with the product `web`, and its incrementally compiled snapshot.
+pub struct Cluster(State, Snapshot);
 
 impl Cluster {
     /// With a completed release of each version.
     pub fn with_versions(versions: &[&str]) -> Self {
+        Self::at_version(CLUSTER_VERSION_MAX, versions)
+    }
+
+    /// Likewise at a cluster version.
+    pub fn at_version(cluster_version: u32, versions: &[&str]) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: false });
-        let mut cluster = Self(state.at_cluster_version(CLUSTER_VERSION_MAX));
+        let mut cluster = Self(state.at_cluster_version(cluster_version), Snapshot::empty());
         cluster.apply("[{kind: product, id: web, default_cohort: stable, allow_unregistered: true}, {kind: cohort, id: stable, product: web}]");
         for number in versions {
             let plan = crate::release::plan(&cluster.target(), number, Vec::new(), None, None).unwrap();
@@ -92,6 +96,10 @@ impl Cluster {
             cluster.transition(plan.release.as_str(), Verb::Complete);
         }
         cluster
+    }
+
+    pub fn version(&self) -> u32 {
+        self.0.settings().cluster_version
     }
 
     pub fn catalog(&self) -> &Catalog {
@@ -107,7 +115,10 @@ impl Cluster {
         let index = self.0.applied_index() + 1;
         let (principal, request_id) = (Principal::new("ops").unwrap(), RequestId::new(&format!("r{index}")).unwrap());
         let entry = Entry { proposed_at: NOW, principal, auth_epoch: 0, request_id, seed: Seed([1; 32]), command };
-        tidegate_machine::apply(&mut self.0, index, &entry).result.map(drop).map_err(|rejection| rejection.to_string())
+        let applied = tidegate_machine::apply(&mut self.0, index, &entry);
+        let stamp = Stamp { config_version: self.0.config_version(), epoch: 1, applied_index: index };
+        self.1 = compile(&self.1, self.catalog(), &applied.changes, stamp);
+        applied.result.map(drop).map_err(|rejection| rejection.to_string())
     }
 
     /// Applies manifests as the command line does.
@@ -132,13 +143,10 @@ impl Cluster {
 
     /// The version that a device is offered, or `-`.
     pub fn offer(&self, device: &str, env: &str, runs: &str) -> String {
-        let changes: Vec<CatalogChange> = self.catalog().objects().map(CatalogChange::Put).collect();
-        let stamp = Stamp { config_version: self.0.config_version(), epoch: 1, applied_index: self.0.applied_index() };
-        let snapshot = compile(&Snapshot::empty(), self.catalog(), &changes, stamp);
         let attributes = [("env", env)];
         let request =
             Request { product: "web", device: Some(device), version: Some(runs), attributes: &attributes, ..Request::default() };
-        let decision = decide(&snapshot, &request, NOW);
+        let decision = decide(&self.1, &request, NOW);
         decision
             .target
             .filter(|_| decision.is_offer())

@@ -52,10 +52,14 @@ pub fn policy(catalog: &Catalog, release: &ReleaseId) -> Policy {
     catalog.policies().get(release).map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone())
 }
 
+/// The latest release of the target cohort.
+pub fn latest<'c>(catalog: &'c Catalog, target: &Target) -> Option<&'c Release> {
+    published(catalog, target).into_iter().find(|release| release.next.is_none())
+}
+
 /// The latest release of the target cohort, if it still limits its rollout. A new one must supersede it.
 pub fn constrained_latest<'c>(catalog: &'c Catalog, target: &Target, now: Timestamp) -> Option<&'c Release> {
-    let latest = published(catalog, target).into_iter().find(|release| release.next.is_none());
-    latest.filter(|latest| !is_unconstrained(latest, &policy(catalog, &latest.id), now))
+    latest(catalog, target).filter(|latest| !is_unconstrained(latest, &policy(catalog, &latest.id), now))
 }
 
 /// The release with the lowest version above `version` that is not withdrawn, recalled or `superseded`. If `version` became the latest

@@ -1,10 +1,11 @@
 //! Decisions behind operator commands: release plans, rollout reach, fleet comparison and cluster diagnosis.
 //!
-//! The crate is pure and knows no client or flags. Callers fetch the inputs, pass the time, and present the results, so every front
-//! end applies the same rules. Start with [`release::plan`].
+//! The crate is pure and knows no client. Callers fetch the inputs, pass the time, and present the results, so every front
+//! end applies the same rules. Start with [`deployment::plan`].
 
 pub mod build_output;
 pub mod comparison;
+pub mod deployment;
 pub mod diagnosis;
 pub mod diff;
 mod digests;
@@ -18,6 +19,7 @@ mod inventory;
 pub mod machines;
 mod plural;
 pub mod prune;
+pub mod publication;
 pub mod reach;
 pub mod release;
 mod size;

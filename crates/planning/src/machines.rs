@@ -13,6 +13,7 @@ use tidegate_model::{
 };
 
 use crate::graph;
+use crate::publication::{Warning, is_gated};
 use crate::release::{Target, release_spec};
 
 /// What a request changes.
@@ -22,6 +23,8 @@ pub struct Plan {
     pub commands: Vec<Command>,
     /// The release that offers the version; `None` if an override does.
     pub release: Option<ReleaseId>,
+    /// Set if the machines bypass gates although nothing is published. A publication has its own warnings.
+    pub warning: Option<Warning>,
 }
 
 /// Offers `bundle` to `machines`. Its release has the same ID.
@@ -48,9 +51,13 @@ pub fn plan(
     };
     let pin = OverrideId::new(&pin_id(bundle))?;
     let mut commands = unpin(catalog, target, machines, Some(&pin).filter(|_| by_release.is_none()));
+    let warning = match by_release {
+        Some(_) => existing.filter(|release| !is_gated(catalog, release)).map(|_| Warning::NotGated(id.clone())),
+        None => Some(Warning::Pinned(pin.clone(), bundle.clone())),
+    };
     let release = by_release.is_some().then_some(id);
     commands.extend(by_release.unwrap_or_else(|| pin_to(catalog, target, pin, bundle, machines)));
-    Ok(Plan { commands, release })
+    Ok(Plan { commands, release, warning })
 }
 
 fn stop(release: &Release) -> Option<&'static str> {

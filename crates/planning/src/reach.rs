@@ -1,7 +1,8 @@
 //! Which devices a rollout admits, and which transitions need confirmation because they admit all devices at once.
 
 use tidegate_machine::Impact;
-use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Timestamp, Trigger};
+use tidegate_machine::promotion::admits_all_at_once;
+use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger};
 
 use crate::{RolloutView, plural};
 
@@ -10,6 +11,8 @@ use crate::{RolloutView, plural};
 pub struct Reach {
     /// One sentence for display.
     pub summary: String,
+    /// The summary without the device count, if it has one.
+    uncounted: Option<String>,
     /// Name of the stage.
     pub stage: String,
     /// Position of the stage, from 1.
@@ -31,6 +34,7 @@ impl Reach {
         let stage = policy.stages.get(index)?;
         let mut reach = Self {
             summary: String::new(),
+            uncounted: None,
             stage: stage.name.clone(),
             stage_number: index as u64 + 1,
             stages: policy.stages.len() as u64,
@@ -57,7 +61,10 @@ impl Reach {
             RolloutState::Active if release.rollout.stage_state == StageState::Passed => {
                 format!("{when} to {audience}; the last stage has passed, waiting for `rollout complete`")
             }
-            RolloutState::Active => format!("{when} to {audience}; {}", reach.count()),
+            RolloutState::Active => {
+                let count = reach.count();
+                format!("{}; {count}", reach.uncounted.insert(format!("{when} to {audience}")))
+            }
             // Possible right after a transition, through a concurrent write, a gate or auto-completion.
             RolloutState::Completed => format!("offered to all devices in cohort {}: the rollout is completed", release.cohort),
             RolloutState::Paused => "not offered: the rollout is paused".to_owned(),
@@ -68,7 +75,7 @@ impl Reach {
 
     /// The summary without the device count.
     pub fn audience(&self) -> &str {
-        self.summary.strip_suffix(&format!("; {}", self.count())).unwrap_or(&self.summary)
+        self.uncounted.as_deref().unwrap_or(&self.summary)
     }
 
     fn count(&self) -> String {
@@ -95,12 +102,6 @@ pub fn confirmation(view: &RolloutView<'_>, impact: &Impact) -> Option<String> {
     let count = known.filter(|known| *known > 0).map_or(String::new(), |known| format!(" ({})", plural(known, "known device")));
     is_needed
         .then(|| format!("{} will be offered to all devices in cohort {}{count} {when}. Continue?", release.id, release.cohort))
-}
-
-/// Whether a stage admits all devices as soon as it opens.
-pub fn admits_all_at_once(stage: &Stage) -> bool {
-    let any = Timestamp::default();
-    stage.selector.is_everybody() && stage.domains.is_none() && stage.exposure.is_everybody(Some(any), any)
 }
 
 /// Estimates how many known devices an exposure admits; `share` is a ramp's current value.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{
     Artifact, Bundle, BundleId, Cohort, CohortId, Command, DefaultPolicy, Document, Invalid, Product, ProductId, Protocol,
-    ReleaseId, ReleaseSpec, Spec, Version, VersionScheme, VersionText,
+    ReleaseId, ReleaseSpec, Spec, Version, VersionScheme, VersionText, environment,
 };
 
 /// The default cohort of a new product.
@@ -31,8 +31,12 @@ impl Target {
     /// The ID that the release of a version gets by default.
     pub fn release_id(&self, version: &VersionText) -> Result<ReleaseId, Error> {
         let Self { product, cohort, .. } = self;
-        let id = if self.is_default_cohort { format!("{product}-{version}") } else { format!("{product}-{cohort}-{version}") };
-        ReleaseId::new(&id).map_err(Error::DerivedId)
+        let id = if self.is_default_cohort {
+            ReleaseId::new(&format!("{product}-{version}"))
+        } else {
+            environment::release_id(product, cohort, version)
+        };
+        id.map_err(Error::DerivedId)
     }
 
     /// A product to create, with semantic versions and `cohort` (or [`FIRST_COHORT`]) as its default cohort.
@@ -76,6 +80,17 @@ pub enum Error {
     /// The first invalid field of the bundle or policy.
     #[error(transparent)]
     Object(Invalid),
+}
+
+impl From<Error> for Invalid {
+    /// Names the field of the request.
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Version(invalid) => invalid.at("version"),
+            Error::DerivedId(invalid) => Self::new("version", invalid.value, format!("{}; set an ID with --id", invalid.rule)),
+            Error::Object(invalid) => invalid,
+        }
+    }
 }
 
 /// The objects of a new release.

@@ -3,19 +3,17 @@
 //! Only the latest release of a cohort can be limited. So two environments can be on different versions, each with its own rollout,
 //! only if each has a cohort.
 
-use std::collections::BTreeMap;
-
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
-    Catalog, Cohort, CohortId, DefaultPolicy, Exposure, HoldScope, Policy, Release, ReleaseSpec, RolloutState, Selector, Spec,
-    Stage, Timestamp, Version, VersionText,
+    Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, HoldScope, Policy, Ppm, Release, ReleaseId, ReleaseSpec,
+    RolloutState, Selector, Spec, Stage, Timestamp, Version, VersionText, environment,
 };
 
 use crate::graph;
-use crate::release::Target;
+use crate::release::{self, Target};
 
-/// The attribute that names the environment of a device.
-const ENV: &str = "env";
+/// The exposure of a stage that was passed without evidence. Devices that it selects later must not get the release.
+pub(crate) const SKIPPED: Exposure = Exposure::Percent { share: Ppm::NOBODY, basis: Basis::Hash };
 
 /// The cohort of one environment.
 pub struct Environment {
@@ -37,9 +35,9 @@ pub fn environment(
     now: Timestamp,
 ) -> Option<Environment> {
     let mut selector = selector.clone();
-    let names = selector.attributes.remove(ENV).filter(|names| names.len() == 1)?;
+    let names = selector.attributes.remove(environment::ATTRIBUTE).filter(|names| names.len() == 1)?;
     let name = CohortId::new(names.first()?).ok();
-    let rule = Selector { attributes: BTreeMap::from([(ENV.to_owned(), names)]), ..Selector::default() };
+    let rule = environment::rule(names.first()?);
     let target = |cohort: &CohortId| Target { cohort: cohort.clone(), is_default_cohort: false, ..default.clone() };
     let cohorts = || catalog.cohorts().values().map(|stored| &stored.body).filter(|cohort| cohort.product == default.product);
     if let Some(own) = cohorts().find(|cohort| cohort.id != default.cohort && cohort.rules == std::slice::from_ref(&rule)) {
@@ -66,6 +64,18 @@ pub fn environment(
     Some(Environment { target, selector, new_objects })
 }
 
+/// The ID of a version's release: that of the copy which an environment's cohort started with, or else the default one.
+pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionText) -> Result<ReleaseId, release::Error> {
+    let cohort = environment::parent(catalog, &target.product, &target.cohort)
+        .and_then(|_| catalog.cohorts().get(&(target.product.clone(), target.cohort.clone())));
+    let first = cohort.and_then(|cohort| {
+        let mut initial =
+            catalog.releases().values().filter(|stored| stored.created.config_version == cohort.created.config_version);
+        initial.find(|stored| stored.body.cohort == target.cohort && stored.body.version.as_ref() == Some(version))
+    });
+    first.map_or_else(|| target.release_id(version), |stored| Ok(stored.body.id.clone()))
+}
+
 /// Whether devices can leave the cohort without escaping a hold, a required release or a rule that an operator has set for it.
 fn can_leave(catalog: &Catalog, target: &Target, cohort: &Cohort) -> bool {
     let scope = HoldScope::Cohort(cohort.id.clone());
@@ -89,19 +99,21 @@ fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selec
     graph::latest_offered(&releases, &target.cohort).cloned()
 }
 
-/// A completed copy of a release; `None` unless its version is below `next`.
+/// A completed copy of a release; `None` unless its version is below `next`. Like a follower's copy, it stops with its origin.
 fn copy(release: &Release, target: &Target, next: &VersionText) -> Option<ReleaseSpec> {
     let version = release.version.as_ref()?;
     let [own, next] = [version, next].map(|text| Version::parse(target.scheme, text.as_str()).ok());
-    let id = target.release_id(version).ok().filter(|_| own.zip(next).is_some_and(|(own, next)| own.is_below(&next)))?;
+    let id = ReleaseId::new(&format!("{}@{}", release.id, target.cohort))
+        .ok()
+        .filter(|_| own.zip(next).is_some_and(|(own, next)| own.is_below(&next)))?;
     Some(ReleaseSpec { id, cohort: target.cohort.clone(), adopt: true, ..ReleaseSpec::of(release) })
 }
 
 /// The index of the last stage of `policy` that is for the devices of `wanted`; `None` if the policy must be [widened](widen).
 pub fn last_stage_for(policy: &Policy, wanted: &DefaultPolicy) -> Option<usize> {
     let selector = &wanted.stages.last()?.selector;
-    let same = policy.stages.iter().rposition(|stage| stage.selector == *selector);
-    same.or_else(|| policy.stages.iter().rposition(|stage| stage.selector.covers(selector)))
+    let same = policy.stages.iter().rposition(|stage| stage.exposure != SKIPPED && stage.selector == *selector);
+    same.or_else(|| policy.stages.iter().rposition(|stage| stage.exposure != SKIPPED && stage.selector.covers(selector)))
 }
 
 /// Appends the stages of `wanted`. They open when the existing ones have passed.
@@ -111,93 +123,15 @@ pub fn widen(policy: &Policy, wanted: &DefaultPolicy) -> Policy {
     let taken = policy.stages.iter().map(count).max().unwrap_or(0);
     let mut widened = Policy { auto_complete: wanted.auto_complete, ..policy.clone() };
     for stage in &wanted.stages {
-        let mut names = (2..).map(|number| format!("{}-{number}", stage.name));
-        let name = names.find(|name| widened.stages.iter().all(|other| other.name != *name)).expect("the numbers do not end");
+        let name = unused_name(&widened.stages, &stage.name, 2);
         let exposure = if count(stage) > 0 { Exposure::Count(count(stage) + taken) } else { stage.exposure.clone() };
         widened.stages.push(Stage { name, exposure, ..stage.clone() });
     }
     widened
 }
 
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "tests")]
-mod tests {
-    use tidegate_model::{Command, Document, ReleaseId, Verb};
-
-    use super::*;
-    use crate::fixtures::{Cluster, NOW, staging, version};
-    use crate::release::plan;
-    use crate::staging::{Staging, parse_selector};
-
-    const ADVANCE: Verb = Verb::Advance { domain: None };
-
-    fn selector(env: &str) -> Selector {
-        parse_selector(&[format!("env={env}")]).unwrap()
-    }
-
-    fn stages(selector: Selector) -> DefaultPolicy {
-        Staging { selector, ..staging(Some("all=100")) }.adaptive(0)
-    }
-
-    /// Publishes a new version as `deploy` does, and returns its release.
-    fn deploy(cluster: &mut Cluster, number: &str, env: &str) -> Result<String, String> {
-        let default = Environment { target: cluster.target(), selector: selector(env), new_objects: Vec::new() };
-        let found = environment(cluster.catalog(), &default.target, &default.selector, &version(number), NOW).unwrap_or(default);
-        let mut plan = plan(&found.target, number, Vec::new(), Some(&stages(found.selector)), None).unwrap();
-        plan.documents.extend(found.new_objects.into_iter().map(|spec| Document { spec, expected_version: None }));
-        let verb = Verb::Publish { supersede: false, insert_unphased: false };
-        let publish = Command::Transition(tidegate_model::Transition::new(plan.release.clone(), verb));
-        cluster.run(Command::Batch(vec![plan.create_command(), publish])).map(|()| plan.release.to_string())
-    }
-
-    fn offers(cluster: &Cluster) -> [String; 3] {
-        ["test", "prod", "dev"].map(|env| cluster.offer("m1", env, "0.0.0"))
-    }
-
-    #[test]
-    fn a_release_is_widened_once() {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        deploy(&mut cluster, "2.0.0", "test").unwrap();
-        let policy = graph::policy(cluster.catalog(), &ReleaseId::new("web-2.0.0").unwrap());
-        assert_eq!(last_stage_for(&policy, &stages(selector("prod"))), None);
-        let widened = widen(&policy, &stages(selector("prod")));
-        assert_eq!(["test", "prod"].map(|env| last_stage_for(&widened, &stages(selector(env)))), [Some(0), Some(1)]);
-        cluster.run(Command::Apply(vec![Document { spec: Spec::Policy(widened), expected_version: None }])).unwrap();
-        assert_eq!(offers(&cluster), ["2.0.0", "1.0.0", "1.0.0"], "production waits until the test stage has passed");
-        cluster.transition("web-2.0.0", ADVANCE);
-        assert_eq!(offers(&cluster), ["2.0.0", "2.0.0", "1.0.0"]);
-    }
-
-    #[test]
-    fn deploying_to_test_neither_widens_nor_withdraws_the_release_of_production() {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        assert_eq!(deploy(&mut cluster, "2.0.0", "prod").unwrap(), "web-2.0.0");
-        assert!(deploy(&mut cluster, "2.0.1", "prod").unwrap_err().contains("still rolling out"));
-        assert_eq!(deploy(&mut cluster, "3.0.0", "test").unwrap(), "web-test-3.0.0");
-        assert_eq!(offers(&cluster), ["3.0.0", "2.0.0", "1.0.0"]);
-        cluster.transition("web-2.0.0", ADVANCE);
-        assert_eq!(deploy(&mut cluster, "3.0.0", "prod").unwrap(), "web-prod-3.0.0");
-        assert_eq!(offers(&cluster), ["3.0.0", "3.0.0", "1.0.0"]);
-        cluster.transition("web-prod-3.0.0", Verb::Pause);
-        cluster.transition("web-test-3.0.0", Verb::Pause);
-        assert_eq!(offers(&cluster), ["1.0.0", "2.0.0", "1.0.0"], "each cohort starts with what its devices were offered");
-    }
-
-    #[test]
-    fn a_new_cohort_does_not_start_with_a_recalled_release() {
-        let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
-        cluster.apply("{kind: bundle, id: web-2.0.0, product: web, version: 2.0.0, recalled: true}");
-        deploy(&mut cluster, "3.0.0", "prod").unwrap();
-        deploy(&mut cluster, "4.0.0", "test").unwrap();
-        cluster.transition("web-test-4.0.0", Verb::Pause);
-        assert_eq!(offers(&cluster), ["1.0.0", "3.0.0", "1.0.0"]);
-    }
-
-    #[test]
-    fn no_environment_escapes_a_hold_on_its_cohort() {
-        let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        deploy(&mut cluster, "2.0.0", "prod").unwrap();
-        cluster.apply("{kind: hold, id: freeze, product: web, hold: freeze, scope: {cohort: stable}}");
-        assert!(deploy(&mut cluster, "3.0.0", "test").unwrap_err().contains("still rolling out"));
-    }
+/// A stage name that none of `stages` has: `name` with a number from `first` on. The number 1 is left out.
+pub(crate) fn unused_name(stages: &[Stage], name: &str, first: u32) -> String {
+    let mut names = (first..).map(|number| if number == 1 { name.to_owned() } else { format!("{name}-{number}") });
+    names.find(|name| stages.iter().all(|stage| stage.name != *name)).expect("the numbers do not end")
 }

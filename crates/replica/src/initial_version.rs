@@ -54,6 +54,14 @@ impl Replica {
         }
     }
 
+    /// The cluster version under which the next write applies.
+    #[must_use]
+    pub fn write_version(&self) -> u32 {
+        let mut state = self.snapshots.peek().state.clone();
+        self.assume_initial_version(&mut state);
+        state.settings().cluster_version
+    }
+
     fn raise_to(&self, version: u32) -> Write {
         let change = SettingsChange { cluster_version: Some(version), ..SettingsChange::default() };
         Write {

@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tidegate_consensus::Handle;
 use tidegate_distribution::Followers;
-use tidegate_model::{Command, RequestId, Timestamp};
+use tidegate_model::{Command, Principal, RequestId, Timestamp};
 use tidegate_platform::Platform;
+use tidegate_proto::types::v1 as types;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::Instant;
 
@@ -114,6 +115,14 @@ impl Replica {
     pub async fn published_with_requests(&self) -> Result<Published> {
         self.published()?;
         self.snapshots.load_with_requests().await.ok_or(RequestError::NotReady)
+    }
+
+    /// The outcome of a caller's earlier write, if it succeeded and this node has applied it.
+    pub async fn stored_outcome(&self, principal: &Principal, id: &RequestId) -> Result<Option<types::Outcome>> {
+        let published = self.published_with_requests().await?;
+        let result =
+            published.state.requests().get(principal, id).and_then(|record| crate::codec::result_out(&record.result).kind);
+        Ok(if let Some(types::result::Kind::Outcome(outcome)) = result { Some(outcome) } else { None })
     }
 
     /// The cluster version, which decides the features that all members support.

@@ -118,20 +118,7 @@ impl From<Vec<ManifestError>> for Failure {
 impl From<PlanError> for Failure {
     /// Names the flag that supplied the invalid value.
     fn from(error: PlanError) -> Self {
-        const FLAGS: [(&str, &str); 4] = [
-            ("artifacts[0].sha256", "--sha256"),
-            ("artifacts[0].url", "--url"),
-            ("artifacts[0].name", "--file"),
-            ("stages", "--stages"),
-        ];
-        match error {
-            PlanError::Version(error) => Self::usage(error.at("VERSION")),
-            PlanError::DerivedId(error) => Self::usage(format!("{}; set an ID with --id", error.at("VERSION"))),
-            PlanError::Object(error) => match FLAGS.iter().find(|(field, _)| error.field.starts_with(field)) {
-                Some((_, flag)) => Self::usage(error.at(*flag)),
-                None => Self::usage(error),
-            },
-        }
+        crate::flags::invalid_release(error.into())
     }
 }
 

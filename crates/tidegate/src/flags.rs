@@ -1,7 +1,7 @@
 //! Errors that name flags instead of API fields. The server does not know that its caller is the CLI.
 
 use tidegate_client::{Error, FieldViolation};
-use tidegate_model::Ppm;
+use tidegate_model::{Invalid, Ppm};
 
 use crate::exit::{Failure, Outcome};
 
@@ -21,6 +21,19 @@ const FLAGS: [(&str, &str); 13] = [
     ("as", "--as"),
     ("keep_version", "--keep-version"),
 ];
+/// Fields of a new release, each with its nested fields, and their flags.
+const RELEASE_FLAGS: [(&str, &str); 9] = [
+    ("version", "VERSION"),
+    ("artifacts[0].sha256", "--sha256"),
+    ("artifacts[0].url", "--url"),
+    ("artifacts[0].name", "--file"),
+    ("stages", "--stages"),
+    ("bake_ms", "--bake"),
+    ("selector", "--to"),
+    ("cohort", "--cohort"),
+    ("as", "--as"),
+];
+
 /// Phrases that refer to a flag.
 const PHRASES: [(&str, &str); 5] = [
     ("or supersede", "or publish with --supersede"),
@@ -34,6 +47,14 @@ const PHRASES: [(&str, &str); 5] = [
 pub fn percent(flag: &str, text: &str) -> Outcome<Ppm> {
     tidegate_manifest::percent(text)
         .ok_or_else(|| Failure::usage(format!("{flag}: {text:?} must be 0 to 100 with at most four decimals")))
+}
+
+/// Reports an invalid field of a new release under the name of its flag.
+pub fn invalid_release(invalid: Invalid) -> Failure {
+    match RELEASE_FLAGS.iter().find(|(field, _)| invalid.field.starts_with(field)) {
+        Some((_, flag)) => Failure::usage(invalid.at(*flag)),
+        None => Failure::usage(invalid),
+    }
 }
 
 /// Rewrites the rejection of a rollout transition in terms of flags.

@@ -16,6 +16,8 @@ use crate::workspace::{relative, walk};
 const OUT: &str = "crates/proto/src/gen";
 /// The descriptors of all files, for the reflection service.
 const DESCRIPTORS: &str = "descriptors.bin";
+/// The files whose types are `#[non_exhaustive]`, so that they can gain fields after their release.
+const EXTENSIBLE: [&str; 2] = ["tidegate/admin/v1/deploy.proto", "tidegate/admin/v1/status.proto"];
 
 /// Writes the generated files and removes obsolete ones. Returns the number of changes.
 ///
@@ -76,6 +78,12 @@ fn generate(root: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     let scratch = Scratch::new()?;
     let mut config = prost_build::Config::new();
     config.btree_map(["."]).bytes(["."]).out_dir(&scratch.0);
+    for file in descriptors.file.iter().filter(|file| EXTENSIBLE.contains(&file.name())) {
+        let messages = file.message_type.iter().map(|message| message.name());
+        for name in messages.chain(file.enum_type.iter().map(|values| values.name())) {
+            config.type_attribute(format!(".{}.{name}", file.package()), "#[non_exhaustive]");
+        }
+    }
     tonic_prost_build::configure()
         .build_transport(false)
         .emit_rerun_if_changed(false)

@@ -1,15 +1,15 @@
 //! A new release from uploaded files.
 
-use tidegate_model::{Artifact, CohortId, Command, DefaultPolicy, ObjectRef, ProductId, Selector, Spec, Transition, Verb};
+use tidegate_model::{Artifact, CohortId, ObjectRef, ProductId};
 use tidegate_planning::Size;
-use tidegate_planning::release::{self, Target};
-use tidegate_planning::staging::{self, DEFAULT_BAKE, Staging};
+use tidegate_planning::deployment::{NewRelease, Notice};
+use tidegate_planning::staging::DEFAULT_BAKE;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 
-use super::plan::{Dialog, Plan, duration, pinned};
+use super::plan::{Dialog, Plan, duration};
 use super::upload::{PLATFORM, UPLOAD_ERROR, UPLOADED};
-use super::{rollout, ticket};
+use super::{deployment, ticket};
 use crate::context::Context;
 use crate::pages::summary::rollout_link;
 use crate::params::invalid;
@@ -44,29 +44,44 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
     if let Some(error) = cx.params.optional(UPLOAD_ERROR).or(artifacts.is_empty().then_some("choose at least one file.")) {
         return Err(RequestError::field("file", "", error));
     }
-    let target = target(cx, &product, &cohort)?;
-    let (policy, policy_flags) = policy(cx, &target, &stages, &bake)?;
-    let version = release::version(target.scheme, &number).map_err(refusal)?;
-    let mut plan = release::plan(&target, &number, artifacts.clone(), policy.as_ref(), None).map_err(refusal)?;
+    let id = ProductId::new(&product).map_err(invalid("product"))?;
+    let wanted = NewRelease {
+        cohort: named_cohort(cx, &id, &cohort)?,
+        stages: Some(stages).filter(|stages| !stages.is_empty()),
+        bake: duration("bake", &bake)?,
+        draft: !publishes,
+        ..NewRelease::new(id, &number, artifacts)
+    };
+    plan(cx, &wanted).map(Some)
+}
+
+fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
+    let (NewRelease { product, version, artifacts, .. }, publishes) = (wanted, !wanted.draft);
+    let plan =
+        deployment::superseding(cx, |supersede| NewRelease { supersede: supersede && publishes, ..wanted.clone() }.into())?;
     if cx.release(plan.release.as_str()).is_ok() {
-        return Err(RequestError::field("version", number, format!("already exists as release {}", plan.release)));
+        return Err(RequestError::field("version", version, format!("already exists as release {}", plan.release)));
     }
-    for document in &mut plan.documents {
-        share_bundle(cx, &mut document.spec)?;
-        *document = pinned(cx, document.clone());
+    let inherits = plan.notices.iter().any(|notice| matches!(notice, Notice::DefaultPolicyUsed { .. }));
+    let bake = wanted.bake.or((!inherits).then_some(DEFAULT_BAKE)).map(|bake| bake.to_string()).unwrap_or_default();
+    if inherits && !bake.is_empty() {
+        return Err(RequestError::field("bake", bake, "needs stages too, because they replace the cohort's default policy"));
     }
-    let superseded = if publishes { rollout::supersedes(cx, &target, Some(&version))? } else { None };
-    let supersede = superseded.is_some();
-    let publish = publishes
-        .then(|| Command::Transition(Transition::new(plan.release.clone(), Verb::Publish { supersede, insert_unphased: false })));
+    let (supersede, is_new) = (plan.superseded.is_some(), cx.product(product.as_str()).is_err());
     let file = |file: &Artifact| {
         flag("file", &file.platform.iter().fold(file.name.clone(), |name, platform| format!("{name},platform={platform}")))
     };
-    let flags = [flag("product", &product), flag("cohort", &cohort), artifacts.iter().map(file).collect(), policy_flags].concat();
-    let switches = [switch("new-product", target.is_new), switch("publish", publishes), switch("supersede", supersede)].concat();
-    let created = format!("Release {} is created in cohort {}.", plan.release, target.cohort);
-    Ok(Some(Plan {
-        command: Some(Command::Batch([plan.create_command()].into_iter().chain(publish).collect())),
+    let flags = [
+        flag("product", product.as_str()),
+        flag("cohort", wanted.cohort.as_ref().map_or("", CohortId::as_str)),
+        artifacts.iter().map(file).collect(),
+        flag("stages", wanted.stages.as_deref().unwrap_or_default()),
+        flag("bake", &bake),
+    ]
+    .concat();
+    let switches = [switch("new-product", is_new), switch("publish", publishes), switch("supersede", supersede)].concat();
+    let created = format!("Release {} is created in cohort {}.", plan.release, plan.cohort);
+    Ok(Plan {
         verb: if supersede {
             "Supersede and publish"
         } else if publishes {
@@ -74,15 +89,17 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         } else {
             "Create draft"
         },
-        effects: [target.is_new.then(|| format!("Product {product} does not exist, and is created.")), Some(created), superseded]
+        effects: [is_new.then(|| format!("Product {product} does not exist, and is created.")), Some(created)]
             .into_iter()
             .flatten()
+            .chain(deployment::effects(&plan))
             .collect(),
-        command_line: format!("tidegate release create {}{flags}{switches}", quoted(&number)),
-        depends_on: vec![ObjectRef::Cohort(target.product, target.cohort)],
+        command_line: format!("tidegate release create {}{flags}{switches}", quoted(version)),
+        depends_on: vec![ObjectRef::Cohort(product.clone(), plan.cohort)],
+        command: plan.command,
         next: Some(rollout_link(&plan.release)),
         ..Plan::default()
-    }))
+    })
 }
 
 fn files(form: &mut Form<'_>) -> Vec<Artifact> {
@@ -106,55 +123,10 @@ fn files(form: &mut Form<'_>) -> Vec<Artifact> {
     artifacts
 }
 
-fn target(cx: &Context<'_>, product: &str, cohort: &str) -> Result<Target> {
-    let id = ProductId::new(product).map_err(invalid("product"))?;
-    let named = (!cohort.is_empty()).then(|| CohortId::new(cohort)).transpose().map_err(invalid("cohort"))?;
-    let Ok(product) = cx.product(product) else { return Ok(Target::new_product(id, named)) };
-    let cohorts = cx.cohorts(&id);
-    let target = Target::existing(product, named).filter(|target| cohorts.contains(&target.cohort.as_str()));
-    target.ok_or_else(|| RequestError::field("cohort", cohort, format!("must be one of {}", cohorts.join(", "))))
-}
-
-/// The release's own policy, unless it inherits that of its cohort, and the flags that select the same.
-fn policy(cx: &Context<'_>, target: &Target, stages: &str, bake: &str) -> Result<(Option<DefaultPolicy>, String)> {
-    let cohort = cx.view.catalog.cohorts().get(&(target.product.clone(), target.cohort.clone()));
-    if stages.is_empty() && cohort.is_some_and(|stored| stored.body.default_policy.is_some()) {
-        let unused = RequestError::field("bake", bake, "needs stages too, because they replace the cohort's default policy");
-        return if bake.is_empty() { Ok((None, String::new())) } else { Err(unused) };
+fn named_cohort(cx: &Context<'_>, product: &ProductId, cohort: &str) -> Result<Option<CohortId>> {
+    let cohorts = cx.cohorts(product);
+    if !cohort.is_empty() && !cohorts.is_empty() && !cohorts.contains(&cohort) {
+        return Err(RequestError::field("cohort", cohort, format!("must be one of {}", cohorts.join(", "))));
     }
-    let staging = Staging {
-        stages: (!stages.is_empty()).then(|| staging::parse_stages(stages)).transpose().map_err(invalid("stages"))?,
-        bake: duration("bake", bake)?.unwrap_or(DEFAULT_BAKE),
-        is_manual: false,
-        max_failure_share: None,
-        min_sample: None,
-        selector: Selector::default(),
-    };
-    Ok((Some(staging.adaptive(0)), flag("stages", stages) + &flag("bake", &staging.bake.to_string())))
-}
-
-/// Cohorts share the bundle of a version, if it has the same files.
-fn share_bundle(cx: &Context<'_>, spec: &mut Spec) -> Result<()> {
-    let Spec::Bundle(bundle) = spec else { return Ok(()) };
-    let Some(stored) = cx.view.catalog.bundles().get(&bundle.id) else { return Ok(()) };
-    if !bundle
-        .artifacts
-        .iter()
-        .all(|file| stored.body.artifacts.iter().any(|own| own.sha256 == file.sha256 && own.target() == file.target()))
-    {
-        return Err(RequestError::field(
-            "version",
-            "",
-            format!("bundle {} already exists with other files or platforms. Use a new version.", bundle.id),
-        ));
-    }
-    bundle.clone_from(&stored.body);
-    Ok(())
-}
-
-fn refusal(error: release::Error) -> RequestError {
-    match error {
-        release::Error::Version(rule) | release::Error::DerivedId(rule) => invalid("version")(rule),
-        release::Error::Object(rule) => invalid(if rule.field.starts_with("stages") { "stages" } else { "file" })(rule),
-    }
+    (!cohort.is_empty()).then(|| CohortId::new(cohort)).transpose().map_err(invalid("cohort"))
 }

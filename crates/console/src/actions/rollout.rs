@@ -2,12 +2,13 @@
 
 use tidegate_model::{
     Bundle, BundleState, CellState, CohortId, Command, GraphPlacement, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Spec,
-    Stored, Transition, Verb, VersionScheme, VersionText,
+    Stored, Transition, Verb, VersionScheme,
 };
+use tidegate_planning::deployment::Intent;
 use tidegate_planning::graph;
-use tidegate_planning::release::Target;
 use tidegate_replica::{RequestError, Result};
 
+use super::deployment;
 use super::plan::{Dialog, Plan};
 use crate::context::Context;
 use crate::pages::summary;
@@ -57,13 +58,19 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
     };
     let (id, (next_effect, next_verb)) = (&release.id, consequence(cx, release, &verb).unzip());
     // Some transitions are legal only with a reason. The user's replaces this one.
-    let command = |verb, expected_version| {
-        Command::Transition(Transition { release: id.clone(), expected_version, reason: Some("(your reason)".to_owned()), verb })
+    let step = |verb, expected_version| Transition {
+        release: id.clone(),
+        expected_version,
+        reason: Some("(your reason)".to_owned()),
+        verb,
     };
+    let own = step(verb.clone(), Some(*version));
+    let is_planned = matches!(verb, Verb::Publish { .. } | Verb::Promote { .. });
+    let planned = is_planned.then(|| deployment::plan(cx, &Intent::Transition(own.clone()))).transpose()?;
     Ok(Some(Plan {
         verb: label,
         is_permanent: matches!(verb, Verb::Withdraw { .. } | Verb::Discard | Verb::Complete),
-        effects: [effect].into_iter().chain(next_effect).collect(),
+        effects: [effect].into_iter().chain(planned.iter().flat_map(deployment::effects)).chain(next_effect).collect(),
         command_line: format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name),
         depends_on: vec![ObjectRef::Policy(id.clone())],
         next: match &verb {
@@ -74,8 +81,8 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
         },
         consequence: next_verb
             .flatten()
-            .map(|next| Command::Batch(vec![command(verb.clone(), Some(*version)), command(next, None)])),
-        command: Some(command(verb, Some(*version))),
+            .map(|next| Command::Batch([own.clone(), step(next, None)].map(Command::Transition).into())),
+        command: planned.map_or(Some(Command::Transition(own)), |planned| planned.command),
         ..Plan::default()
     }))
 }
@@ -93,22 +100,6 @@ pub fn recall(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
         command_line: format!("tidegate bundle recall {id}"),
         ..Plan::apply(cx, "Recall", vec![Spec::Bundle(Bundle { state: BundleState::Recalled, ..bundle.body.clone() })])
     }))
-}
-
-/// What publishing a version as the latest release involves: the release that it must supersede, in words.
-pub fn supersedes(cx: &Context<'_>, target: &Target, version: Option<&VersionText>) -> Result<Option<String>> {
-    let latest = graph::constrained_latest(&cx.view.catalog, target, cx.view.now);
-    if let Some((version, higher)) =
-        version.and_then(|version| Some((version, graph::higher(&cx.view.catalog, target, version, latest)?)))
-    {
-        let rule = format!(
-            "is below {}, which devices would then never get. Use a higher version, or withdraw that release first",
-            higher.id
-        );
-        return Err(RequestError::field("version", version.as_str(), rule));
-    }
-    Ok(latest
-        .map(|Release { id, .. }| format!("{id} has not reached all devices, so it is superseded: it is withdrawn permanently.")))
 }
 
 /// What the controller may do next because of a verb: in words, and as the transition that admits the same devices, if there is one.
@@ -147,21 +138,14 @@ fn subject<'a>(cx: &Context<'a>, dialog: &mut Dialog<'_>) -> Result<&'a Stored<R
 }
 
 fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let target =
-        Target::existing(cx.product(release.product.as_str())?, Some(release.cohort.clone())).expect("a cohort is given");
     let is_latest = release.place == GraphPlacement::Latest;
     let insert_unphased = !is_latest && dialog.form.checkbox("insert", "Insert it before a later release, without stages");
-    let superseded =
-        if insert_unphased { None } else { supersedes(cx, &target, release.version.as_ref().filter(|_| is_latest))? };
-    let supersede = superseded.is_some();
+    let verb = |supersede| Verb::Publish { supersede, insert_unphased };
+    let plan = deployment::superseding(cx, |supersede| Intent::Transition(Transition::new(release.id.clone(), verb(supersede))))?;
+    let supersede = plan.superseded.is_some();
     let flags = switch("supersede", supersede) + &switch("insert-unphased", insert_unphased);
     let label = if supersede { "Supersede and publish" } else { "Publish" };
-    Ok((
-        Verb::Publish { supersede, insert_unphased },
-        label,
-        superseded.unwrap_or_else(|| "The rollout starts.".to_owned()),
-        flags,
-    ))
+    Ok((verb(supersede), label, "The rollout starts.".to_owned(), flags))
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {

@@ -4714,6 +4714,482 @@ pub mod cohort_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeployRequest {
+    /// Set either this or `transition`.
+    #[prost(message, optional, tag = "1")]
+    pub release: ::core::option::Option<NewRelease>,
+    /// Publishes a draft or promotes a release. Other verbs are refused.
+    #[prost(message, optional, tag = "2")]
+    pub transition: ::core::option::Option<super::super::types::v1::Transition>,
+    /// Changes nothing, and adds a preview to the response.
+    #[prost(bool, tag = "3")]
+    pub dry_run: bool,
+    /// Idempotency key. Without one, the node plans again after a concurrent write.
+    #[prost(string, tag = "4")]
+    pub request_id: ::prost::alloc::string::String,
+    /// With `dry_run`: accept files that the caller has yet to sign.
+    #[prost(bool, tag = "5")]
+    pub assume_signed: bool,
+}
+/// A version to roll out. Product, version and artifacts are enough for a staged, gated rollout. Repeating a request changes nothing,
+/// and repeating it with another selector widens the rollout. Most fields match the flags of `tidegate deploy`.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NewRelease {
+    /// Created if it does not exist.
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub version: ::prost::alloc::string::String,
+    /// May be empty if the bundle PRODUCT-VERSION exists.
+    #[prost(message, repeated, tag = "3")]
+    pub artifacts: ::prost::alloc::vec::Vec<super::super::types::v1::Artifact>,
+    /// Defaults to the cohort of the selector's environment, or else the product's default cohort.
+    #[prost(string, optional, tag = "4")]
+    pub cohort: ::core::option::Option<::prost::alloc::string::String>,
+    /// The targets, as with --to. Absent: all devices of the cohort.
+    #[prost(message, optional, tag = "5")]
+    pub selector: ::core::option::Option<super::super::types::v1::Selector>,
+    /// Such as canary=1,pilot=10,broad=100. Defaults to the cohort's default policy, or else the built-in policy.
+    #[prost(string, optional, tag = "6")]
+    pub stages: ::core::option::Option<::prost::alloc::string::String>,
+    /// Time to observe devices before the rollout widens. Defaults to 15 minutes.
+    #[prost(uint64, optional, tag = "7")]
+    pub bake_ms: ::core::option::Option<u64>,
+    /// A fixed limit on the failure rate, in parts per million.
+    #[prost(uint32, optional, tag = "8")]
+    pub max_failure_ppm: ::core::option::Option<u32>,
+    /// Reports that a gate requires. By default it is sized to the fleet.
+    #[prost(uint32, optional, tag = "9")]
+    pub min_sample: ::core::option::Option<u32>,
+    /// Admit another seventh of the devices every `bake_ms`, without a gate.
+    #[prost(bool, tag = "10")]
+    pub time_based: bool,
+    /// Withdraw the latest release if it is paused or only partly rolled out.
+    #[prost(bool, tag = "11")]
+    pub supersede: bool,
+    /// Allow a version below the latest one. It is offered at once, without stages.
+    #[prost(bool, tag = "12")]
+    pub insert_unphased: bool,
+    /// Create the release without publishing it.
+    #[prost(bool, tag = "13")]
+    pub draft: bool,
+    /// Defaults to PRODUCT-VERSION, or PRODUCT-COHORT-VERSION outside the default cohort.
+    #[prost(string, optional, tag = "14")]
+    pub id: ::core::option::Option<::prost::alloc::string::String>,
+    /// Protocols of other updaters to enable on the product.
+    #[prost(string, repeated, tag = "15")]
+    pub protocols: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Refuse to add the release to an existing product.
+    #[prost(bool, tag = "16")]
+    pub new_product: bool,
+    /// The defaults of `tidegate release create`: no stages unless a field or the cohort asks for them, manual stages without `bake_ms`,
+    /// and no cohorts for environments.
+    #[prost(bool, tag = "17")]
+    pub manual: bool,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeployResponse {
+    /// For a promotion, the new draft.
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cohort: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(enumeration = "DeployAction", tag = "4")]
+    pub action: i32,
+    /// The objects and warnings of the write.
+    #[prost(message, optional, tag = "5")]
+    pub outcome: ::core::option::Option<super::super::types::v1::Outcome>,
+    /// What the planner decided or noticed.
+    #[prost(message, repeated, tag = "6")]
+    pub notices: ::prost::alloc::vec::Vec<DeployNotice>,
+    /// The targets within the cohort.
+    #[prost(message, optional, tag = "7")]
+    pub selector: ::core::option::Option<super::super::types::v1::Selector>,
+    /// Index of the last stage for these targets, if stages for others follow it.
+    #[prost(uint32, optional, tag = "8")]
+    pub last_stage: ::core::option::Option<u32>,
+    /// In a dry run: whether the plan admits the entire cohort at once.
+    #[prost(bool, tag = "9")]
+    pub opens_to_all: bool,
+    /// The release that the plan withdraws.
+    #[prost(string, optional, tag = "10")]
+    pub superseded: ::core::option::Option<::prost::alloc::string::String>,
+    /// In a dry run: the equivalent manifest.
+    #[prost(message, repeated, tag = "11")]
+    pub documents: ::prost::alloc::vec::Vec<super::super::types::v1::Document>,
+    /// In a dry run that would change something, if the node has the fleet state.
+    #[prost(message, optional, tag = "12")]
+    pub preview: ::core::option::Option<DeployPreview>,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeployNotice {
+    /// A stable code.
+    #[prost(string, tag = "1")]
+    pub code: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+    /// Whether it is a likely mistake.
+    #[prost(bool, tag = "3")]
+    pub is_warning: bool,
+}
+/// Counts of the product's registered and seen devices.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeployPreview {
+    #[prost(uint64, tag = "1")]
+    pub known: u64,
+    /// Those in the cohort that match the selector.
+    #[prost(uint64, tag = "2")]
+    pub matching: u64,
+    /// The matching devices that can take the release. The stages admit them over time.
+    #[prost(uint64, tag = "3")]
+    pub targets: u64,
+    /// The targets that a hold, a closed window or an override keeps from it now.
+    #[prost(uint64, tag = "4")]
+    pub blocked: u64,
+    /// The node is still counting a large fleet. Repeat the call for the full counts.
+    #[prost(bool, tag = "5")]
+    pub is_partial: bool,
+    /// Likely mistakes in the choice of targets. Empty while the counts are partial.
+    #[prost(message, repeated, tag = "6")]
+    pub notices: ::prost::alloc::vec::Vec<DeployNotice>,
+}
+/// What happens to the release.
+#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DeployAction {
+    Unspecified = 0,
+    /// It already exists as requested.
+    Keep = 1,
+    /// It is created as a draft.
+    Draft = 2,
+    /// It is published, and created if necessary.
+    Publish = 3,
+    /// It gains stages for more targets.
+    Widen = 4,
+}
+impl DeployAction {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "DEPLOY_ACTION_UNSPECIFIED",
+            Self::Keep => "DEPLOY_ACTION_KEEP",
+            Self::Draft => "DEPLOY_ACTION_DRAFT",
+            Self::Publish => "DEPLOY_ACTION_PUBLISH",
+            Self::Widen => "DEPLOY_ACTION_WIDEN",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "DEPLOY_ACTION_UNSPECIFIED" => Some(Self::Unspecified),
+            "DEPLOY_ACTION_KEEP" => Some(Self::Keep),
+            "DEPLOY_ACTION_DRAFT" => Some(Self::Draft),
+            "DEPLOY_ACTION_PUBLISH" => Some(Self::Publish),
+            "DEPLOY_ACTION_WIDEN" => Some(Self::Widen),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod deploy_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Plans and starts rollouts.
+    #[derive(Debug, Clone)]
+    pub struct DeployServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> DeployServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> DeployServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            DeployServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Plans a release against the current state, and applies the plan atomically. CONFLICT: another write came between the two, so
+        /// call again with a new request id. REVIEW_REQUIRED: the plan is stored as a proposal.
+        pub async fn deploy(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeployRequest>,
+        ) -> std::result::Result<tonic::Response<super::DeployResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.DeployService/Deploy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("tidegate.admin.v1.DeployService", "Deploy"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod deploy_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with DeployServiceServer.
+    #[async_trait]
+    pub trait DeployService: std::marker::Send + std::marker::Sync + 'static {
+        /// Plans a release against the current state, and applies the plan atomically. CONFLICT: another write came between the two, so
+        /// call again with a new request id. REVIEW_REQUIRED: the plan is stored as a proposal.
+        async fn deploy(
+            &self,
+            request: tonic::Request<super::DeployRequest>,
+        ) -> std::result::Result<tonic::Response<super::DeployResponse>, tonic::Status>;
+    }
+    /// Plans and starts rollouts.
+    #[derive(Debug)]
+    pub struct DeployServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> DeployServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for DeployServiceServer<T>
+    where
+        T: DeployService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/tidegate.admin.v1.DeployService/Deploy" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeploySvc<T: DeployService>(pub Arc<T>);
+                    impl<
+                        T: DeployService,
+                    > tonic::server::UnaryService<super::DeployRequest>
+                    for DeploySvc<T> {
+                        type Response = super::DeployResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeployRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as DeployService>::deploy(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeploySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for DeployServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "tidegate.admin.v1.DeployService";
+    impl<T> tonic::server::NamedService for DeployServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UploadNewPayloadsRequest {
     /// Id of the product, which is created if needed. First message only.
@@ -4885,6 +5361,7 @@ pub mod deployment_service_client {
         }
         /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
         /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
+        /// There is no gate; DeployService has staged rollouts. Warnings are in the response metadata `tidegate-warning`.
         pub async fn request_deploy_payload_to_targets(
             &mut self,
             request: impl tonic::IntoRequest<super::RequestDeployPayloadToTargetsRequest>,
@@ -4969,6 +5446,7 @@ pub mod deployment_service_server {
         >;
         /// Offers a version to all these machines at once. A new version replaces the previous targeted deployment, and the same version
         /// adds the machines to it. An earlier version pins the machines to it with an override, until a later call names them again.
+        /// There is no gate; DeployService has staged rollouts. Warnings are in the response metadata `tidegate-warning`.
         async fn request_deploy_payload_to_targets(
             &self,
             request: tonic::Request<super::RequestDeployPayloadToTargetsRequest>,

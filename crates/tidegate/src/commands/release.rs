@@ -1,37 +1,33 @@
-//! `release create`: plans, uploads and creates a release.
+//! `release create`: uploads the files, and has the cluster plan and create the release.
 
 mod artifacts;
-mod existing;
 mod inputs;
-pub mod order;
-mod policy;
+mod old_nodes;
+pub mod operation;
 mod protocols;
 pub mod targets;
 
-use tidegate_client::{Client, Error, Run};
+use tidegate_client::Client;
+use tidegate_client::admin::v1::DeployAction;
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Artifact, Bundle, BundleState, Catalog, CohortId, Command, DefaultPolicy, Document, ObjectKind, ObjectRef, Product,
-    ProductId, Protocol, ReleaseId, Selector, Spec, Transition, Verb, VersionText,
+    Bundle, BundleId, CohortId, Document, ObjectKind, ObjectRef, Product, ProductId, Protocol, ReleaseId, Selector, Spec,
 };
-use tidegate_planning::release::{Plan, Target, plan, version};
-use tidegate_planning::targeting::{self, Environment};
+use tidegate_planning::deployment::NewRelease;
+use tidegate_planning::release::{Target, version};
 use tidegate_planning::wait::Until;
-use tidegate_planning::{graph, reach};
 
 use self::artifacts::Contents;
-use self::policy::Choice;
-use super::hosted::full_files;
+use self::operation::Planned;
 use super::{apply, deltas, rollout, sign, upload};
 use crate::cli::Output;
 use crate::cli::release::{Release, ReleaseCreate};
 use crate::cli::trust::Sign;
-use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
 use crate::signer::Signer;
-use crate::{confirm, flags, lookup, names, time};
+use crate::{flags, lookup, names, time};
 
 /// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
@@ -61,244 +57,144 @@ pub struct Created {
     pub selector: Selector,
 }
 
-/// What the flags ask for, and the state that it meets.
-struct Request<'a> {
-    arguments: &'a ReleaseCreate,
-    caller: Caller,
-    catalog: Catalog,
-    config_version: u64,
-    /// The cohort that gets the release.
-    environment: Environment,
-    /// The cohort that the targets are in now, and their selector there. They differ if that of the release is new.
-    source: (CohortId, Selector),
-    version: VersionText,
-    contents: &'a Contents,
-    /// The product, if it gains protocols.
-    product: Option<Document>,
-}
-
 /// Creates the release, unless it exists with the same file. A failure changes no object, but an uploaded file is retained for a day.
 pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Created> {
     let new_product =
         if caller != Caller::ReleaseCreate || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
-    let find_target = || target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product);
-    let mut target = find_target().await?;
+    let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
     let inputs = inputs::find(&arguments.file, &arguments.number)?;
     target.protocols.extend(&arguments.protocols.enable);
-    if arguments.protocols.enable.contains(&Protocol::Sparkle) {
-        target.choose_scheme(&arguments.number);
-    }
     let contents = artifacts::read(arguments, &inputs, &target.protocols)?;
-    let selector = targets::selector(&arguments.targets, &target.product)?;
-    let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;
-    let mut may_retry = true;
-    loop {
-        let (catalog, config_version) = lookup::catalog(client, &target.product).await?;
-        let version = version(target.scheme, &arguments.number)?;
-        let is_routed = caller != Caller::ReleaseCreate && arguments.cohort.is_none();
-        let own = is_routed.then(|| targeting::environment(&catalog, &target, &selector, &version, time::now())).flatten();
-        let environment =
-            own.unwrap_or_else(|| Environment { target: target.clone(), selector: selector.clone(), new_objects: Vec::new() });
-        let source = if environment.new_objects.is_empty() {
-            (environment.target.cohort.clone(), environment.selector.clone())
-        } else {
-            (target.cohort.clone(), selector.clone())
-        };
-        let release = id.clone().map_or_else(|| environment.target.release_id(&version), Ok)?;
-        let request = Request {
-            arguments,
-            caller,
-            catalog,
-            config_version,
-            environment,
-            source,
-            version,
-            contents: &contents,
-            product: protocols::enable(client, &target, &arguments.protocols.enable, &inputs).await?,
-        };
-        let result = match request.catalog.releases().get(&release) {
-            Some(stored) => existing::resume(client, output, &request, &stored.body).await,
-            None => create_new(client, output, &request, release).await,
-        };
-        match result? {
-            Attempt::Done(created) => return Ok(created),
-            Attempt::Overtaken(failure) if !may_retry => return Err(failure),
-            Attempt::Overtaken(_) => (target, may_retry) = (find_target().await?, false),
-        }
+    if arguments.signing.sign.is_none() && !arguments.signing.signers.commands.is_empty() {
+        return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
     }
-}
+    let mut wanted = wanted(arguments, caller, &target, &contents)?;
+    wanted.protocols = protocols::to_enable(client, &target, &arguments.protocols.enable, &inputs).await?;
 
-/// The result of planning against one state.
-enum Attempt {
-    Done(Created),
-    /// A concurrent command has written the release or its policy.
-    Overtaken(Failure),
-}
-
-async fn create_new(client: &Client, output: Output, request: &Request<'_>, release: ReleaseId) -> Outcome<Attempt> {
-    let Request { arguments, environment: Environment { target, selector, .. }, .. } = request;
-    if arguments.new_product && !target.is_new {
-        return Err(Failure::Refused(format!("ALREADY_EXISTS: product {} already exists; omit --new-product", target.product)));
+    // The dry run refuses a release before its files are signed and uploaded.
+    let mut preview = operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some()).await?;
+    let is_kept = preview.plan.action() == DeployAction::Keep;
+    if caller != Caller::ApprovedDeploy {
+        preview.print_notices(&[]);
     }
-    artifacts::warn_about_leftovers(&request.catalog, &request.version, &request.contents.artifacts);
-    let options = order::Options {
-        is_publishing: arguments.publish,
-        supersede: arguments.supersede,
-        insert: arguments.insert.insert_unphased,
-    };
-    let next = order::successor(&request.catalog, target, &request.version, options)?;
-    let choice = if next.is_some() { Choice::Implicit } else { policy::choose(client, request).await? };
-    let mut plan = plan_documents(request, release.clone(), &choice, next.as_ref())?;
-    let created = Created { release: release.clone(), until: Until::Finished, selector: selector.clone() };
-    targets::announce(client, request).await;
-    let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: next.is_some() };
-    let publish = arguments.publish.then(|| Command::Transition(Transition::new(release.clone(), verb)));
+    if !is_kept && (!wanted.manual || !wanted.selector.is_everybody()) {
+        preview.print_preview();
+    }
+    let documents = preview.plan.documents.drain(..).map(Document::try_from);
+    let documents: Vec<_> = documents.collect::<Result<_, _>>().map_err(anyhow::Error::new)?;
     if arguments.dry_run {
-        client.submit(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(flags::with_flag_names)?;
-        if let Choice::Inherited(policy) = &choice {
-            plan.documents.push(Document { spec: Spec::Policy(policy.of(release)), expected_version: None });
-        }
-        print_manifests(&plan.documents);
-        note(match request.contents.uploads.first() {
-            Some(_) => {
-                "nothing was changed or uploaded; run this command without --dry-run to upload the file and create the release"
-            }
-            None => "nothing was changed; `tidegate apply -f` accepts this manifest",
-        });
-        return Ok(Attempt::Done(created));
+        print_dry_run(&preview, &documents, &contents);
+        return Created::of(preview);
     }
-    if let Some(latest) = graph::constrained_latest(&request.catalog, target, time::now()) {
-        order::require_supersede(latest, options, next.is_some())?;
+    // `--insert-unphased` is itself a confirmation.
+    if !arguments.yes.yes && !wanted.insert_unphased {
+        preview.confirm()?;
     }
-    for document in &mut plan.documents {
-        if let Spec::Bundle(bundle) = &mut document.spec {
-            request.upload(client, bundle).await?;
+    let mut bundle = None;
+    for document in &documents {
+        match &document.spec {
+            Spec::Product(product) => target.scheme = product.version_scheme,
+            Spec::Bundle(planned) => bundle = Some(planned.clone()),
+            _ => {} // The upload needs no other object.
         }
     }
-    if arguments.publish && next.is_none() {
-        request.confirm(&release, &choice.policy())?;
+    let stored = ObjectRef::Bundle(BundleId::new(&preview.plan.bundle).map_err(anyhow::Error::new)?);
+    let mut bundle = if let Some(bundle) = bundle { bundle } else { lookup::get(client, &stored).await? };
+    upload(client, arguments, &target, &contents, &mut bundle).await?;
+    wanted.artifacts = bundle.artifacts;
+
+    let done = operation::commit(client, &wanted.into(), &arguments.request).await?.map_err(operation::failure)?;
+    done.print_notices(&preview.plan.notices);
+    if !is_kept || !documents.is_empty() {
+        apply::report(output, &done.written, false);
+    } else if caller != Caller::ApprovedDeploy || output != Output::Table {
+        apply::print_effects(output, &done.written, false);
     }
-    let commands: Vec<Command> = [plan.create_command()].into_iter().chain(publish).collect();
-    commit(client, output, request, &commands, created).await
+    let created = Created::of(done)?;
+    print_next_step(client, &created.release, preview.plan.action(), arguments, caller).await;
+    Ok(created)
 }
 
-fn plan_documents(request: &Request<'_>, release: ReleaseId, choice: &Choice, next: Option<&ReleaseId>) -> Outcome<Plan> {
-    let Environment { target, new_objects, .. } = &request.environment;
-    let mut plan = plan(target, &request.arguments.number, request.contents.artifacts.clone(), choice.own(), Some(release))?;
-    for document in &mut plan.documents {
-        match (&mut document.spec, next) {
-            // Cohorts share a bundle, whatever the file is called this time.
-            (Spec::Bundle(bundle), _) => {
-                if let Some(stored) = request.catalog.bundles().get(&bundle.id) {
-                    request.require_same_file(&stored.body)?;
-                    bundle.clone_from(&stored.body);
-                }
-            }
-            (Spec::Release(spec), Some(next)) => graph::insert_before(&request.catalog, next, spec),
-            _ => {} // The other documents are final.
-        }
-    }
-    plan.documents.splice(0..0, new_objects.iter().map(|spec| Document { spec: spec.clone(), expected_version: None }));
-    if let Some(product) = &request.product {
-        plan.documents.retain(|document| !matches!(document.spec, Spec::Product(_)));
-        plan.documents.insert(0, product.clone());
-    }
-    Ok(plan)
-}
-
-impl Request<'_> {
-    /// Fails unless an existing bundle has the requested file and can still be offered.
-    fn require_same_file(&self, bundle: &Bundle) -> Outcome {
-        let difference = |file: &Artifact| {
-            let same = || full_files(bundle).filter(|own| own.sha256 == file.sha256 && own.size == file.size);
-            let is_described = |own: &Artifact| {
-                (file.platform.is_none() || own.target() == file.target())
-                    && (file.signature.is_none() || own.signature.is_some())
-            };
-            match same().next() {
-                None => Some("has other content".to_owned()),
-                Some(_) if same().all(|own| own.url != file.url) => Some("has another URL".to_owned()),
-                Some(_) => (!same().any(is_described)).then(|| format!("has another platform or no signature for {}", file.name)),
-            }
-        };
-        let problem = match self.contents.artifacts.iter().find_map(difference) {
-            _ if bundle.product != self.environment.target.product => format!("belongs to product {}", bundle.product),
-            Some(problem) => problem,
-            None if bundle.state == BundleState::Recalled => "was recalled".to_owned(),
-            None => return Ok(()),
-        };
-        Err(Failure::Refused(format!(
-            "ALREADY_EXISTS: bundle {} already exists and {problem}; nothing was changed. Use a new version",
-            bundle.id
-        )))
-    }
-
-    /// Signs the files if asked to, uploads or repairs them, and adds their deltas to a new bundle.
-    async fn upload(&self, client: &Client, bundle: &mut Bundle) -> Outcome {
-        let Sign { sign: directory, signers } = &self.arguments.signing;
-        if let Some(directory) = directory {
-            let signer = Signer::open(&bundle.product, directory, signers)?;
-            let files = self.contents.artifacts.iter().map(|file| (file.size, file.sha256.clone())).collect();
-            let wanted = sign::Wanted {
-                version: &self.version,
-                scheme: self.environment.target.scheme,
-                files,
-                security_epoch: None,
-                revert_to: None,
-            };
-            sign::sign(client, &signer, std::slice::from_ref(bundle), &wanted).await?;
-        } else if !signers.commands.is_empty() {
-            return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
-        }
-        for file in &self.contents.uploads {
-            upload::upload(client, file).await?;
-        }
-        deltas::add(client, bundle, &self.contents.uploads, self.arguments.deltas.count).await
-    }
-
-    /// Prompts if these stages admit all devices at once.
-    fn confirm(&self, release: &ReleaseId, policy: &DefaultPolicy) -> Outcome {
-        if self.arguments.yes.yes || !policy.stages.first().is_some_and(reach::admits_all_at_once) {
-            return Ok(());
-        }
-        confirm::ask(&format!(
-            "{release} will be offered to all devices in cohort {} at once. Continue?",
-            self.environment.target.cohort
-        ))
+impl Created {
+    fn of(Planned { plan, .. }: Planned) -> Outcome<Self> {
+        Ok(Self {
+            release: ReleaseId::new(&plan.release).map_err(anyhow::Error::new)?,
+            until: plan.last_stage.map_or(Until::Finished, |index| Until::Passed(index as usize)),
+            selector: Selector::try_from(plan.selector.unwrap_or_default()).map_err(anyhow::Error::new)?,
+        })
     }
 }
 
-async fn commit(
+/// The request that the flags stand for.
+fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: &Contents) -> Outcome<NewRelease> {
+    let percent = |text: &str| flags::percent("--max-failure-percent", text.trim_end_matches(['%', ' ']));
+    Ok(NewRelease {
+        cohort: arguments.cohort.is_some().then(|| target.cohort.clone()),
+        selector: targets::selector(&arguments.targets, &target.product)?,
+        stages: arguments.stages.clone(),
+        bake: arguments.bake.as_deref().map(|bake| time::duration("--bake", bake)).transpose()?,
+        max_failure_share: arguments.max_failure_percent.as_deref().map(percent).transpose()?,
+        min_sample: arguments.min_sample,
+        time_based: arguments.time_based,
+        supersede: arguments.supersede,
+        insert_unphased: arguments.insert.insert_unphased,
+        draft: !arguments.publish,
+        id: arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?,
+        new_product: arguments.new_product,
+        manual: caller == Caller::ReleaseCreate,
+        ..NewRelease::new(target.product.clone(), &arguments.number, contents.artifacts.clone())
+    })
+}
+
+/// Signs the files if asked to, uploads or repairs them, and adds their deltas to a new bundle.
+async fn upload(
     client: &Client,
-    output: Output,
-    request: &Request<'_>,
-    commands: &[Command],
-    created: Created,
-) -> Outcome<Attempt> {
-    let (arguments, release) = (request.arguments, &created.release);
-    let written = match client.submit(commands, &request_id(client, &arguments.request)?, Run::Commit).await {
-        Err(error) if is_overtaken(&error) && arguments.request.request_id.is_none() => {
-            return Ok(Attempt::Overtaken(error.into()));
+    arguments: &ReleaseCreate,
+    target: &Target,
+    contents: &Contents,
+    bundle: &mut Bundle,
+) -> Outcome {
+    let Sign { sign: directory, signers } = &arguments.signing;
+    if let Some(directory) = directory {
+        let signer = Signer::open(&target.product, directory, signers)?;
+        let version = version(target.scheme, &arguments.number)?;
+        // The cluster has planned the bundle, and must not choose what is signed.
+        if bundle.product != target.product {
+            return Err(anyhow::anyhow!("the server returned a bundle of product {}", bundle.product).into());
         }
-        written => written.map_err(flags::with_flag_names)?,
-    };
-    apply::report(output, &written, false);
-    if arguments.publish {
-        note(rollout::reach_summary(client, release).await);
-        rollout::ramp::warn_without_evidence(client, release).await;
-        note(format!("watch it: tidegate rollout watch {release}"));
-    } else if request.catalog.releases().get(release).is_none() {
-        note(format!("created a draft; to publish it: tidegate rollout publish {release}"));
+        let files = contents.artifacts.iter().map(|file| (file.size, file.sha256.clone())).collect();
+        let wanted = sign::Wanted { version: &version, scheme: target.scheme, files, security_epoch: None, revert_to: None };
+        sign::sign(client, &signer, std::slice::from_ref(bundle), &wanted).await?;
     }
-    Ok(Attempt::Done(created))
+    for file in &contents.uploads {
+        upload::upload(client, file).await?;
+    }
+    deltas::add(client, bundle, &contents.uploads, arguments.deltas.count).await
 }
 
-fn is_overtaken(error: &Error) -> bool {
-    matches!(error.code(), "ALREADY_EXISTS" | "CONFLICT")
-}
-
-fn print_manifests(documents: &[Document]) {
+fn print_dry_run(preview: &Planned, documents: &[Document], contents: &Contents) {
     print_text(&manifest_print::to_yaml(&documents.iter().map(manifest_print::document).collect::<Vec<_>>()));
+    apply::warn(&preview.written);
+    match preview.plan.action() {
+        DeployAction::Keep => {}
+        _ if contents.uploads.is_empty() => note("nothing was changed; `tidegate apply -f` accepts this manifest"),
+        _ => {
+            note("nothing was changed or uploaded; run this command without --dry-run to upload the file and create the release")
+        }
+    }
+}
+
+async fn print_next_step(client: &Client, release: &ReleaseId, action: DeployAction, arguments: &ReleaseCreate, caller: Caller) {
+    match action {
+        DeployAction::Draft => note(format!("created a draft; to publish it: tidegate rollout publish {release}")),
+        DeployAction::Keep if caller == Caller::ApprovedDeploy => note(rollout::reach_summary(client, release).await),
+        DeployAction::Publish | DeployAction::Widen if arguments.publish => {
+            note(rollout::reach_summary(client, release).await);
+            rollout::ramp::warn_without_evidence(client, release).await;
+            note(format!("watch it: tidegate rollout watch {release}"));
+        }
+        _ => {} // No rollout has started.
+    }
 }
 
 /// Whether the product may be new.

@@ -9,13 +9,14 @@ pub mod wait;
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
+use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Written};
 use tidegate_machine::Impact;
 use tidegate_manifest::print::Value;
 use tidegate_model::{
     CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
     Transition, Verb,
 };
+use tidegate_planning::deployment::Intent;
 use tidegate_planning::reach::{self, Reach};
 use tidegate_planning::{RolloutView, graph};
 
@@ -23,7 +24,7 @@ use self::list::list;
 use self::status::{status, watch};
 use self::wait::wait;
 use super::outcomes::outcomes;
-use super::release::order;
+use super::release::operation;
 use super::replay::replay;
 use crate::cli::{self, Output, Rollout, TransitionArgs};
 use crate::connect::request_id;
@@ -54,29 +55,25 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
     let (on, verb) = verb(command)?;
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
-    if let Rollout::Publish { supersede, insert_unphased, .. } = command
-        && let Some(placement) = order::place_draft(client, &transition.release, *supersede, *insert_unphased).await?
-    {
-        client.submit(&[placement], &client.request_id(), Run::Commit).await?;
-    }
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;
     }
     let done = states_if_needed(command);
-    match execute(client, output, &transition, &on.request).await {
-        Err(Failure::Refused(message)) if !done.is_empty() && message.starts_with("ILLEGAL_TRANSITION") => {
+    match submit(client, &transition, &on.request).await? {
+        Ok(moved) => announce(client, output, &transition, &moved).await,
+        Err(error) if !done.is_empty() && error.code() == "ILLEGAL_TRANSITION" => {
             let (release, moved) = current(client, &transition.release).await?;
             if !done.contains(&release.rollout.state) {
-                return Err(Failure::Refused(message));
+                return Err(error.into());
             }
             report_unchanged(output, &release, &moved);
-            Ok(())
         }
-        Err(Failure::Refused(message)) if matches!(command, Rollout::Promote { .. }) && message.starts_with("ALREADY_EXISTS") => {
-            Err(Failure::Refused(format!("{message}\n  if that is another product's release, choose an ID with --as")))
+        Err(error) if matches!(command, Rollout::Promote { .. }) && error.code() == "ALREADY_EXISTS" => {
+            return Err(Failure::Refused(format!("{error}\n  if that is another product's release, choose an ID with --as")));
         }
-        result => result,
+        Err(error) => return Err(error.into()),
     }
+    Ok(())
 }
 
 /// The states in which a command with `--if-needed` has nothing to do. A repeated `publish` does not resume a paused rollout.
@@ -105,11 +102,26 @@ fn report_unchanged(output: Output, release: &Release, moved: &Moved) {
     release.rollout.revert_to.iter().for_each(|to| note(format!("devices that run it are offered {to}")));
 }
 
-async fn execute(client: &Client, output: Output, transition: &Transition, request: &cli::RequestId) -> Outcome {
-    let moved = client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names)?;
+/// Publishes and promotes with the release operation, and sends other verbs as they are. The inner error is the cluster's.
+async fn submit(client: &Client, transition: &Transition, request: &cli::RequestId) -> Outcome<Result<Moved, Error>> {
+    let state = match transition.verb {
+        Verb::Publish { .. } => RolloutState::Active,
+        Verb::Promote { .. } => current(client, &transition.release).await?.0.rollout.state,
+        _ => return Ok(client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names)),
+    };
+    let planned = operation::commit(client, &Intent::Transition(transition.clone()), request).await?;
+    Ok(planned.map_err(flags::with_flag_names).map(|planned| {
+        planned.print_notices(&[]);
+        let own = planned.written.objects.iter().find(|outcome| outcome.object == ObjectRef::Release(transition.release.clone()));
+        Moved { version: own.map_or(0, |outcome| outcome.version), state: Some(state), written: planned.written }
+    }))
+}
+
+/// Prints the result of a transition, and what to do next.
+async fn announce(client: &Client, output: Output, transition: &Transition, moved: &Moved) {
     let is_opened = matches!(transition.verb, Verb::Publish { .. } | Verb::Advance { .. } | Verb::Resume { .. });
     let reach = if is_opened { fetch_reach(client, &transition.release).await } else { None };
-    report(output, &transition.release, &moved, is_opened.then_some(reach));
+    report(output, &transition.release, moved, is_opened.then_some(reach));
     match &transition.verb {
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { revert_to: None, .. } => {
@@ -132,7 +144,6 @@ async fn execute(client: &Client, output: Output, transition: &Transition, reque
         }
         _ => {} // Other verbs need no hint.
     }
-    Ok(())
 }
 
 /// Withdraws a release and optionally reverts its devices to the previous one. Repeating it keeps the options of the withdrawal.
@@ -151,7 +162,9 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
     };
     let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
     let transition = Transition { release: release.id, expected_version: on.expected_version, reason: on.reason.clone(), verb };
-    execute(client, output, &transition, &on.request).await
+    let moved = submit(client, &transition, &on.request).await??;
+    announce(client, output, &transition, &moved).await;
+    Ok(())
 }
 
 async fn revert_target(client: &Client, withdrawn @ Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_check::path_segment;
 use tidegate_model::limits::ARTIFACTS_MAX;
-use tidegate_model::{Artifact, Catalog, Digests, Protocol, VersionText};
+use tidegate_model::{Artifact, Digests, Protocol};
 
 use super::inputs::{Input, invalid};
 use crate::cli::release::ReleaseCreate;
@@ -82,17 +82,6 @@ fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>)
     }
     describe(&artifacts);
     Ok(Contents { artifacts, uploads })
-}
-
-/// Warns about signed files that another version has too. An app contains its version, so it would install such a file again and again.
-pub fn warn_about_leftovers(catalog: &Catalog, version: &VersionText, artifacts: &[Artifact]) {
-    for file in artifacts.iter().filter(|file| file.signature.is_some()) {
-        let mut others =
-            catalog.bundles().values().map(|stored| &stored.body).filter(|other| other.version.as_ref() != Some(version));
-        if let Some(other) = others.find(|other| other.artifacts.iter().any(|own| own.sha256 == file.sha256)) {
-            note(format!("warning: {} is identical to a file of {}; it may be left over from that build", file.name, other.id));
-        }
-    }
 }
 
 /// Shows which devices will get which file.

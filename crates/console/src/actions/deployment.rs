@@ -1,0 +1,42 @@
+//! Adapts the release operation to forms.
+
+use tidegate_admin::refusal_error;
+use tidegate_planning::deployment::{Intent, Plan, Refusal};
+use tidegate_replica::{RequestError, Result};
+
+use crate::context::Context;
+use crate::params::invalid;
+
+/// Plans an intent, which supersedes the latest release if it must. The user confirms that with the preview.
+pub fn superseding(cx: &Context<'_>, intent: impl Fn(bool) -> Intent) -> Result<Plan> {
+    let planned = plan(cx, &intent(true))?;
+    if planned.superseded.is_some() { Ok(planned) } else { plan(cx, &intent(false)) }
+}
+
+/// Plans an intent. A refusal is shown at the field that can resolve it.
+pub fn plan(cx: &Context<'_>, intent: &Intent) -> Result<Plan> {
+    cx.admin.plan_deploy(cx.caller, cx.view, intent)?.map_err(|refusal| match refusal {
+        Refusal::Invalid(rule) if rule.field.starts_with("stages") => invalid("stages")(rule),
+        Refusal::Invalid(rule) if rule.field.starts_with("artifacts") => invalid("file")(rule),
+        Refusal::BelowHigher { version, higher, .. } => {
+            let advice = "Use a higher version, or withdraw that release first";
+            RequestError::field(
+                "version",
+                version.as_str(),
+                format!("is below {higher}, which devices would then never get. {advice}"),
+            )
+        }
+        Refusal::BundleExists(..) | Refusal::IdTaken(_) | Refusal::Withdrawn(_) | Refusal::Disabled(_) => {
+            RequestError::field("version", "", refusal.to_string())
+        }
+        _ => refusal_error(refusal), // It names its field, or concerns none.
+    })
+}
+
+/// What the plan supersedes, and its notices.
+pub fn effects(plan: &Plan) -> Vec<String> {
+    let superseded = |id| format!("{id} has not reached all devices, so it is superseded: it is withdrawn permanently.");
+    let notices =
+        plan.notices.iter().map(|notice| format!("{}: {notice}.", if notice.is_warning() { "Warning" } else { "Note" }));
+    plan.superseded.iter().map(superseded).chain(notices).collect()
+}

@@ -1,0 +1,138 @@
+//! What a plan or its preview tells the operator.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use tidegate_machine::settings::ADAPTIVE_GATES;
+use tidegate_model::{BundleId, CohortId, OverrideId, ProductId, ReleaseId, RolloutState, Span, VersionText};
+
+/// Names that a message lists. It counts the others.
+const NAMES_MAX: usize = 20;
+
+/// A decision of the planner, or a likely mistake.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum Notice {
+    #[error("nothing was changed: {0} already exists with this file, is {state}, and keeps its policy", state = .1.as_str())]
+    Unchanged(ReleaseId, RolloutState),
+    #[error("this environment gets its own cohort {0}, so that other devices keep their release")]
+    CohortCreated(CohortId),
+    #[error("using the default policy of cohort {cohort}{}", if *.is_narrowed { ", with every stage narrowed by --to" } else { "" })]
+    DefaultPolicyUsed { cohort: CohortId, is_narrowed: bool },
+    #[error("{flag} replaces the default policy of cohort {cohort}")]
+    DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
+    #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
+    StagesAdded(ReleaseId),
+    #[error("{0} is gated, so its copy is gated too")]
+    GatesKept(ReleaseId),
+    #[error("ignoring {0}: the default policy sets the gates; to replace that policy, set --stages")]
+    OptionsIgnored(Names),
+    #[error(
+        "{effect}, because adaptive gates need cluster version {version}; once all nodes and edges are upgraded: \
+         tidegate cluster settings cluster_version={version}",
+        effect = if *.is_manual { "failures do not pause this rollout" } else { "this rollout uses a fixed failure limit" },
+        version = ADAPTIVE_GATES
+    )]
+    GatesNotAdaptive { is_manual: bool },
+    #[error("--bake {bake} is less than three check intervals; the product's poll_interval is {interval}")]
+    BakeBelowInterval { bake: Span, interval: Span },
+    #[error("--bake {bake} can pass a build that hangs; an agent needs up to {needed} to report that")]
+    BakeMissesHangs { bake: Span, needed: Span },
+    #[error("skipping stage {stage}, which selects no known device")]
+    StageSkipped { stage: String },
+    #[error("{version} is below {higher}: as the latest release of cohort {cohort}, it would keep devices from getting that one")]
+    BelowHigher { version: VersionText, higher: ReleaseId, cohort: CohortId },
+    #[error("devices that run {higher} do not go down to {version}; to revert them: tidegate rollout undo {higher} --revert")]
+    Stranded { higher: ReleaseId, version: VersionText },
+    #[error("{next} follows {release}, and devices do not go back; to revert them: tidegate rollout undo {next} --revert")]
+    NotLatest { release: ReleaseId, next: ReleaseId },
+    #[error("{file} is identical to a file of {other}; it may be left over from that build")]
+    FileReused { file: String, other: BundleId },
+    #[error("override {id} keeps {} on {bundle}", .devices.as_ref().map_or("some devices".to_owned(), Names::to_string))]
+    Overridden { id: OverrideId, bundle: BundleId, devices: Option<Names> },
+    #[error("never seen: {0}")]
+    UnknownDevices(Names),
+    #[error("no file fits the platform of: {0}")]
+    NoFileFits(Names),
+    #[error("no known device of cohort {1} matches; see `tidegate device list --known --product {0}`")]
+    NoMatch(ProductId, CohortId),
+    #[error("matching devices in other cohorts do not get this release: {0}; deploy to each with --cohort")]
+    OtherCohorts(Names),
+}
+
+impl Notice {
+    /// The stable code.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Self::Unchanged(..) => "UNCHANGED",
+            Self::CohortCreated(_) => "COHORT_CREATED",
+            Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
+            Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
+            Self::StagesAdded(_) => "STAGES_ADDED",
+            Self::GatesKept(_) => "GATES_KEPT",
+            Self::OptionsIgnored(_) => "OPTIONS_IGNORED",
+            Self::GatesNotAdaptive { .. } => "GATES_NOT_ADAPTIVE",
+            Self::BakeBelowInterval { .. } | Self::BakeMissesHangs { .. } => "SHORT_BAKE",
+            Self::StageSkipped { .. } => "STAGE_SKIPPED",
+            Self::BelowHigher { .. } => "BELOW_HIGHER_VERSION",
+            Self::Stranded { .. } | Self::NotLatest { .. } => "NO_DOWNGRADE",
+            Self::FileReused { .. } => "FILE_REUSED",
+            Self::Overridden { .. } => "DEVICES_OVERRIDDEN",
+            Self::UnknownDevices(_) => "DEVICES_UNKNOWN",
+            Self::NoFileFits(_) => "NO_FILE_FITS",
+            Self::NoMatch(..) => "NO_MATCH",
+            Self::OtherCohorts(_) => "OTHER_COHORTS",
+        }
+    }
+
+    /// Whether it is a likely mistake.
+    pub fn is_warning(&self) -> bool {
+        !matches!(
+            self,
+            Self::Unchanged(..)
+                | Self::CohortCreated(_)
+                | Self::DefaultPolicyUsed { .. }
+                | Self::DefaultPolicyReplaced { .. }
+                | Self::StagesAdded(_)
+                | Self::GatesKept(_)
+        )
+    }
+}
+
+/// The first names of a list of any length.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Names {
+    first: BTreeSet<String>,
+    more: u64,
+}
+
+impl Names {
+    /// Adds a name that is not in the list yet.
+    pub(super) fn push(&mut self, name: impl fmt::Display) {
+        if self.first.len() < NAMES_MAX {
+            self.first.insert(name.to_string());
+        } else {
+            self.more += 1;
+        }
+    }
+
+    /// The list, unless it is empty.
+    pub(super) fn non_empty(self) -> Option<Self> {
+        (!self.first.is_empty()).then_some(self)
+    }
+}
+
+impl<T: fmt::Display> FromIterator<T> for Names {
+    fn from_iter<I: IntoIterator<Item = T>>(names: I) -> Self {
+        let mut list = Self::default();
+        names.into_iter().for_each(|name| list.push(name));
+        list
+    }
+}
+
+impl fmt::Display for Names {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let more = (self.more > 0).then(|| format!("and {} more", self.more));
+        f.write_str(&Vec::from_iter(self.first.iter().cloned().chain(more)).join(", "))
+    }
+}

@@ -1,0 +1,41 @@
+//! Keeps a lower version from becoming the latest release, where it would strand devices.
+
+use tidegate_model::{ReleaseId, VersionText};
+
+use super::{Action, Context, Notice, Plan, Refusal};
+use crate::graph;
+use crate::release::Target;
+
+/// What the operator has allowed a new release to do.
+#[derive(Clone, Copy)]
+pub(super) struct Allowed {
+    pub supersede: bool,
+    pub insert_unphased: bool,
+}
+
+/// Returns the release before which `version` is inserted; `None` if it becomes the latest. Records in the plan what it supersedes.
+pub(super) fn place(
+    cx: &Context<'_>,
+    target: &Target,
+    version: Option<&VersionText>,
+    allowed: Allowed,
+    plan: &mut Plan,
+) -> Result<Option<ReleaseId>, Refusal> {
+    let superseded = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| allowed.supersede);
+    plan.superseded = superseded.map(|release| release.id.clone());
+    let Some(version) = version else { return Ok(None) };
+    for release in graph::abandoned_above(cx.catalog, target, version, superseded) {
+        plan.notices.push(Notice::Stranded { higher: release.id.clone(), version: version.clone() });
+    }
+    let Some(higher) = graph::higher(cx.catalog, target, version, superseded) else { return Ok(None) };
+    let (version, higher, cohort) = (version.clone(), higher.id.clone(), target.cohort.clone());
+    if allowed.insert_unphased {
+        plan.superseded = None;
+        Ok(Some(higher))
+    } else if plan.action == Action::Publish {
+        Err(Refusal::BelowHigher { version, higher, cohort })
+    } else {
+        plan.notices.push(Notice::BelowHigher { version, higher, cohort });
+        Ok(None)
+    }
+}

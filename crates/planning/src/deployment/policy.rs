@@ -1,0 +1,62 @@
+//! Chooses the policy of a release: the requested stages or ramp, else the cohort's default policy, else the built-in one.
+
+use tidegate_machine::settings::ADAPTIVE_GATES;
+use tidegate_model::{DefaultPolicy, Invalid, environment};
+
+use super::{Names, Notice, Request};
+use crate::staging::{self, DEFAULT_BAKE, FIXED_SAMPLE, Staging};
+use crate::time_based;
+
+/// The policy; `None` for all devices at once.
+pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
+    let Request { wanted, cx, source: (source, _), .. } = request;
+    let cohort = cx.catalog.cohorts().get(&(wanted.product.clone(), source.clone()));
+    let default = cohort.and_then(|cohort| environment::default_policy(cx.catalog, cohort));
+    let flag = if wanted.time_based { Some("--time-based") } else { wanted.stages.as_ref().map(|_| "--stages") };
+    match (default, flag) {
+        (_, None) if !request.names_targets() && wanted.bake.is_none() => return Ok(default.cloned()),
+        (Some(default), None) => return inherit(request, default, notices).map(Some),
+        (Some(_), Some(flag)) => {
+            notices.push(Notice::DefaultPolicyReplaced { cohort: request.environment.target.cohort.clone(), flag });
+        }
+        (None, _) => {}
+    }
+    let policy = build(request, notices)?;
+    policy.validate().into_iter().next().map_or(Ok(Some(policy)), Err)
+}
+
+fn build(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {
+    let Request { wanted, cx, environment, source: (cohort, selector), .. } = request;
+    let staging = Staging {
+        stages: wanted.stages.as_deref().map(staging::parse_stages).transpose()?,
+        bake: wanted.bake.unwrap_or(DEFAULT_BAKE),
+        is_manual: wanted.manual && wanted.bake.is_none(),
+        max_failure_share: wanted.max_failure_share,
+        min_sample: wanted.min_sample,
+        selector: environment.selector.clone(),
+    };
+    let known = || (cx.fleet)(&wanted.product, cohort, selector).devices;
+    if wanted.time_based {
+        return time_based::policy(staging.bake, staging.selector).map_err(|invalid| invalid.at("bake_ms"));
+    }
+    if cx.cluster_version < ADAPTIVE_GATES {
+        notices.push(Notice::GatesNotAdaptive { is_manual: staging.is_manual });
+        let is_explicit = wanted.manual && wanted.stages.is_some();
+        return Ok(staging.fixed(if is_explicit { FIXED_SAMPLE } else { staging::default_min_sample(known()) }));
+    }
+    Ok(staging.adaptive(if staging.derives_sample() { known() } else { 0 }))
+}
+
+fn inherit(request: &Request<'_>, default: &DefaultPolicy, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {
+    let Request { wanted, environment, .. } = request;
+    let is_narrowed = !environment.selector.is_everybody();
+    notices.push(Notice::DefaultPolicyUsed { cohort: environment.target.cohort.clone(), is_narrowed });
+    let ignored = [
+        wanted.bake.map(|_| "--bake"),
+        wanted.max_failure_share.map(|_| "--max-failure-percent"),
+        wanted.min_sample.map(|_| "--min-sample"),
+    ];
+    notices.extend(Names::from_iter(ignored.into_iter().flatten()).non_empty().map(Notice::OptionsIgnored));
+    staging::narrow(default, &environment.selector)
+        .map_err(|invalid| Invalid { rule: format!("{}; to replace that policy, set --stages", invalid.rule), ..invalid })
+}

@@ -1,0 +1,98 @@
+//! Counts the devices that a plan reaches, by the definition of targets that its gates will use.
+
+use std::collections::BTreeSet;
+
+use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp};
+
+use super::{Intent, Names, Notice, Plan};
+
+/// The counts of the devices so far.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Preview {
+    /// All devices of the product.
+    pub known: u64,
+    /// Those in the cohort that match the selector.
+    pub matching: u64,
+    /// The matching devices that can take the release.
+    pub targets: u64,
+    /// The targets that a hold, a closed window or an override keeps from it now.
+    pub blocked: u64,
+    /// Likely mistakes. They hold only once all devices are counted.
+    pub notices: Vec<Notice>,
+}
+
+/// A preview in progress.
+pub struct Counter {
+    after: Catalog,
+    targets: Targets,
+    product: ProductId,
+    cohort: CohortId,
+    selector: Selector,
+    /// The operator's selector, if the planner chose the cohort.
+    requested: Option<Selector>,
+    counts: Preview,
+    unseen: BTreeSet<DeviceKey>,
+    unfit: Names,
+    other_cohorts: BTreeSet<CohortId>,
+}
+
+impl Counter {
+    /// Starts counting in the catalog `after` the plan's command; `None` if it lacks the release.
+    pub fn new(intent: &Intent, plan: &Plan, after: &Catalog, now: Timestamp) -> Option<Self> {
+        let release = &after.releases().get(&plan.release)?.body;
+        let requested = match intent {
+            Intent::Release(wanted) => wanted.cohort.is_none().then(|| wanted.selector.clone()),
+            Intent::Transition(_) => None,
+        };
+        Some(Self {
+            after: after.clone(),
+            targets: Targets::of(after, release, now),
+            product: release.product.clone(),
+            cohort: release.cohort.clone(),
+            selector: plan.selector.clone(),
+            requested,
+            counts: Preview::default(),
+            unseen: plan.selector.devices.clone(),
+            unfit: Names::default(),
+            other_cohorts: BTreeSet::new(),
+        })
+    }
+
+    /// The product whose devices it counts.
+    pub fn product(&self) -> &ProductId {
+        &self.product
+    }
+
+    /// Counts a device. `cohort` is the one that it is in after the plan.
+    pub fn add(&mut self, key: &DeviceKey, facts: &impl DeviceFacts, cohort: Option<&CohortId>, runs: Option<&ReleaseId>) {
+        self.counts.known += 1;
+        self.unseen.remove(key);
+        if cohort != Some(&self.cohort) {
+            self.other_cohorts.extend(cohort.filter(|_| self.requested.iter().any(|selector| selector.matches(facts))).cloned());
+        } else if self.selector.matches(facts) {
+            let record = self.after.devices().get(&(self.product.clone(), key.clone())).map(|stored| &stored.body);
+            let targeting = self.targets.classify(&self.after, facts, record, runs);
+            self.counts.matching += 1;
+            self.counts.targets += u64::from(!matches!(targeting, Targeting::Excluded(_)));
+            self.counts.blocked += u64::from(matches!(targeting, Targeting::Blocked(_)));
+            if matches!(targeting, Targeting::Excluded(Mismatch::Platform)) {
+                self.unfit.push(key);
+            }
+        }
+    }
+
+    /// The result so far.
+    pub fn preview(&self) -> Preview {
+        let is_empty = self.counts.matching == 0;
+        // Without a selector, it is normal that other cohorts have devices.
+        let expects_others = !is_empty && self.requested.as_ref().is_none_or(Selector::is_everybody);
+        let notices = [
+            Names::from_iter(&self.unseen).non_empty().map(Notice::UnknownDevices),
+            self.unfit.clone().non_empty().map(Notice::NoFileFits),
+            is_empty.then(|| Notice::NoMatch(self.product.clone(), self.cohort.clone())),
+            Names::from_iter(&self.other_cohorts).non_empty().filter(|_| !expects_others).map(Notice::OtherCohorts),
+        ];
+        Preview { notices: notices.into_iter().flatten().collect(), ..self.counts.clone() }
+    }
+}

@@ -1,0 +1,275 @@
+//! Plans that are applied to a state machine, and judged by what devices are offered.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use tidegate_model::{Artifact, Ppm, Protocol, Span, Transition, Verb};
+use tidegate_proto::types::v1 as types;
+
+use super::*;
+use crate::fixtures::{Cluster, NOW, withdraw};
+use crate::graph;
+use crate::staging::{DEFAULT_BAKE, built_in, parse_selector};
+
+const ADVANCE: Verb = Verb::Advance { domain: None };
+const PUBLISH: Verb = Verb::Publish { supersede: false, insert_unphased: false };
+const BETA: &str = "{kind: cohort, id: beta, product: web, rules: [{attributes: {env: [beta]}}]}";
+
+fn file(content: &str) -> Artifact {
+    let url = Some("https://dl.example/a".to_owned());
+    types::Artifact { name: "a".to_owned(), size: 1, sha256: content.repeat(64), url, ..Default::default() }.into()
+}
+
+fn new(version: &str) -> NewRelease {
+    NewRelease::new(ProductId::new("web").unwrap(), version, vec![file("a")])
+}
+
+/// One gated stage for all devices of an environment.
+fn to(version: &str, env: &str) -> NewRelease {
+    NewRelease { selector: parse_selector(&[format!("env={env}")]).unwrap(), stages: Some("all=100".to_owned()), ..new(version) }
+}
+
+fn step(release: &str, verb: Verb) -> Intent {
+    Intent::Transition(Transition::new(ReleaseId::new(release).unwrap(), verb))
+}
+
+fn promote() -> Verb {
+    Verb::Promote { to: CohortId::new("stable").unwrap(), new_id: None, keep_version: true }
+}
+
+impl Cluster {
+    /// Every environment but `empty` has devices.
+    fn plan(&self, intent: impl Into<Intent>) -> Result<Plan, Refusal> {
+        let fleet = |_: &ProductId, _: &CohortId, selector: &Selector| Count {
+            devices: if *selector == to("1", "empty").selector { 0 } else { 100 },
+            is_complete: true,
+        };
+        plan(&intent.into(), &Context { catalog: self.catalog(), cluster_version: self.version(), now: NOW, fleet: &fleet })
+    }
+
+    #[track_caller]
+    fn deploy(&mut self, intent: impl Into<Intent>) -> Plan {
+        let plan = self.plan(intent).unwrap();
+        self.run(plan.command.clone().unwrap()).unwrap();
+        plan
+    }
+
+    /// What new devices in test, prod and dev are offered.
+    fn offers(&self) -> [String; 3] {
+        ["test", "prod", "dev"].map(|env| self.offer("m1", env, "0.0.0"))
+    }
+
+    fn stages(&self, release: &str) -> Vec<tidegate_model::Stage> {
+        graph::policy(self.catalog(), &ReleaseId::new(release).unwrap()).stages
+    }
+
+    /// Production has finished 2.0.0, and got a cohort of its own for 3.0.0.
+    fn with_split() -> Self {
+        let mut cluster = Self::with_versions(&["1.0.0"]);
+        cluster.deploy(to("2.0.0", "prod"));
+        cluster.transition("web-2.0.0", ADVANCE);
+        assert_eq!(cluster.deploy(to("3.0.0", "prod")).release.as_str(), "web-prod-3.0.0");
+        cluster
+    }
+}
+
+#[test]
+fn a_minimal_request_is_staged_and_can_be_repeated() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(new("v2.0"));
+    assert_eq!(cluster.stages("web-2.0.0"), built_in(DEFAULT_BAKE).stages);
+    assert_eq!(cluster.plan(new("2.0.0")).unwrap().command, None);
+    let other = cluster.plan(NewRelease { artifacts: vec![file("b")], ..new("2.0.0") });
+    assert!(matches!(other, Err(Refusal::BundleExists(_, BundleConflict::Content))));
+    assert!(matches!(cluster.plan(new("3.0.0")), Err(Refusal::LatestConstrained { .. })));
+    assert_eq!(cluster.deploy(NewRelease { supersede: true, ..new("3.0.0") }).superseded.unwrap().as_str(), "web-2.0.0");
+    assert!(matches!(cluster.plan(new("2.0.0")), Err(Refusal::Withdrawn(_))));
+}
+
+#[test]
+fn deploying_a_draft_without_a_policy_stages_it() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(NewRelease { manual: true, draft: true, ..new("2.0.0") });
+    assert!(cluster.catalog().policies().is_empty());
+    assert_eq!(cluster.deploy(new("2.0.0")).action, Action::Publish);
+    assert_eq!(cluster.stages("web-2.0.0"), built_in(DEFAULT_BAKE).stages);
+}
+
+#[test]
+fn a_lower_version_is_published_only_as_an_insertion() {
+    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+    cluster.deploy(NewRelease { draft: true, ..new("1.0.1") });
+    for intent in [new("1.0.1").into(), new("1.0.2").into(), step("web-1.0.1", PUBLISH)] {
+        assert!(matches!(cluster.plan(intent), Err(Refusal::BelowHigher { .. })));
+    }
+    let insert = Transition::new(ReleaseId::new("web-1.0.1").unwrap(), Verb::Publish { supersede: false, insert_unphased: true });
+    cluster.deploy(Intent::Transition(Transition { expected_version: Some(1), ..insert }));
+    cluster.deploy(NewRelease { insert_unphased: true, ..new("1.0.2") });
+    assert_eq!(cluster.offer("m1", "dev", "1.0.0"), "2.0.0");
+    cluster.transition("web-2.0.0", Verb::Disable);
+    assert_eq!(cluster.offer("m1", "dev", "1.0.0"), "1.0.2");
+}
+
+#[test]
+fn a_stale_plan_supersedes_no_later_release() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let stale = cluster.plan(NewRelease { supersede: true, ..new("2.0.0") }).unwrap();
+    cluster.deploy(new("3.0.0"));
+    assert!(cluster.run(stale.command.unwrap()).unwrap_err().contains("below web-3.0.0"));
+}
+
+#[test]
+fn an_invalid_request_names_its_field() {
+    let cluster = Cluster::with_versions(&[]);
+    for (field, wanted) in [
+        ("version", new("two")),
+        ("artifacts", NewRelease { artifacts: Vec::new(), ..new("1.0.0") }),
+        ("artifacts[0].sha256", NewRelease { artifacts: vec![file("z")], ..new("1.0.0") }),
+        ("stages", NewRelease { stages: Some("a=10,b=5".to_owned()), ..new("1.0.0") }),
+        ("insert_unphased", NewRelease { insert_unphased: true, ..to("1.0.0", "test") }),
+        ("time_based", NewRelease { time_based: true, ..new("1.0.0") }),
+    ] {
+        assert!(matches!(cluster.plan(wanted), Err(Refusal::Invalid(invalid)) if invalid.field == field), "{field}");
+    }
+}
+
+#[test]
+fn an_intent_survives_the_wire() {
+    let full = NewRelease {
+        cohort: CohortId::new("beta").ok(),
+        bake: Some(Span::from_secs(9)),
+        max_failure_share: Ppm::new(7).ok(),
+        min_sample: Some(3),
+        time_based: true,
+        supersede: true,
+        insert_unphased: true,
+        draft: true,
+        id: ReleaseId::new("r1").ok(),
+        protocols: [Protocol::Ddi].into(),
+        new_product: true,
+        manual: true,
+        ..to("1.0.0", "test")
+    };
+    for intent in [full.into(), new("1.0.0").into(), step("r1", promote())] {
+        assert_eq!(wire::intent(&wire::request(&intent)), Ok(intent));
+    }
+}
+
+#[test]
+fn a_release_is_widened_once() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(to("2.0.0", "test"));
+    assert_eq!(cluster.deploy(to("2.0.0", "prod")).action, Action::Widen);
+    let repeated = ["test", "prod"].map(|env| cluster.plan(to("2.0.0", env)).unwrap());
+    assert_eq!(repeated.map(|plan| (plan.command, plan.last_stage)), [(None, Some(0)), (None, None)]);
+    assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"], "production waits until the test stage has passed");
+    cluster.transition("web-2.0.0", ADVANCE);
+    assert_eq!(cluster.offers(), ["2.0.0", "2.0.0", "1.0.0"]);
+}
+
+#[test]
+fn a_skipped_stage_admits_no_device_that_appears_later() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "empty") });
+    cluster.deploy(to("2.0.0", "prod"));
+    assert_eq!(["empty", "prod"].map(|env| cluster.offer("m1", env, "1.0.0")), ["-", "2.0.0"]);
+    assert_eq!(cluster.deploy(to("2.0.0", "empty")).action, Action::Widen);
+}
+
+#[test]
+fn deploying_to_test_neither_widens_nor_withdraws_the_release_of_production() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(to("2.0.0", "prod"));
+    assert!(matches!(cluster.plan(to("2.0.1", "prod")), Err(Refusal::LatestConstrained { .. })));
+    cluster.deploy(to("3.0.0", "test"));
+    assert_eq!(cluster.offers(), ["3.0.0", "2.0.0", "1.0.0"]);
+    cluster.transition("web-2.0.0", ADVANCE);
+    cluster.deploy(to("3.0.0", "prod"));
+    assert_eq!(cluster.offers(), ["3.0.0", "3.0.0", "1.0.0"]);
+    cluster.transition("web-prod-3.0.0", Verb::Pause);
+    cluster.transition("web-test-3.0.0", Verb::Pause);
+    assert_eq!(cluster.offers(), ["1.0.0", "2.0.0", "1.0.0"], "each cohort starts with what its devices were offered");
+    assert_eq!(cluster.plan(to("2.0.0", "prod")).unwrap().command, None);
+}
+
+#[test]
+fn a_new_cohort_does_not_start_with_a_recalled_release() {
+    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+    cluster.apply("{kind: bundle, id: web-2.0.0, product: web, version: 2.0.0, recalled: true}");
+    cluster.deploy(to("3.0.0", "prod"));
+    cluster.deploy(to("4.0.0", "test"));
+    cluster.transition("web-test-4.0.0", Verb::Pause);
+    assert_eq!(cluster.offers(), ["1.0.0", "3.0.0", "1.0.0"]);
+}
+
+#[test]
+fn holds_on_the_default_cohort_reach_only_the_cohorts_that_were_split_off() {
+    for kind in ["freeze", "safeguard, bundle: web-3.0.0", "window, window: {cron: '0 0 1 7 *', duration: 1h}"] {
+        let mut cluster = Cluster::with_split();
+        cluster.apply("{kind: cohort, id: test, product: web, rules: [{attributes: {env: [test]}}]}");
+        cluster.deploy(to("3.0.0", "test"));
+        let late = cluster.plan(to("3.0.0", "dev")).unwrap();
+        cluster.apply(&format!("{{kind: hold, id: h, product: web, scope: {{cohort: stable}}, hold: {kind}}}"));
+        assert!(matches!(cluster.plan(to("3.0.0", "dev")), Err(Refusal::LatestConstrained { .. })));
+        cluster.run(late.command.unwrap()).unwrap();
+        let offers = |cluster: &Cluster| ["test", "prod", "dev"].map(|env| cluster.offer("m1", env, "2.0.0"));
+        assert_eq!(offers(&cluster), ["3.0.0", "-", "-"], "{kind}");
+        cluster.apply("{kind: cohort, id: prod, product: web, rules: [{attributes: {env: [prod, live]}}]}");
+        assert_eq!(offers(&cluster), ["3.0.0", "3.0.0", "-"], "other rules make a cohort independent");
+    }
+}
+
+#[test]
+fn stopping_a_release_stops_the_copy_that_a_split_made() {
+    for stop in [Verb::Pause, Verb::Disable, withdraw()] {
+        let mut cluster = Cluster::with_split();
+        cluster.transition("web-prod-3.0.0", Verb::Pause);
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "2.0.0");
+        cluster.transition("web-2.0.0", stop);
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "-");
+    }
+}
+
+#[test]
+fn a_later_default_policy_reaches_the_cohorts_that_were_split_off() {
+    let mut cluster = Cluster::with_split();
+    cluster.apply("{kind: cohort, id: stable, product: web, default_policy: {stages: [{name: board, gate: {approvals: 2}}]}}");
+    cluster.deploy(NewRelease { stages: None, supersede: true, ..to("4.0.0", "prod") });
+    cluster.apply("{kind: release, id: manual, product: web, cohort: prod, bundle: web-1.0.0}");
+    assert_eq!(["web-prod-4.0.0", "manual"].map(|id| cluster.stages(id).remove(0).name), ["board"; 2]);
+}
+
+#[test]
+fn a_promoted_release_stays_gated() {
+    for (version, is_planned, is_gated) in [(8, true, true), (8, false, true), (7, true, true), (7, false, false)] {
+        let mut cluster = Cluster::at_version(version, &["1.0.0"]);
+        cluster.apply(BETA);
+        for env in ["test", "beta"] {
+            cluster.deploy(NewRelease { cohort: CohortId::new("beta").ok(), stages: None, ..to("2.0.0", env) });
+        }
+        if is_planned {
+            assert_eq!(cluster.deploy(step("web-beta-2.0.0", promote())).release.as_str(), "stable-2.0.0");
+        } else {
+            cluster.transition("web-beta-2.0.0", promote());
+        }
+        cluster.transition("stable-2.0.0", PUBLISH);
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0") == "-", is_gated, "{version} {is_planned}");
+        assert!(
+            cluster.stages("stable-2.0.0").iter().all(|stage| stage.selector.is_everybody() && stage.gate.is_some() == is_gated)
+        );
+    }
+}
+
+#[test]
+fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
+    for (default, expected) in [
+        ("{name: own, gate: {approvals: 1}}", vec![("own", false)]),
+        ("{name: few, exposure: {percent: 5}}, {name: rest}", vec![("few", true), ("rest", false)]),
+        ("{name: open}", vec![("canary", false), ("all", false)]),
+    ] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        cluster.apply(&format!("[{BETA}, {{kind: cohort, id: stable, product: web, default_policy: {{stages: [{default}]}}}}]"));
+        cluster.deploy(to("2.0.0", "beta"));
+        cluster.deploy(step("web-beta-2.0.0", promote()));
+        let stages = cluster.stages("stable-2.0.0");
+        assert_eq!(Vec::from_iter(stages.iter().map(|stage| (&*stage.name, stage.gate.as_ref().unwrap().manual))), expected);
+    }
+}

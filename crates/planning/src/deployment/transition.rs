@@ -1,0 +1,95 @@
+//! Plans the publication of a draft, and promotion. The state machine checks the lifecycle, so a retry gets its first result.
+
+use tidegate_machine::promotion::{self, admits_all_at_once};
+use tidegate_machine::settings::ADAPTIVE_GATES;
+use tidegate_model::{
+    CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
+    Span, Spec, Stored, Transition, Verb, environment,
+};
+
+use super::order::{self, Allowed};
+use super::{Action, Context, Notice, Plan, Refusal};
+use crate::release::Target;
+use crate::{graph, staging};
+
+pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusal> {
+    let stored = cx.catalog.releases().get(&wanted.release);
+    let stored = stored.ok_or_else(|| Refusal::NotFound(ObjectRef::Release(wanted.release.clone())))?;
+    let (source, policy) = (&stored.body, graph::policy(cx.catalog, &wanted.release));
+    let (mut plan, mut step) = (Plan::keep(source), wanted.clone());
+    match &wanted.verb {
+        &Verb::Publish { supersede, insert_unphased } => {
+            prepare_draft(cx, stored, Allowed { supersede, insert_unphased }, &mut plan)?;
+            // Placing the draft raises its revision, so that step takes over the caller's condition.
+            if let Some(Command::Apply(documents)) = &mut plan.command {
+                documents[0].expected_version = step.expected_version.take().or(Some(stored.version));
+            }
+            plan.push(Command::Transition(step));
+        }
+        Verb::Promote { to, new_id, keep_version } => {
+            let releases = cx.catalog.releases().values().map(|stored| &stored.body);
+            let taken = releases.filter(|other| other.product == source.product && other.cohort == *to);
+            let taken = taken.filter_map(|other| other.version.clone());
+            let version = if *keep_version { source.version.clone() } else { promotion::next_number(taken) };
+            let derived = || ReleaseId::new(&promotion::default_id(source, to, version.as_ref()));
+            plan.release = new_id.clone().map_or_else(derived, Ok).map_err(|invalid| invalid.at("as"))?;
+            (plan.action, plan.cohort) = (Action::Draft, to.clone());
+            let allowed = Allowed { supersede: false, insert_unphased: false };
+            order::place(cx, &target(cx, source, to)?, version.as_ref(), allowed, &mut plan)?;
+            let gated = promoted_policy(cx, source, &policy, to);
+            if gated.is_some() {
+                // The policy must go to this draft, even if another release takes the number first.
+                step.verb = Verb::Promote { to: to.clone(), new_id: Some(plan.release.clone()), keep_version: *keep_version };
+            }
+            plan.push(Command::Transition(step));
+            if let Some(gated) = gated {
+                plan.notices.push(Notice::GatesKept(source.id.clone()));
+                plan.write(Document { spec: Spec::Policy(gated.of(plan.release.clone())), expected_version: None });
+            }
+        }
+        // The other verbs need no plan.
+        _ => return Err(Invalid::new("transition", "", "must publish or promote; use TransitionRolloutState").into()),
+    }
+    Ok(plan)
+}
+
+/// Checks the version of a draft that is about to be published, and makes it an insertion if it must be one.
+pub(super) fn prepare_draft(
+    cx: &Context<'_>,
+    Stored { body: draft, version: revision, .. }: &Stored<Release>,
+    allowed: Allowed,
+    plan: &mut Plan,
+) -> Result<(), Refusal> {
+    plan.action = Action::Publish;
+    let is_placed = draft.place != GraphPlacement::Latest;
+    if draft.linked || (is_placed && allowed.insert_unphased) {
+        return Ok(());
+    }
+    let version = draft.version.as_ref().filter(|_| !is_placed);
+    if let Some(next) = order::place(cx, &target(cx, draft, &draft.cohort)?, version, allowed, plan)? {
+        let mut spec = ReleaseSpec::of(draft);
+        graph::insert_before(cx.catalog, &next, &mut spec);
+        plan.write(Document { spec: Spec::Release(Box::new(spec)), expected_version: Some(*revision) });
+    }
+    Ok(())
+}
+
+/// The policy that the state machine gives the copy from cluster version 8. If that admits all devices at once, which may suit a small
+/// cohort, it gains the canary of the built-in policy.
+fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &CohortId) -> Option<DefaultPolicy> {
+    let cohort = cx.catalog.cohorts().get(&(source.product.clone(), to.clone()))?;
+    let mut gated = promotion::gated_policy(policy, environment::default_policy(cx.catalog, cohort))?;
+    if cx.cluster_version >= ADAPTIVE_GATES && gated.stages.first().is_some_and(admits_all_at_once) {
+        let bake = promotion::first_gate(&gated.stages).map(|gate| gate.bake).filter(|bake| *bake > Span::ZERO);
+        let mut canary = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages.swap_remove(0);
+        canary.name = crate::targeting::unused_name(&gated.stages, &canary.name, 1);
+        gated.stages.insert(0, canary);
+    }
+    Some(gated)
+}
+
+fn target(cx: &Context<'_>, release: &Release, cohort: &CohortId) -> Result<Target, Refusal> {
+    let product = cx.catalog.products().get(&release.product);
+    let target = product.and_then(|stored| Target::existing(&stored.body, Some(cohort.clone())));
+    target.ok_or_else(|| Refusal::NotFound(ObjectRef::Product(release.product.clone())))
+}

@@ -1,0 +1,154 @@
+//! Warns about writes that release a version without a gate, or below a higher one. It applies to every API, since only the command
+//! and its result are read.
+
+use std::collections::BTreeSet;
+
+use tidegate_machine::promotion::first_gate;
+use tidegate_model::{
+    BundleId, Catalog, Cohort, CohortId, Command, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState, Spec,
+    Trigger, Verb,
+};
+use tidegate_proto::types::v1 as types;
+
+use crate::graph;
+use crate::release::Target;
+
+/// What a command publishes, now or by a trigger.
+#[derive(Debug, Default)]
+pub struct Publications(BTreeSet<Subject>);
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    Published(ReleaseId),
+    Adopted(ReleaseId),
+    Triggered(ReleaseId),
+    Follower(ProductId, CohortId),
+}
+
+/// A way in which a release bypasses stages.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum Warning {
+    #[error("{0} has no gate, so failures do not stop it")]
+    NotGated(ReleaseId),
+    #[error("{0} has a lower version than {1}, and keeps devices from getting that release")]
+    BelowHigher(ReleaseId, ReleaseId),
+    #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
+    FollowerNotGated(ReleaseId, CohortId),
+    #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
+    Pinned(OverrideId, BundleId),
+}
+
+impl Publications {
+    /// Reads a command before it is executed.
+    pub fn of(command: &Command) -> Self {
+        let subject = |spec: &Spec| match spec {
+            Spec::Release(release) if release.adopt => Some(Subject::Adopted(release.id.clone())),
+            Spec::Policy(policy) if matches!(policy.trigger, Trigger::After(_)) => {
+                Some(Subject::Triggered(policy.release.clone()))
+            }
+            Spec::Cohort(cohort) if cohort.follows.is_some() => {
+                Some(Subject::Follower(cohort.product.clone(), cohort.id.clone()))
+            }
+            _ => None, // Nothing else leads to a publication.
+        };
+        let mut subjects = BTreeSet::new();
+        for part in command.parts() {
+            match part {
+                Command::Apply(documents) => subjects.extend(documents.iter().filter_map(|document| subject(&document.spec))),
+                Command::Transition(step) if matches!(step.verb, Verb::Publish { .. }) => {
+                    subjects.insert(Subject::Published(step.release.clone()));
+                }
+                _ => {} // Likewise.
+            }
+        }
+        Self(subjects)
+    }
+
+    /// The warnings, given the command's outcome and the catalog after it. Applying an unchanged manifest has none.
+    pub fn warnings(&self, outcome: &types::Outcome, after: &Catalog) -> BTreeSet<Warning> {
+        if self.0.is_empty() {
+            return BTreeSet::new();
+        }
+        let named = |effect: types::Effect| -> BTreeSet<ObjectRef> {
+            let objects = outcome.objects.iter().filter(|object| object.effect() == effect);
+            objects.filter_map(|object| object.object.clone()?.try_into().ok()).collect()
+        };
+        let (created, changed) = (named(types::Effect::Created), named(types::Effect::Changed));
+        let is_written = |name: ObjectRef| created.contains(&name) || changed.contains(&name);
+        let is_new = |release: &Release| created.contains(&ObjectRef::Release(release.id.clone()));
+        let find = |id: &ReleaseId| after.releases().get(id).map(|stored| &stored.body);
+        // Adopting the history of a cohort only records what its devices are offered already.
+        let extends_graph = |release: &&Release| {
+            release.next.is_none()
+                && is_new(release)
+                && target(after, release).is_some_and(|target| !graph::published(after, &target).into_iter().all(is_new))
+        };
+        let warnings = |subject: &Subject| match subject {
+            Subject::Published(id) => of_release(after, find(id).filter(|release| release.linked)?),
+            Subject::Adopted(id) => of_release(after, find(id).filter(extends_graph)?),
+            Subject::Triggered(id) => {
+                of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
+            }
+            Subject::Follower(product, id) => {
+                let cohort = after.cohorts().get(&(product.clone(), id.clone()));
+                of_follower(after, &cohort.filter(|_| is_written(ObjectRef::Cohort(product.clone(), id.clone())))?.body)
+            }
+        };
+        self.0.iter().filter_map(warnings).flatten().collect()
+    }
+}
+
+impl From<&Warning> for types::Warning {
+    fn from(warning: &Warning) -> Self {
+        let (code, object) = match warning.clone() {
+            Warning::NotGated(id) => ("NOT_GATED", ObjectRef::Release(id)),
+            Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
+            Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
+            Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
+        };
+        Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }
+    }
+}
+
+/// The warnings about a release that is published, or about to be.
+fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
+    let (id, target) = (&release.id, target(catalog, release)?);
+    let mut warnings =
+        if is_gated(catalog, release) { ungated_followers(catalog, release) } else { vec![Warning::NotGated(id.clone())] };
+    let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
+    let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
+    warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
+    Some(warnings)
+}
+
+fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {
+    let followed = Target::existing(&catalog.products().get(&cohort.product)?.body, cohort.follows.clone())?;
+    graph::latest(catalog, &followed).filter(|latest| is_gated(catalog, latest)).map(|latest| ungated_followers(catalog, latest))
+}
+
+/// Gates apply only to the latest release, and only until its rollout ends.
+pub(crate) fn is_gated(catalog: &Catalog, release: &Release) -> bool {
+    release.next.is_none()
+        && !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
+        && catalog.policies().get(&release.id).is_some_and(|policy| first_gate(&policy.body.stages).is_some())
+}
+
+/// The direct and indirect followers whose copy would have no gate. The state machine allows no cycles.
+fn ungated_followers(catalog: &Catalog, release: &Release) -> Vec<Warning> {
+    let (mut warnings, mut followed) = (Vec::new(), vec![&release.cohort]);
+    while let Some(id) = followed.pop() {
+        let cohorts = catalog.cohorts().values().map(|stored| &stored.body);
+        for cohort in cohorts.filter(|cohort| cohort.product == release.product && cohort.follows.as_ref() == Some(id)) {
+            followed.push(&cohort.id);
+            if cohort.default_policy.as_ref().is_none_or(|policy| first_gate(&policy.stages).is_none()) {
+                warnings.push(Warning::FollowerNotGated(release.id.clone(), cohort.id.clone()));
+            }
+        }
+    }
+    warnings
+}
+
+fn target(catalog: &Catalog, release: &Release) -> Option<Target> {
+    Target::existing(&catalog.products().get(&release.product)?.body, Some(release.cohort.clone()))
+}

@@ -1,0 +1,100 @@
+//! Calls the cluster's release operation, and prints what it reports.
+
+use std::time::{Duration, Instant};
+
+use tidegate_client::admin::v1::{DeployNotice, DeployPreview, DeployRequest, DeployResponse};
+use tidegate_client::{Client, Error, Written};
+use tidegate_model::{Invalid, RequestId};
+use tidegate_planning::deployment::{Intent, wire};
+use tidegate_planning::plural;
+
+use super::old_nodes;
+use super::targets::COUNT_TIMEOUT;
+use crate::connect::request_id;
+use crate::exit::{Failure, Outcome};
+use crate::output::note;
+use crate::{cli, confirm, flags};
+
+const COUNT_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A plan, and the result of its write or dry run.
+pub struct Planned {
+    pub plan: DeployResponse,
+    pub written: Written,
+}
+
+/// The result of a call. The inner error is the cluster's, for callers that act on its code; [`failure`] reports it.
+pub type Called = Outcome<Result<Planned, Error>>;
+
+/// Makes a dry run. It waits a limited time for the counts of a large fleet.
+pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> Outcome<Planned> {
+    let (mut request, started) = (wire::request(intent), Instant::now());
+    (request.dry_run, request.assume_signed) = (true, assume_signed);
+    loop {
+        let planned = call(client, intent, &request, &client.request_id()).await?.map_err(failure)?;
+        if planned.plan.preview.as_ref().is_none_or(|preview| !preview.is_partial) || started.elapsed() > COUNT_TIMEOUT {
+            return Ok(planned);
+        }
+        tokio::time::sleep(COUNT_POLL_INTERVAL).await;
+    }
+}
+
+/// Applies an intent. A new release is planned once more after a concurrent write, unless the user chose the request id.
+pub async fn commit(client: &Client, intent: &Intent, id: &cli::RequestId) -> Called {
+    let (request, may_retry) = (wire::request(intent), id.request_id.is_none() && matches!(intent, Intent::Release(_)));
+    match call(client, intent, &request, &request_id(client, id)?).await? {
+        Err(error) if may_retry && error.code() == "CONFLICT" => call(client, intent, &request, &client.request_id()).await,
+        result => Ok(result),
+    }
+}
+
+async fn call(client: &Client, intent: &Intent, request: &DeployRequest, id: &RequestId) -> Called {
+    match client.deploy(request.clone(), id).await {
+        Err(error) if error.code() == "UNIMPLEMENTED" => old_nodes::deploy(client, intent, request, id).await,
+        response => Ok(response.and_then(Planned::of)),
+    }
+}
+
+/// Reports an error in terms of flags.
+pub fn failure(error: Error) -> Failure {
+    match error.refusal().filter(|refusal| refusal.code == "INVALID_REQUEST").and_then(|refusal| refusal.fields.first()) {
+        Some(field) => flags::invalid_release(Invalid::new(&field.field, &field.value, &field.rule)),
+        None => flags::with_flag_names(error).into(),
+    }
+}
+
+impl Planned {
+    pub(super) fn of(mut plan: DeployResponse) -> Result<Self, Error> {
+        Ok(Self { written: plan.outcome.take().unwrap_or_default().try_into()?, plan })
+    }
+
+    /// Prints the notices that are not among those `shown`.
+    pub fn print_notices(&self, shown: &[DeployNotice]) {
+        self.plan.notices.iter().filter(|notice| !shown.contains(notice)).for_each(print_notice);
+    }
+
+    /// Prints how many devices the plan is for.
+    pub fn print_preview(&self) {
+        let Some(DeployPreview { known, matching, targets, blocked, is_partial, notices, .. }) = &self.plan.preview else {
+            return note("warning: the node cannot count the matching devices");
+        };
+        let details = [
+            (matching.saturating_sub(*targets), "cannot take this release"),
+            (*blocked, "must wait for a hold, window or override"),
+        ];
+        let details = details.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("; {count} {state}"));
+        let suffix = if *is_partial { " counted so far" } else { "" };
+        note(format!("matches {matching} of {}{suffix}{}", plural(*known, "known device"), String::from_iter(details)));
+        notices.iter().for_each(print_notice);
+    }
+
+    /// Prompts if the plan admits all devices at once.
+    pub fn confirm(&self) -> Outcome {
+        let DeployResponse { release, cohort, opens_to_all: true, .. } = &self.plan else { return Ok(()) };
+        confirm::ask(&format!("{release} will be offered to all devices in cohort {cohort} at once. Continue?"))
+    }
+}
+
+fn print_notice(notice: &DeployNotice) {
+    note(format!("{}{}", if notice.is_warning { "warning: " } else { "" }, notice.message));
+}

@@ -1,4 +1,5 @@
-//! The example in each language checks for an update, reports the result, and writes with compare-and-set.
+//! The example in each language checks for an update, reports the result, and writes with compare-and-set. `deploy.py` starts a
+//! rollout.
 
 use std::path::Path;
 
@@ -57,4 +58,30 @@ async fn go() {
 #[tokio::test(flavor = "multi_thread")]
 async fn csharp() {
     run_example("dotnet", &["run"], "device.cs").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn python_starts_the_same_rollout_as_the_cli() {
+    let cluster = Cluster::start(3).await;
+    let file = cluster.folder.path().join("app.bin").display().to_string();
+    std::fs::write(&file, "app").expect("the test directory is writable");
+    for (flag, expected) in [(Some("--dry-run"), "release py-1.0.0"), (None, "release py-1.0.0"), (None, "UNCHANGED")] {
+        let output = Command::new("python3")
+            .arg(Path::new(EXAMPLES).join("deploy.py"))
+            .args(["py", "1.0.0", &file, "https://downloads.example/a"].into_iter().chain(flag))
+            .env("TIDEGATE_ADMIN", format!("http://{}", cluster.nodes[1].addresses.admin))
+            .output()
+            .await
+            .expect("python3 starts");
+        let [out, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        assert!(output.status.success() && out.contains(expected), "{out}{errors}");
+        assert_eq!(cluster.run(&["rollout", "list"]).await.contains("py-1.0.0"), flag.is_none());
+    }
+    cluster.run(&["deploy", &file, "--product", "cli", "--version", "1.0.0", "--no-wait"]).await;
+    let stages = async |release: &str| {
+        let policy = cluster.run(&["-o", "json", "get", "policy", release]).await;
+        serde_json::from_str::<serde_json::Value>(&policy).expect("the policy is JSON")["stages"].take()
+    };
+    assert_eq!(stages("py-1.0.0").await, stages("cli-1.0.0").await);
+    assert_eq!(stages("py-1.0.0").await[0]["gate"]["adaptive"], true);
 }

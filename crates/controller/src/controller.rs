@@ -1,17 +1,20 @@
 //! The controller of a cluster, with the counters that it keeps between passes.
 
+use std::collections::BTreeMap;
+
 use tidegate_machine::State;
 use tidegate_model::{Command, ControllerStep, ReleaseId, RolloutState, Span, StepAction, Timestamp};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
-use crate::due::{Idle, due_by, needs_counts, next_due_by};
+use crate::due::{Idle, Round, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::grace::Outage;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
+use crate::status::Counters;
 use crate::{limits, quota};
 
 /// Computes the commands that are due.
@@ -94,6 +97,24 @@ impl Controller {
             Lookup::Scanning => self.look_up_after(state, health, release, now, self.slice_rows()),
             lookup @ (Lookup::Found(_) | Lookup::Untracked) => Some(lookup),
         }
+    }
+
+    /// The counters of those of `releases` that have complete ones. With [`Self::scan_rows_max`] it scans nothing.
+    #[must_use]
+    pub fn counters(
+        &mut self,
+        state: &State,
+        health: &Health,
+        releases: &[ReleaseId],
+        now: Timestamp,
+    ) -> BTreeMap<ReleaseId, Counters> {
+        let (reports, _) = self.update(state, health, now, self.scan_rows_max.map_or(u64::MAX, |_| 0));
+        let (catalog, round) = (state.catalog(), Round::new(state, &reports, now));
+        let views = releases.iter().filter_map(|id| Some(RolloutView::of(catalog, catalog.releases().get(id)?)));
+        views
+            .filter(|view| reports.ledgers.coverage(view.release()) == Some(Coverage::All))
+            .map(|view| (view.release().id.clone(), Counters::of(&round, &view, &explain::counted(&round, &reports, &view))))
+            .collect()
     }
 
     /// The releases whose counters were incomplete at the end of the last call.

@@ -1,25 +1,22 @@
-//! Rollout status for display: counts, gate verdicts and what the rollout waits for. These texts are not stored.
+//! The details behind a rollout's [status](crate::status): counts, gate verdicts and what each gate lacks. These texts are not stored.
 
 use std::fmt;
 
-use tidegate_machine::{State, SubStatus, sub_status};
-use tidegate_model::{
-    CellState, Gate, Held, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp,
-};
+use tidegate_machine::{ReasonCode, State, SubStatus, sub_status};
+use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp};
 
 use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
 use crate::failure::Failure;
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
-use crate::grace::Grace;
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
-use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
-use crate::{held, isolation, quota};
+use crate::status::{Cause, Counters, Status, Statuses};
+use crate::{isolation, judge, quota};
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -105,6 +102,8 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     };
     let cells = cells(&view, &counted, &verdict_of);
     let next_at = round.next_at(&view).filter(|_| view.rollout().state == RolloutState::Active);
+    let (statuses, counters) = (Statuses::new(state, now), Counters::of(&round, &view, &counted));
+    let status = statuses.of(view.release(), Some(&counters));
     let mut progress = Progress {
         state: view.rollout().state,
         sub_status: sub_status(view.release(), now),
@@ -117,11 +116,11 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         new_codes: new_codes(health, &view),
         next_at,
         waits: Vec::new(),
-        held: held::held(reports, &view, &counted, round.is_suspended(&view)),
+        held: counters.held,
         stages: stages(reports, &view),
         crash_stats: health.crash_stats(view.release(), now),
     };
-    progress.waits = waits(&round, &view, &progress, &counted.stage);
+    progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
     if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
     }
@@ -134,7 +133,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
 }
 
 /// The evidence stored with the last verdict, or else this node's current counts.
-fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> StageCounts {
+pub(crate) fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> StageCounts {
     let evidence = &view.rollout().evidence;
     // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
     let is_under_way = matches!(view.rollout().state, RolloutState::Active | RolloutState::Paused)
@@ -217,11 +216,11 @@ fn new_codes(health: &Health, view: &RolloutView<'_>) -> Vec<(String, u64)> {
 /// Why a gate paused the rollout. Lists the new problems that are not acknowledged.
 fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> String {
     let (rollout, id) = (view.rollout(), &view.release().id);
-    match rollout.reason.as_str() {
-        LATE_TROUBLE => "devices of a passed stage are failing".to_owned(),
-        MORE_CRASHES => "its devices crash or restart more than similar devices".to_owned(),
-        MORE_SILENT => "its devices go silent more often than similar devices".to_owned(),
-        NEW_PROBLEM => {
+    match ReasonCode::of(view.release()) {
+        Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing".to_owned(),
+        Some(ReasonCode::MoreCrashes) => "its devices crash or restart more than similar devices".to_owned(),
+        Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices".to_owned(),
+        Some(ReasonCode::NewProblem) => {
             let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
             let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
             let codes = codes.filter(|(_, reports)| reports.reporters_in(rollout.stage_index).next().is_some());
@@ -242,39 +241,58 @@ fn failed_limit(view: &RolloutView<'_>, counts: &GateCounts) -> Option<Failure> 
     })
 }
 
-fn waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
-    let rollout = view.rollout();
-    match rollout.state {
-        RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
-        RolloutState::Paused if rollout.gate_failed => {
-            return vec![format!(
-                "paused, because {}: withdraw it, or resume with acknowledge and a reason",
-                pause_cause(round.reports.health, view, counts)
-            )];
+/// One line for each condition that interrupts the rollout, and then the details of its stage.
+fn waits(
+    round: &Round<'_>,
+    view: &RolloutView<'_>,
+    status: &Status<'_>,
+    progress: &Progress,
+    counts: &GateCounts,
+) -> Vec<String> {
+    let (id, state) = (&view.release().id, view.rollout().state);
+    if matches!(state, RolloutState::RolledBack | RolloutState::Completed) {
+        return Vec::new();
+    }
+    let is_suspended = state == RolloutState::Active && round.freezes.stop(view.release(), round.now);
+    let suspends = |cause: &str| is_suspended.then(|| format!("{cause}: ramps and bakes are suspended"));
+    let lines = status.conditions.iter().filter_map(|condition| match condition.cause {
+        Cause::NotPublished | Cause::PublishFailed | Cause::AwaitingRelease => {
+            Some("a draft: it waits to be published".to_owned())
         }
-        RolloutState::Paused => return vec!["paused: it waits for resume".to_owned()],
-        RolloutState::RolledBack | RolloutState::Completed => return Vec::new(),
-        RolloutState::Active => {}
+        Cause::GateFailed => {
+            let cause = pause_cause(round.reports.health, view, counts);
+            Some(format!("paused, because {cause}: withdraw it, or resume with acknowledge and a reason"))
+        }
+        Cause::Paused => Some("paused: it waits for resume".to_owned()),
+        Cause::Scheduled => Some(format!("its trigger fires at {}", condition.until?)),
+        Cause::FilesMissing => Some("a missing file of its bundle: see `tidegate explain files-missing`".to_owned()),
+        Cause::ReportsRefused => Some(format!("capacity: {}", quota::held(round.catalog, id)?.message)),
+        Cause::Disabled => suspends("the release is disabled"),
+        Cause::Recalled => suspends("its bundle is recalled"),
+        Cause::Frozen => suspends("a freeze of its targets"),
+        Cause::OnHold | Cause::Suspended if status.cause() == condition.cause => suspends("a hold on its targets"),
+        Cause::UnauthenticatedReports => Some(format!(
+            "no gate passes by itself, because the product has review but accepts reports of unproven devices: \
+             use `tidegate rollout advance {id}`, or require device identity"
+        )),
+        Cause::AwaitingResends => Some(format!(
+            "reports may have been refused: it waits until {} for devices to resend them. Reported failures still stop it",
+            condition.until?
+        )),
+        _ => None, // The stage's lines or the status message cover the others.
+    });
+    let mut waits: Vec<String> = lines.collect();
+    // Lines about the stage would promise progress.
+    let stands_still =
+        [Cause::Scheduled, Cause::ReportsRefused, Cause::AwaitingResends].into_iter().any(|cause| status.has(cause));
+    if state == RolloutState::Active && !stands_still {
+        waits.extend(stage_waits(round, view, progress, counts));
     }
-    if let Some(opens) = rollout.stage_opened_at.filter(|opens| *opens > round.now) {
-        return vec![format!("its trigger fires at {opens}")];
-    }
+    waits
+}
+
+fn stage_waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
     let mut waits = Vec::new();
-    if tidegate_model::missing_files::is_held(round.catalog, &view.release().bundle) {
-        waits.push("a missing file of its bundle: see `tidegate explain files-missing`".to_owned());
-    } else if let Some(held) = quota::held(round.catalog, &view.release().id) {
-        // The lines about the stage would promise progress.
-        return vec![format!("capacity: {}", held.message)];
-    } else if round.freezes.stop(view.release(), round.now) {
-        let cause = round.freezes.unavailable(view.release()).unwrap_or("a freeze of its targets");
-        waits.push(format!("{cause}: ramps and bakes are suspended"));
-    }
-    if let Some(Grace { until, .. }) = round.reports.grace(view) {
-        waits.push(format!(
-            "reports may have been refused: it waits until {until} for devices to resend them. Reported failures still stop it"
-        ));
-        return waits;
-    }
     let Some(stage) = view.stage() else { return waits };
     if !view.is_stage_open() {
         waits.push("its last stage has passed: it waits for complete".to_owned());

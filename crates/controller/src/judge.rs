@@ -1,5 +1,6 @@
 //! Turns gate verdicts into controller steps.
 
+use tidegate_machine::ReasonCode;
 use tidegate_model::{CellState, Domains, Evidence, Gate, Lack, Stage, StageState, StepAction, Timestamp};
 
 use crate::failure::Failure;
@@ -9,15 +10,7 @@ use crate::isolation;
 use crate::rollout_view::RolloutView;
 
 /// Reason of a rollout whose gate failed.
-pub const GATE_FAILED: &str = "GATE_FAILED";
-/// Reason of a rollout whose gate failed because of a problem that no other release of the product has shown.
-pub const NEW_PROBLEM: &str = "NEW_PROBLEM";
-/// Reason of a rollout whose devices crash or restart more than others like them.
-pub const MORE_CRASHES: &str = "MORE_CRASHES";
-/// Reason of a rollout whose devices go silent more often than similar devices.
-pub const MORE_SILENT: &str = "MORE_SILENT";
-/// Reason of a rollout whose stage has no known device.
-pub const EMPTY_STAGE: &str = "EMPTY_STAGE";
+pub(crate) const GATE_FAILED: &str = ReasonCode::GateFailed.as_str();
 
 /// The stage or cell that a gate evaluates.
 pub(crate) struct GateTarget<'a> {
@@ -64,7 +57,7 @@ fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> 
     let Some(opened_at) = view.opened_at() else { return Vec::new() };
     let shortfall = match rollout.stage_state {
         StageState::AwaitingApproval => Some(Shortfall::Approvals),
-        StageState::Inconclusive if rollout.reason == EMPTY_STAGE => Some(Shortfall::Devices),
+        StageState::Inconclusive if ReasonCode::of(view.release()) == Some(ReasonCode::EmptyStage) => Some(Shortfall::Devices),
         StageState::Inconclusive => Some(Shortfall::Evidence),
         StageState::Pending | StageState::Open | StageState::Baking | StageState::Passed | StageState::Failed => None,
     };
@@ -164,18 +157,18 @@ impl GateTarget<'_> {
 
 fn fail(domain: Option<String>, failure: Failure) -> StepAction {
     let reason = match failure {
-        Failure::NewProblem => NEW_PROBLEM,
-        Failure::Crashes => MORE_CRASHES,
-        Failure::Silence => MORE_SILENT,
+        Failure::NewProblem => ReasonCode::NewProblem,
+        Failure::Crashes => ReasonCode::MoreCrashes,
+        Failure::Silence => ReasonCode::MoreSilent,
         Failure::Share
         | Failure::Number
         | Failure::Test
         | Failure::Model
         | Failure::Strikes
         | Failure::SmallSample
-        | Failure::Age => GATE_FAILED,
+        | Failure::Age => ReasonCode::GateFailed,
     };
-    StepAction::Fail { domain, reason: reason.to_owned(), evidence: Evidence::default() }
+    StepAction::Fail { domain, reason: reason.as_str().to_owned(), evidence: Evidence::default() }
 }
 
 /// The step due for the current stage. Failures take precedence.

@@ -19,5 +19,6 @@ mod queries;
 mod quotas;
 mod rosters;
 mod scans;
+mod status;
 mod support;
 mod verdicts;

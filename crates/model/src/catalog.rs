@@ -57,6 +57,8 @@ macro_rules! catalog {
             $($field: OrdMap<$key, Arc<Stored<$body>>>,)*
             // Keyed by product; `None` for cluster-wide objects.
             trees: OrdMap<Option<ProductId>, HashTree>,
+            // The holds that are no automatic backoffs.
+            other_holds: OrdMap<HoldId, Arc<Stored<Hold>>>,
         }
 
         impl Catalog {
@@ -117,6 +119,13 @@ macro_rules! catalog {
 
             fn store(&mut self, object: Object) -> Option<Object> {
                 let reference = object.reference();
+                if let Object::Hold(stored) = &object {
+                    if stored.body.is_automatic_backoff() {
+                        self.other_holds.remove(&stored.body.id);
+                    } else {
+                        self.other_holds.insert(stored.body.id.clone(), stored.clone());
+                    }
+                }
                 match object {
                     $(Object::$kind(stored) => {
                         let $r = &reference else { unreachable!("an object's reference is of its kind") };
@@ -126,6 +135,9 @@ macro_rules! catalog {
             }
 
             fn take(&mut self, reference: &ObjectRef) -> Option<Object> {
+                if let ObjectRef::Hold(id) = reference {
+                    self.other_holds.remove(id);
+                }
                 match reference {
                     $($r => self.$field.remove(&$key_of).map(Object::$kind),)*
                 }
@@ -153,6 +165,11 @@ impl Catalog {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// All holds except [automatic backoffs](Hold::is_automatic_backoff), of which there may be one per device. It reads none of those.
+    pub fn holds_without_automatic_backoffs(&self) -> impl Iterator<Item = &Hold> {
+        self.other_holds.values().map(|stored| &stored.body)
     }
 
     /// Applies a change in logarithmic time. Returns the previous object.

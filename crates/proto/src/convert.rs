@@ -14,6 +14,7 @@ mod oneof;
 mod released;
 mod rollout;
 mod selector;
+mod status;
 mod trust;
 
 pub use command::role;

@@ -1,7 +1,6 @@
 //! The condition of a device in one word.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
 
 use tidegate_model::{
     Catalog, DeviceKey, DeviceState, Hold, HoldKind, HoldScope, Product, ProductId, ReleaseId, Timestamp, named_enum,
@@ -97,6 +96,5 @@ fn releases_with_failures<'a>(
 
 /// All holds except the per-device ones that follow failures ([`tidegate_model::memory_id`]), of which there may be a million.
 pub fn operator_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
-    let range = |from, to| catalog.holds().range::<_, str>((from, to)).map(|(_, stored)| &stored.body);
-    range(Bound::Unbounded, Bound::Excluded("memory-0")).chain(range(Bound::Included("memory-g"), Bound::Unbounded))
+    catalog.holds_without_automatic_backoffs()
 }

@@ -12,6 +12,7 @@ use tidegate_model::{
 use crate::compile::copies::{self, Paused};
 use crate::compile::touched::Touched;
 use crate::compiled::{BundleView, CohortView, Graph, HoldView, Origin, OverrideView, ProductView, ReleaseView, RuleView};
+use crate::reason::Reason;
 use crate::spelling::tidy;
 use crate::table::KeyHash;
 
@@ -71,6 +72,17 @@ fn update_bundle(view: &mut ProductView, product: &ProductId, id: &BundleId, cat
             view.bundles.insert(id.as_str(), Arc::new(compiled));
         }
         _ => view.bundles.remove(id.as_str()),
+    }
+}
+
+impl Reason {
+    /// Why no device can be offered a bundle: the first of the checks 1 to 3 that it fails.
+    #[must_use]
+    pub fn of_bundle(catalog: &Catalog, id: &BundleId) -> Option<Self> {
+        let found = catalog.bundles().get(id).and_then(|bundle| Some((bundle, catalog.products().get(&bundle.body.product)?)));
+        found.map_or(Some(Self::NotAvailable), |(bundle, product)| {
+            BundleView::compile(bundle, &product.body, &attested(catalog, id)).failure
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 pub struct Question {
     #[prost(
         oneof = "question::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 34, 35, 20, 30, 31, 32, 33"
+        tags = "1, 2, 3, 4, 5, 6, 40, 7, 8, 9, 10, 11, 34, 35, 20, 30, 31, 32, 33"
     )]
     pub kind: ::core::option::Option<question::Kind>,
 }
@@ -30,6 +30,9 @@ pub mod question {
         /// Get a rollout's progress; to the leader.
         #[prost(message, tag = "6")]
         Progress(super::ProgressQuestion),
+        /// Get the counters of many rollouts; to the leader.
+        #[prost(message, tag = "40")]
+        Counters(super::CountersQuestion),
         /// Get archived install events. This and the next three go to any node, over the event log's connection.
         #[prost(message, tag = "7")]
         Events(super::EventsQuestion),
@@ -246,12 +249,42 @@ pub struct ProgressQuestion {
     #[prost(string, tag = "1")]
     pub release: ::prost::alloc::string::String,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CountersQuestion {
+    #[prost(string, repeated, tag = "1")]
+    pub releases: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CountersAnswer {
+    /// By release. Rollouts without complete counters are left out.
+    #[prost(btree_map = "string, message", tag = "1")]
+    pub counters: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        RolloutCounters,
+    >,
+}
+/// The controller's counts for the current stage of a rollout.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RolloutCounters {
+    #[prost(message, optional, tag = "1")]
+    pub stage: ::core::option::Option<super::super::admin::v1::RolloutCounts>,
+    #[prost(uint64, tag = "2")]
+    pub targets: u64,
+    #[prost(uint64, tag = "3")]
+    pub blocked: u64,
+    #[prost(bool, tag = "4")]
+    pub awaits_blocked: bool,
+    #[prost(message, optional, tag = "5")]
+    pub held: ::core::option::Option<super::super::admin::v1::RolloutHeld>,
+    #[prost(int64, optional, tag = "6")]
+    pub resends_until_ms: ::core::option::Option<i64>,
+}
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
     #[prost(
         oneof = "answer::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 34, 30, 31, 33"
+        tags = "1, 2, 3, 4, 5, 6, 7, 40, 8, 9, 10, 34, 30, 31, 33"
     )]
     pub kind: ::core::option::Option<answer::Kind>,
 }
@@ -280,6 +313,8 @@ pub mod answer {
         /// A rollout's progress; empty if there is no such release.
         #[prost(message, tag = "7")]
         Progress(super::super::super::admin::v1::RolloutProgress),
+        #[prost(message, tag = "40")]
+        Counters(super::CountersAnswer),
         /// Install events.
         #[prost(message, tag = "8")]
         Events(super::EventsAnswer),

@@ -1,0 +1,205 @@
+//! The status of a rollout: its state, the causes of that state, device counts and the suggested action.
+//!
+//! [`Statuses::of`] is the only place that decides these. The CLI, the console, webhooks, metrics and rollout tests render its result.
+//! It reads no device. Without the fleet state or the leader it lacks counts, and two causes of the state [`State::Running`].
+
+mod action;
+mod cause;
+mod counters;
+mod message;
+mod offer;
+mod progress;
+mod restrictions;
+
+use std::borrow::Cow;
+use std::sync::OnceLock;
+
+use tidegate_machine::{SubStatus, Trust, sub_status};
+use tidegate_model::{Catalog, Held, ObjectRef, Outcomes, Policy, Release, RolloutState, Stage, Timestamp};
+
+pub use self::action::Action;
+pub use self::cause::{Cause, Condition, State};
+pub use self::counters::Counters;
+use self::restrictions::Restrictions;
+use crate::health::Health;
+use crate::health::totals::add_totals;
+
+/// The inputs of all statuses at one instant. Share one among many rollouts: its first use indexes the catalog's holds.
+pub struct Statuses {
+    catalog: Catalog,
+    trust: Trust,
+    health: Option<Health>,
+    is_withheld: fn(&Catalog, &Release) -> bool,
+    now: Timestamp,
+    restrictions: OnceLock<Restrictions>,
+}
+
+/// The status of one rollout.
+#[derive(Clone, Debug)]
+pub struct Status<'a> {
+    /// The release.
+    pub release: &'a Release,
+    /// Its own policy, or the implicit one.
+    pub policy: Cow<'a, Policy>,
+    /// All causes that apply, in the order of [`Cause`]. Never empty.
+    pub conditions: Vec<Condition>,
+    /// Device counts.
+    pub counts: DeviceCounts,
+    /// The controller's account of why its gate can neither pass nor fail.
+    pub held: Option<Held>,
+    /// The instant that it describes.
+    pub as_of: Timestamp,
+}
+
+/// The devices of a rollout. A count is `None` if it is unknown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DeviceCounts {
+    /// The latest outcomes of the devices of all stages.
+    pub total: Option<Outcomes>,
+    /// The outcomes that count for the current stage.
+    pub stage: Option<Outcomes>,
+    /// Known devices that the current stage targets.
+    pub targets: Option<u64>,
+    /// Targets that a hold or a closed window keeps from the release.
+    pub blocked: Option<u64>,
+    /// The size of the roster, if the current stage has one.
+    pub admitted: Option<u64>,
+}
+
+impl Statuses {
+    /// For the rollouts of a cluster.
+    #[must_use]
+    pub fn new(state: &tidegate_machine::State, now: Timestamp) -> Self {
+        Self::of_catalog(state.catalog().clone(), state.trust().clone(), now)
+    }
+
+    /// For the rollouts of a catalog, which may be limited to some products.
+    #[must_use]
+    pub fn of_catalog(catalog: Catalog, trust: Trust, now: Timestamp) -> Self {
+        Self { catalog, trust, health: None, is_withheld: |_, _| false, now, restrictions: OnceLock::new() }
+    }
+
+    /// Adds the device reports, which must be complete.
+    #[must_use]
+    pub fn with_health(self, health: &Health) -> Self {
+        Self { health: Some(health.clone()), ..self }
+    }
+
+    /// Adds the rule by which a node withholds releases while reports cannot be recorded or judged.
+    #[must_use]
+    pub fn withholding(self, is_withheld: fn(&Catalog, &Release) -> bool) -> Self {
+        Self { is_withheld, ..self }
+    }
+
+    /// The status of a release's rollout. `counters` are the leader's, if it has any.
+    #[must_use]
+    pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
+        let own = self.catalog.policies().get(&release.id).map(|stored| Cow::Borrowed(&stored.body));
+        let is_active = release.rollout.state == RolloutState::Active;
+        let mut status = Status {
+            release,
+            policy: own.unwrap_or_else(|| Cow::Owned(Policy::implicit(release.id.clone()))),
+            conditions: Vec::new(),
+            counts: DeviceCounts::default(),
+            held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
+            as_of: self.now,
+        };
+        status.counts = self.counts(&status, counters);
+        let mut conditions = offer::conditions(self, &status);
+        if is_active {
+            conditions.extend(progress::conditions(self, &status, counters));
+        }
+        conditions.sort_by_key(|condition| condition.cause);
+        conditions.dedup_by_key(|condition| condition.cause);
+        Status { conditions, ..status }
+    }
+
+    fn restrictions(&self) -> &Restrictions {
+        self.restrictions.get_or_init(|| Restrictions::of(&self.catalog, self.now))
+    }
+
+    fn counts(&self, status: &Status<'_>, counters: Option<&Counters>) -> DeviceCounts {
+        let rollout = &status.release.rollout;
+        let by_stage = self.health.as_ref().map(|health| health.outcomes(&status.release.id));
+        let total = by_stage.as_ref().map(|by_stage| {
+            let mut total = Outcomes::default();
+            by_stage.values().for_each(|outcomes| add_totals(&mut total, outcomes));
+            total
+        });
+        let stage = match counters {
+            Some(counters) => Some(counters.stage),
+            None if !rollout.evidence.is_empty() => Some(rollout.evidence.stage),
+            // An adaptive gate counts the devices of all stages.
+            None if status.stage().is_some_and(Stage::is_adaptive) => total,
+            None => by_stage.map(|by_stage| by_stage.get(&Some(rollout.stage_index)).copied().unwrap_or_default()),
+        };
+        DeviceCounts {
+            total,
+            stage,
+            targets: counters.map(|counters| counters.targets),
+            blocked: counters.map(|counters| counters.blocked),
+            admitted: status.stage().filter(|stage| stage.exposure.needs_roster()).map(|_| rollout.admitted.len() as u64),
+        }
+    }
+}
+
+impl Status<'_> {
+    /// The condition that decides the state.
+    #[must_use]
+    pub fn main(&self) -> &Condition {
+        self.conditions.first().expect("every lifecycle state has a condition")
+    }
+
+    /// The cause of the state.
+    #[must_use]
+    pub fn cause(&self) -> Cause {
+        self.main().cause
+    }
+
+    /// The state.
+    #[must_use]
+    pub fn state(&self) -> State {
+        // A failed gate pauses or withdraws, as the policy says.
+        if self.release.rollout.state == RolloutState::RolledBack { State::Withdrawn } else { self.cause().state() }
+    }
+
+    /// Whether a cause applies, as the main one or not.
+    #[must_use]
+    pub fn has(&self, cause: Cause) -> bool {
+        self.conditions.iter().any(|condition| condition.cause == cause)
+    }
+
+    /// Whether the devices that its stages admit are offered the release. If not, no device is; only an override can offer its bundle.
+    #[must_use]
+    pub fn is_offered(&self) -> bool {
+        !self.cause().stops_offers()
+    }
+
+    /// Whether it is published, and neither completed nor withdrawn.
+    #[must_use]
+    pub fn is_in_progress(&self) -> bool {
+        matches!(self.release.rollout.state, RolloutState::Active | RolloutState::Paused)
+    }
+
+    /// The phase of the current stage of an ACTIVE rollout, whether it is offered or not.
+    #[must_use]
+    pub fn sub_status(&self) -> Option<SubStatus> {
+        sub_status(self.release, self.as_of)
+    }
+
+    /// The current stage.
+    #[must_use]
+    pub fn stage(&self) -> Option<&Stage> {
+        self.policy.stages.get(self.release.rollout.stage_index as usize)
+    }
+
+    /// The id of the object that a condition names.
+    fn object_id<'c>(&'c self, condition: &'c Condition) -> &'c str {
+        match &condition.object {
+            Some(ObjectRef::Release(id)) => id.as_str(),
+            Some(ObjectRef::Hold(id)) => id.as_str(),
+            Some(ObjectRef::Override(id)) => id.as_str(),
+            _ => self.release.id.as_str(), // Conditions name no other kind.
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! What an operator can do about a status.
+
+use tidegate_machine::stages::last_stage_is_for_everybody;
+use tidegate_model::named_enum;
+
+use super::{Cause, State, Status};
+
+named_enum! {
+    /// The suggested next step.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Action {
+        /// Publish the draft.
+        Publish = "PUBLISH",
+        /// Resume the rollout, or the one that it copies.
+        Resume = "RESUME",
+        /// Enable the release.
+        Enable = "ENABLE",
+        /// Withdraw the release, and revert its devices.
+        Undo = "UNDO",
+        /// Approve the stage.
+        Approve = "APPROVE",
+        /// Pass the stage or domain manually.
+        Advance = "ADVANCE",
+        /// Complete the rollout.
+        Complete = "COMPLETE",
+        /// Delete the hold, once it has served its purpose.
+        RemoveHold = "REMOVE_HOLD",
+        /// Upload, sign or attest the bundle.
+        RepairBundle = "REPAIR_BUNDLE",
+        /// Find out why the cluster takes no reports.
+        CheckCluster = "CHECK_CLUSTER",
+        /// Find out which holds cover the targets.
+        CheckHolds = "CHECK_HOLDS",
+        /// Find out whether the targets check for updates.
+        CheckDevices = "CHECK_DEVICES",
+        /// Find out where the installations stand.
+        CheckOutcomes = "CHECK_OUTCOMES",
+    }
+}
+
+impl Status<'_> {
+    /// The suggested action; `None` if the rollout is over, or continues automatically.
+    #[must_use]
+    pub fn action(&self) -> Option<Action> {
+        match self.cause() {
+            Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
+            Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
+            Cause::Disabled => Some(Action::Enable),
+            Cause::GateFailed | Cause::Recalled => {
+                (self.release.linked && self.state() != State::Withdrawn).then_some(Action::Undo)
+            }
+            Cause::AwaitingApproval => Some(Action::Approve),
+            Cause::AwaitingAdvance | Cause::UnauthenticatedReports => Some(Action::Advance),
+            // Completing a rollout to some devices would offer it to all others, without a gate.
+            Cause::AwaitingCompletion => {
+                last_stage_is_for_everybody(self.release, &self.policy, self.as_of).then_some(Action::Complete)
+            }
+            Cause::Frozen | Cause::OnHold => self.main().until.is_none().then_some(Action::RemoveHold),
+            Cause::NotUploaded | Cause::Unsigned | Cause::NotAttested | Cause::FilesMissing => Some(Action::RepairBundle),
+            Cause::ReportsRefused | Cause::ReportsUnavailable => Some(Action::CheckCluster),
+            Cause::Suspended | Cause::TargetsBlocked => Some(Action::CheckHolds),
+            Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
+            Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
+                Some(Action::CheckOutcomes)
+            }
+            Cause::Superseded
+            | Cause::Withdrawn
+            | Cause::DeadEnd
+            | Cause::AwaitingRelease
+            | Cause::Scheduled
+            | Cause::AwaitingResends
+            | Cause::WaitingDomain
+            | Cause::Baking
+            | Cause::Ramping
+            | Cause::AwaitingOutcomes
+            | Cause::Completing
+            | Cause::Completed
+            | Cause::RequiredRelease
+            | Cause::DevicesHeld
+            | Cause::Window
+            | Cause::Pinned
+            | Cause::NeedsUser => None,
+        }
+    }
+
+    /// The command line for the suggested action.
+    #[must_use]
+    pub fn command(&self) -> Option<String> {
+        let id = self.object_id(self.main());
+        let arguments = match self.action()? {
+            Action::Publish => format!("rollout publish {id}"),
+            Action::Resume => format!("rollout resume {id}"),
+            Action::Enable => format!("rollout enable {id}"),
+            Action::Undo => format!("rollout undo {id} --revert"),
+            Action::Approve => format!("rollout approve {id}"),
+            Action::Advance => {
+                let domain = self.open_domains().next().map(|domain| format!(" --domain {domain}")).unwrap_or_default();
+                format!("rollout advance {id}{domain}{}", if self.has(Cause::Baking) { " --reason TEXT" } else { "" })
+            }
+            Action::Complete => format!("rollout complete {id}"),
+            Action::RemoveHold => format!("delete hold {id}"),
+            Action::RepairBundle if self.cause() == Cause::FilesMissing => "explain files-missing".to_owned(),
+            Action::RepairBundle => format!("get bundle {}", self.release.bundle),
+            Action::CheckCluster => "doctor".to_owned(),
+            Action::CheckHolds => format!("get hold --product {}", self.release.product),
+            Action::CheckDevices => format!("device list --known --product {}", self.release.product),
+            Action::CheckOutcomes => format!("rollout outcomes {id}"),
+        };
+        Some(format!("tidegate {arguments}"))
+    }
+}

@@ -1,0 +1,152 @@
+//! A status in words. These texts are for people: they are neither stored nor parsed.
+
+use std::fmt;
+
+use tidegate_machine::ReasonCode;
+use tidegate_model::{CellState, RolloutState, Stage, Timestamp};
+
+use super::{Cause, Condition, Status};
+
+/// Formats a time with its preposition, such as "in 5 min" or "at 12:00".
+type When<'w> = &'w dyn Fn(Timestamp) -> String;
+
+impl fmt::Display for Status<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message(&|at| format!("at {at}")))
+    }
+}
+
+impl Status<'_> {
+    /// A sentence for the main condition, and one for each other that limits offers. `when` formats a time, as in "in 5 min".
+    #[must_use]
+    pub fn message(&self, when: When<'_>) -> String {
+        // While no device is offered it, exceptions for some devices do not matter.
+        let matters = |cause: Cause| if self.is_offered() { cause.limits_offers() } else { cause.stops_offers() };
+        let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
+        conditions.map(|condition| self.sentence(condition, when)).collect::<Vec<_>>().join(" ")
+    }
+
+    fn sentence(&self, condition: &Condition, when: When<'_>) -> String {
+        let (release, rollout, id) = (self.release, &self.release.rollout, self.object_id(condition));
+        let (place, next, cohort) = (self.place(), self.next(), &release.cohort);
+        let at = |unknown: &str| condition.until.map_or_else(|| unknown.to_owned(), when);
+        let ends = condition.until.map(|until| format!(", which ends {}", when(until))).unwrap_or_default();
+        let blocked = |why: &str| format!("Not offered, because {why}.");
+        let held = |problem: &str| format!("Held in {place} until this is resolved: {problem}.");
+        match condition.cause {
+            Cause::Superseded | Cause::Withdrawn | Cause::GateFailed | Cause::Paused => self.stop(when),
+            Cause::Recalled => {
+                "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.".into()
+            }
+            Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
+            Cause::DeadEnd => blocked("it is a dead end"),
+            Cause::PublishFailed => {
+                let code = rollout.flag.as_deref().unwrap_or_default();
+                format!("Draft that could not be published automatically ({code}); it waits for you to publish it.")
+            }
+            Cause::AwaitingRelease => format!("Draft; it is published automatically when {id} completes."),
+            Cause::NotPublished => "Draft; no device is offered it until you publish it.".into(),
+            Cause::OriginPaused => blocked(&format!("it is a copy of {id}, which is paused")),
+            Cause::NotUploaded => blocked("the upload of its bundle has not finished"),
+            Cause::Unsigned => blocked("no trusted key has signed its bundle"),
+            Cause::NotAttested => blocked("its bundle lacks a required attestation"),
+            Cause::FilesMissing => blocked("a file of its bundle is missing"),
+            Cause::Frozen => blocked(&format!("of freeze {id}{ends}")),
+            Cause::OnHold => blocked(&format!("of hold {id}{ends}")),
+            Cause::ReportsRefused => blocked("device reports are refused; it continues when there is space for them"),
+            Cause::Scheduled => format!("Scheduled; {place} opens {}.", at("when its trigger fires")),
+            Cause::ReportsUnavailable => blocked("device reports cannot be recorded or judged; it continues when they can"),
+            Cause::Suspended => format!("Suspended in {place} by a hold on its targets; it continues when the hold ends."),
+            Cause::AwaitingResends => format!("Waiting in {place} for devices to resend reports; it continues {}.", at("soon")),
+            Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
+            Cause::NoDevices => held("no known device matches it"),
+            Cause::NoOffers => held("no admitted device has been offered the release"),
+            Cause::NoReports => held("admitted devices report no outcome"),
+            Cause::DownloadErrors => held("devices cannot download the release"),
+            Cause::TooFewSuccesses => held("too few devices have succeeded"),
+            Cause::AwaitingApproval => {
+                let (given, needed) = (rollout.approvals.len(), self.gate().map_or(0, |gate| gate.approvals));
+                format!("Waiting for approval in {place}, with {given} of {needed} given; {next} after the last approval.")
+            }
+            Cause::UnauthenticatedReports => {
+                format!("Waiting in {place}; under review, no gate passes automatically until you require device identity.")
+            }
+            Cause::AwaitingAdvance => format!("Rolling out in {place}; {next} when you advance it."),
+            Cause::AwaitingCompletion => format!("Offered to the devices of {place}; it stays there until you complete it."),
+            Cause::Inconclusive => format!("Waiting in {place} because too few devices have reported; {next} when enough have."),
+            Cause::WaitingDomain => format!("Waiting in {place} for another rollout to leave a fault domain; then {next}."),
+            Cause::Baking => format!("Baking in {place}; {next} {} at the earliest, unless devices fail.", at("after the bake")),
+            Cause::Ramping => format!("Rolling out in {place}; more devices are admitted {}.", at("soon")),
+            Cause::AwaitingOutcomes => {
+                let bake = self.gate().map(|gate| gate.bake).unwrap_or_default();
+                format!("Rolling out in {place}; {next} once its devices have reported and stayed healthy for {bake}.")
+            }
+            Cause::Completing => "All stages have passed; it is about to complete.".into(),
+            Cause::Completed => match &release.next {
+                Some(next) => format!("Completed; {next} is the next release in cohort {cohort}."),
+                None => format!("Completed; devices in cohort {cohort} are offered it at their next check."),
+            },
+            Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
+            Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
+            Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),
+            Cause::Pinned => format!("It is not offered to devices under override {id}{ends}."),
+            Cause::NeedsUser => "Its install mode can leave the decision to a device's user.".into(),
+        }
+    }
+
+    fn gate(&self) -> Option<&tidegate_model::Gate> {
+        self.stage().and_then(Stage::automatic_gate)
+    }
+
+    fn place(&self) -> String {
+        let name = self.stage().map_or("", |stage| &stage.name);
+        format!("stage {} of {} ({name})", self.release.rollout.stage_index + 1, self.policy.stages.len())
+    }
+
+    /// What happens when the current stage or cell passes.
+    fn next(&self) -> String {
+        let (rollout, index) = (&self.release.rollout, self.release.rollout.stage_index as usize + 1);
+        match self.policy.stages.get(index) {
+            _ if rollout.cells.values().any(|cell| cell.state == CellState::Closed) => "the next domain opens".to_owned(),
+            Some(next) => format!("stage {} ({}) opens", index + 1, next.name),
+            None if self.policy.auto_complete => "the rollout completes".to_owned(),
+            None => "the last stage passes".to_owned(),
+        }
+    }
+
+    /// The sentence for a paused or withdrawn rollout.
+    fn stop(&self, when: When<'_>) -> String {
+        let (rollout, because) = (&self.release.rollout, self.because());
+        if rollout.state == RolloutState::Paused {
+            let state = if rollout.gate_failed { "Stopped automatically" } else { "Paused" };
+            let since = rollout.paused_at.map(|at| format!(" {}", when(at))).unwrap_or_default();
+            return format!("{state}{since}{because}; it stays paused until you withdraw or resume it.");
+        }
+        match &rollout.revert_to {
+            Some(to) => format!("Withdrawn{because}; devices that installed it are offered {to} at their next check."),
+            None => {
+                format!("Withdrawn{because}; devices that installed it keep it until you revert them or publish a newer release.")
+            }
+        }
+    }
+
+    fn because(&self) -> String {
+        let (rollout, counts) = (&self.release.rollout, self.release.rollout.evidence.stage);
+        let devices = if counts.attempted == 1 { "device" } else { "devices" };
+        let cause = match ReasonCode::of(self.release) {
+            None if rollout.reason.is_empty() => return String::new(),
+            None => return format!(" with the reason “{}”", rollout.reason),
+            Some(ReasonCode::GateFailed) if counts.failed > 0 => {
+                &format!("{} of {} {devices} had failed or timed out", counts.failed, counts.attempted)
+            }
+            Some(ReasonCode::GateFailed) => "its gate failed",
+            Some(ReasonCode::NewProblem) => "devices report a failure code that is new to the product",
+            Some(ReasonCode::MoreCrashes) => "its devices crash more than similar devices",
+            Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices",
+            Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing",
+            Some(ReasonCode::EmptyStage) => "its stage has no devices",
+            Some(ReasonCode::Superseded) => "a newer release superseded it",
+        };
+        format!(" because {cause}")
+    }
+}

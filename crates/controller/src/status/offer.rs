@@ -1,0 +1,41 @@
+//! The conditions that decide whether a release is offered.
+
+use tidegate_machine::ReasonCode;
+use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Trigger};
+
+use super::cause::{Cause, Condition};
+use super::{Status, Statuses};
+
+pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
+    let (release, rollout) = (status.release, &status.release.rollout);
+    let lifecycle = match (rollout.state, &status.policy.trigger) {
+        (RolloutState::RolledBack, _) => return vec![withdrawal(release)],
+        (RolloutState::Draft, _) if rollout.flag.is_some() => Some(Cause::PublishFailed.into()),
+        (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
+        (RolloutState::Draft, _) => Some(Cause::NotPublished.into()),
+        (RolloutState::Paused, _) => Some(if rollout.gate_failed { Cause::GateFailed } else { Cause::Paused }.into()),
+        (RolloutState::Completed, _) => Some(Cause::Completed.into()),
+        (RolloutState::Active, Trigger::At(_)) => {
+            let is_embargoed = release.next.is_none() && rollout.stage_index == 0 && rollout.waits_for_trigger(inputs.now);
+            is_embargoed.then(|| Cause::Scheduled.until(rollout.stage_opened_at))
+        }
+        (RolloutState::Active, _) => None,
+    };
+    let flags = [
+        (Cause::Disabled, release.disabled),
+        (Cause::DeadEnd, release.dead_end),
+        (Cause::ReportsUnavailable, (inputs.is_withheld)(&inputs.catalog, release)),
+        (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
+    ];
+    let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
+    conditions.extend(flags.into_iter().filter_map(|(cause, applies)| applies.then(|| cause.into())).chain(lifecycle));
+    conditions
+}
+
+fn withdrawal(release: &Release) -> Condition {
+    match (ReasonCode::of(release), &release.next) {
+        (Some(ReasonCode::Superseded), Some(next)) => Cause::Superseded.by(ObjectRef::Release(next.clone())),
+        (Some(_), _) => Cause::GateFailed.into(),
+        (None, _) => Cause::Withdrawn.into(),
+    }
+}

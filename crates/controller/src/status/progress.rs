@@ -1,0 +1,60 @@
+//! What an ACTIVE rollout waits for.
+
+use tidegate_machine::SubStatus;
+use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
+use tidegate_model::{Gate, Stage, Timestamp};
+
+use super::cause::{Cause, Condition};
+use super::{Counters, Status, Statuses};
+
+/// At least one condition.
+pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, counters: Option<&Counters>) -> Vec<Condition> {
+    let release = status.release;
+    let has_passed = last_stage_has_passed(release, &status.policy, status.as_of);
+    let has_open_gate = !has_passed && status.stage().and_then(Stage::automatic_gate).is_some();
+    let flags = [
+        (Cause::Suspended, release.rollout.frozen_since.is_some()),
+        (Cause::TargetsBlocked, !has_passed && counters.is_some_and(|counters| counters.awaits_blocked)),
+        (Cause::UnauthenticatedReports, has_open_gate && inputs.trust.distrusts_gates(&release.product)),
+    ];
+    let mut conditions = vec![if has_passed { completion(status).into() } else { open_stage(status) }];
+    conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| Condition::from(cause)));
+    // Only a hold stops offers. The recorded cause outlasts it by one controller round.
+    conditions.extend(
+        status.held.iter().map(|held| Cause::from(held.cause)).filter(|cause| !cause.stops_offers()).map(Condition::from),
+    );
+    conditions
+        .extend(counters.and_then(|counters| counters.resends_until).map(|until| Cause::AwaitingResends.until(Some(until))));
+    conditions
+}
+
+fn completion(status: &Status<'_>) -> Cause {
+    let is_automatic = status.policy.auto_complete && last_stage_is_for_everybody(status.release, &status.policy, status.as_of);
+    if is_automatic { Cause::Completing } else { Cause::AwaitingCompletion }
+}
+
+fn open_stage(status: &Status<'_>) -> Condition {
+    let next_step = status.stage().and_then(|stage| status.release.next_step_at(&stage.exposure, status.as_of));
+    match (status.sub_status(), status.stage().and_then(Stage::automatic_gate)) {
+        (Some(SubStatus::AwaitingApproval), _) => Cause::AwaitingApproval.into(),
+        (Some(SubStatus::Inconclusive), _) => Cause::Inconclusive.into(),
+        (Some(SubStatus::WaitingDomain), _) => Cause::WaitingDomain.into(),
+        (Some(SubStatus::Baking), Some(gate)) => Cause::Baking.until(bake_end(status, gate)),
+        (Some(SubStatus::Running), _) if next_step.is_some() => Cause::Ramping.until(next_step),
+        (_, Some(_)) => Cause::AwaitingOutcomes.into(),
+        (_, None) => Cause::AwaitingAdvance.into(),
+    }
+}
+
+/// The earliest end of a bake of the stage or its open cells. It is unknown during a freeze.
+fn bake_end(status: &Status<'_>, gate: &Gate) -> Option<Timestamp> {
+    let rollout = &status.release.rollout;
+    let ends = status.open_domains().map(Some).chain([None]).filter_map(|domain| rollout.bake_ends_at(domain, gate.bake));
+    ends.filter(|end| *end > status.as_of && rollout.frozen_since.is_none()).min()
+}
+
+impl Status<'_> {
+    pub(super) fn open_domains(&self) -> impl Iterator<Item = &str> {
+        self.release.rollout.cells.iter().filter(|(_, cell)| cell.holds_token()).map(|(domain, _)| domain.as_str())
+    }
+}

@@ -1,0 +1,143 @@
+//! An index of the holds, overrides and other releases that restrict offers, so that a status costs a few lookups.
+
+use std::collections::BTreeMap;
+
+use tidegate_eligibility::Reason;
+use tidegate_model::{
+    BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Timestamp,
+};
+
+use super::cause::{Cause, Condition};
+use crate::hold_origin::HoldOrigin;
+
+/// The restrictions that are in force.
+#[derive(Default)]
+pub(super) struct Restrictions {
+    products: BTreeMap<ProductId, ProductRestrictions>,
+    /// The paused origin of each copy.
+    paused_origins: BTreeMap<ReleaseId, ReleaseId>,
+    /// For each release, the nearest required release before it that is not offered.
+    barriers: BTreeMap<ReleaseId, ReleaseId>,
+}
+
+/// The conditions of holds, by the cohort that they are limited to.
+type Holds = BTreeMap<(Option<CohortId>, Cause), Condition>;
+
+#[derive(Default)]
+struct ProductRestrictions {
+    /// By the bundle that they are limited to.
+    holds: BTreeMap<Option<BundleId>, Holds>,
+    /// By the bundle that they offer.
+    overrides: BTreeMap<BundleId, Condition>,
+}
+
+impl Restrictions {
+    pub(super) fn of(catalog: &Catalog, now: Timestamp) -> Self {
+        let mut index = Self::default();
+        for hold in catalog.holds_without_automatic_backoffs().filter(|hold| hold.is_in_force(now)) {
+            let condition = Condition { until: hold.until, ..cause_of(hold).by(ObjectRef::Hold(hold.id.clone())) };
+            let product = index.products.entry(hold.product.clone()).or_default();
+            let (cohort, bundle) = scope_of(catalog, hold);
+            keep_longest(product.holds.entry(bundle).or_default(), (cohort, condition.cause), condition);
+        }
+        for pin in catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.is_in_force(now)) {
+            let condition = Condition { until: pin.ends_at, ..Cause::Pinned.by(ObjectRef::Override(pin.id.clone())) };
+            keep_longest(&mut index.products.entry(pin.product.clone()).or_default().overrides, pin.bundle.clone(), condition);
+        }
+        for (origin, copies) in tidegate_eligibility::copies_of_paused(catalog) {
+            index.paused_origins.extend(copies.into_iter().map(|copy| (copy, origin.clone())));
+        }
+        index.barriers = index.find_barriers(catalog);
+        index
+    }
+
+    /// The conditions that other objects put on a release, including its bundle.
+    pub(super) fn on(&self, catalog: &Catalog, release: &Release) -> Vec<Condition> {
+        let mut found = BTreeMap::new();
+        if let Some(product) = self.products.get(&release.product) {
+            let covers = |cohort: &CohortId| *cohort == release.cohort;
+            let holds =
+                [None, Some(release.bundle.clone())].into_iter().filter_map(|bundle| product.holds.get(&bundle)).flatten();
+            let holds = holds.filter(|((cohort, _), _)| cohort.as_ref().is_none_or(covers)).map(|(_, hold)| hold);
+            let pins = product.overrides.iter().filter(|(bundle, _)| **bundle != release.bundle).map(|(_, pin)| pin);
+            holds.chain(pins).for_each(|condition| keep_longest(&mut found, condition.cause, condition.clone()));
+        }
+        let releases = [(Cause::OriginPaused, &self.paused_origins), (Cause::RequiredRelease, &self.barriers)];
+        let releases =
+            releases.into_iter().filter_map(|(cause, of)| Some(cause.by(ObjectRef::Release(of.get(&release.id)?.clone()))));
+        found.into_values().chain(releases).chain(bundle_defect(catalog, release).map(Condition::from)).collect()
+    }
+
+    fn find_barriers(&self, catalog: &Catalog) -> BTreeMap<ReleaseId, ReleaseId> {
+        let is_barrier = |release: &Release| {
+            release.required
+                && !release.dead_end
+                && match release.rollout.state {
+                    RolloutState::Draft => false,
+                    RolloutState::Paused => true,
+                    RolloutState::RolledBack => release.rollout.was_completed && !release.rollout.open_barrier,
+                    RolloutState::Active | RolloutState::Completed => {
+                        release.disabled || self.on(catalog, release).iter().any(|condition| condition.cause.stops_offers())
+                    }
+                }
+        };
+        let next = |release: &&Release| Some(&catalog.releases().get(release.next.as_ref()?)?.body);
+        let mut barriers = BTreeMap::new();
+        for barrier in catalog.releases().values().map(|stored| &stored.body).filter(|release| is_barrier(release)) {
+            for later in std::iter::successors(Some(barrier), next).skip(1) {
+                if barriers.insert(later.id.clone(), barrier.id.clone()).is_some() || is_barrier(later) {
+                    break;
+                }
+            }
+        }
+        barriers
+    }
+}
+
+fn keep_longest<K: Ord>(conditions: &mut BTreeMap<K, Condition>, key: K, new: Condition) {
+    let ends_earlier = |old: &Condition| old.until.is_some_and(|old| new.until.is_none_or(|new| old < new));
+    if conditions.get(&key).is_none_or(ends_earlier) {
+        conditions.insert(key, new);
+    }
+}
+
+fn cause_of(hold: &Hold) -> Cause {
+    let covers_all = match &hold.scope {
+        HoldScope::Product | HoldScope::Cohort(_) => true,
+        HoldScope::Selector(selector) => selector.is_everybody(),
+        HoldScope::Device(_) => false,
+    };
+    // Some checks bypass a soft hold, so it never stops all offers.
+    if !covers_all || !hold.kind.is_hard() {
+        return if hold.kind == HoldKind::Window { Cause::Window } else { Cause::DevicesHeld };
+    }
+    match HoldOrigin::of(hold) {
+        HoldOrigin::MissingFiles => Cause::FilesMissing,
+        HoldOrigin::RefusedReports => Cause::ReportsRefused,
+        HoldOrigin::Operator if hold.kind == HoldKind::Freeze => Cause::Frozen,
+        HoldOrigin::Operator | HoldOrigin::Isolation | HoldOrigin::DeviceFailure => Cause::OnHold,
+    }
+}
+
+fn scope_of(catalog: &Catalog, hold: &Hold) -> (Option<CohortId>, Option<BundleId>) {
+    let cohort = match &hold.scope {
+        HoldScope::Cohort(cohort) => Some(cohort.clone()),
+        HoldScope::Device(key) => {
+            catalog.devices().get(&(hold.product.clone(), key.clone())).and_then(|it| it.body.cohort.clone())
+        }
+        HoldScope::Product | HoldScope::Selector(_) => None,
+    };
+    // A hold on a release covers every release of its bundle.
+    let of_release = || Some(catalog.releases().get(hold.release.as_ref()?)?.body.bundle.clone());
+    (cohort, hold.bundle.clone().or_else(of_release))
+}
+
+/// Why the bundle cannot be offered to any device.
+fn bundle_defect(catalog: &Catalog, release: &Release) -> Option<Cause> {
+    Some(match Reason::of_bundle(catalog, &release.bundle)? {
+        Reason::Recalled => Cause::Recalled,
+        Reason::Unsigned => Cause::Unsigned,
+        Reason::NotAttested => Cause::NotAttested,
+        _ => Cause::NotUploaded, // The only other failure of a bundle is NOT_AVAILABLE.
+    })
+}

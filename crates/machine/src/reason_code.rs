@@ -1,0 +1,37 @@
+//! The one decoder of a rollout's stored `reason`, which holds either an operator's text or a code.
+
+use tidegate_model::{Release, RolloutState, named_enum};
+
+named_enum! {
+    /// A reason that the cluster records in a rollout.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum ReasonCode {
+        /// Failures exceeded a limit of the gate.
+        GateFailed = "GATE_FAILED",
+        /// Devices reported a failure code that no other release of the product has shown.
+        NewProblem = "NEW_PROBLEM",
+        /// Its devices crash or restart more than similar devices.
+        MoreCrashes = "MORE_CRASHES",
+        /// Its devices go silent more often than similar devices.
+        MoreSilent = "MORE_SILENT",
+        /// Devices of a passed stage are failing.
+        LateTrouble = "LATE_TROUBLE",
+        /// Its stage, or one of its cells, has no known device.
+        EmptyStage = "EMPTY_STAGE",
+        /// The publication of its successor withdrew it.
+        Superseded = "SUPERSEDED",
+    }
+}
+
+impl ReasonCode {
+    /// The code that a release's rollout has, if any. Text that spells a code counts only in a state that can have that code.
+    #[must_use]
+    pub fn of(release: &Release) -> Option<Self> {
+        let rollout = &release.rollout;
+        Self::parse(&rollout.reason).filter(|code| match code {
+            Self::GateFailed | Self::NewProblem | Self::MoreCrashes | Self::MoreSilent | Self::LateTrouble => rollout.gate_failed,
+            Self::EmptyStage => matches!(rollout.state, RolloutState::Active | RolloutState::Paused),
+            Self::Superseded => rollout.state == RolloutState::RolledBack && release.next.is_some(),
+        })
+    }
+}

@@ -40,6 +40,7 @@ mod rollout;
 mod scans;
 mod scoped;
 mod session;
+mod status;
 mod stream;
 mod trust;
 mod view;

@@ -1,7 +1,7 @@
 //! Lifecycle transitions and the status of a rollout.
 
 use tidegate_machine::lifecycle;
-use tidegate_model::{Command, Object, ObjectRef, Ppm, ReleaseId, RolloutState, Span, Timestamp, Transition, Verb};
+use tidegate_model::{Command, Object, ObjectRef, Ppm, ReleaseId, Span, Timestamp, Transition, Verb};
 use tidegate_planning::RolloutView;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
@@ -48,24 +48,13 @@ impl Admin {
         let release = id("release", &request.release, ReleaseId::new)?;
         let published = node.replica.read(request.consistency).await?;
         caller.require_object(published.state.catalog(), &ObjectRef::Release(release.clone()))?;
-        let mut status = status(&published, &release, node.display_time(&published))?;
-        status.progress = node.events.progress(&release).await.map(|progress| node.with_review_wait(progress, &release));
+        let mut status = detail(&published, &release, node.display_time(&published))?;
+        status.progress = node.events.progress(&release).await;
         Ok(status)
     }
 }
 
 impl Backends {
-    /// Says so if an active rollout's gates wait for people.
-    pub(crate) fn with_review_wait(&self, mut progress: admin::RolloutProgress, id: &ReleaseId) -> admin::RolloutProgress {
-        let state = &self.replica.snapshots.peek().state;
-        let active = state.catalog().releases().get(id).filter(|release| release.body.rollout.state == RolloutState::Active);
-        if active.is_some_and(|release| state.trust().distrusts_gates(&release.body.product)) {
-            let cause = "no gate passes by itself, because the product has review but accepts reports of unproven devices";
-            progress.waits.insert(0, format!("{cause}: use `tidegate rollout advance {id}`, or require device identity"));
-        }
-        progress
-    }
-
     /// The decision time can trail the leader's clock slightly. A stage that has just opened must not look scheduled.
     pub(crate) fn display_time(&self, published: &Published) -> Timestamp {
         let now = self.replica.decision_time();
@@ -98,7 +87,8 @@ impl Backends {
     }
 }
 
-fn status(published: &Published, release: &ReleaseId, now: Timestamp) -> Result<admin::GetRolloutStatusResponse> {
+/// A rollout's objects and stage, without its progress.
+pub(crate) fn detail(published: &Published, release: &ReleaseId, now: Timestamp) -> Result<admin::GetRolloutStatusResponse> {
     let catalog = published.state.catalog();
     let reference = ObjectRef::Release(release.clone());
     let Some(stored) = catalog.releases().get(release) else {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_controller::scans::{Inputs, Scan};
+use tidegate_controller::status::{Counters, Statuses};
 use tidegate_controller::{Health, RolloutView, has_counters};
 use tidegate_model::{Catalog, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
@@ -23,11 +24,16 @@ pub struct View {
     pub health: Health,
     /// Why the fleet state cannot be used.
     pub fleet_error: Option<String>,
+    /// The statuses of the releases in `catalog`.
+    pub statuses: Statuses,
     /// The time of the read.
     pub now: Timestamp,
     /// When the state was last known to be current, if it may no longer be.
     pub stale_since: Option<Timestamp>,
 }
+
+/// The leader's gate verdicts, and its counters for the status.
+type GateProgress = (admin::RolloutProgress, Option<Counters>);
 
 impl Admin {
     /// Reads the state. For a user it contains all acknowledged writes, unless it is marked as stale.
@@ -43,18 +49,14 @@ impl Admin {
             catalog: node.scoped.of(caller, published.state.catalog()),
             health: node.events.evidence(),
             fleet_error: node.events.unavailable_reason(),
+            statuses: node.events.statuses(&published.state, now),
             now,
             stale_since: (!is_current).then(|| node.replica.staleness().map_or(published.state.log_time(), before)),
         })
     }
 
     /// The leader's gate verdicts for a rollout, if it has them without reading the fleet.
-    pub async fn gate_progress(
-        &self,
-        caller: &Caller,
-        view: &View,
-        release: &ReleaseId,
-    ) -> Result<Option<admin::RolloutProgress>> {
+    pub async fn gate_progress(&self, caller: &Caller, view: &View, release: &ReleaseId) -> Result<Option<GateProgress>> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let stored = view.catalog.releases().get(release).filter(|_| view.stale_since.is_none());
         let Some(stored) = stored.filter(|stored| has_counters(&RolloutView::of(&view.catalog, stored))) else { return Ok(None) };
@@ -62,22 +64,19 @@ impl Admin {
         let key = format!("gates {release} {} {:?} {:?}", stored.version, rollout.stage_state, rollout.flag);
         let (events, release) = (Arc::clone(&node.events), release.clone());
         // Each request holds the leader's controller, so open pages share and pace them like scans.
-        let fetch = async move { events.progress(&release).await.map(Fetched).ok_or(RequestError::NoLeader) };
-        Ok(node
-            .scans
-            .get(key, (Demand::Refresh, 0), fetch)
-            .await
-            .ok()
-            .and_then(|scanned| Arc::unwrap_or_clone(scanned.value))
-            .map(|progress| node.with_review_wait(progress, &stored.body.id)))
+        let fetch = async move {
+            let progress = events.progress(&release).await.ok_or(RequestError::NoLeader)?;
+            Ok(Fetched((progress, events.counters(vec![release]).await.into_values().next())))
+        };
+        Ok(node.scans.get(key, (Demand::Refresh, 0), fetch).await.ok().and_then(|scanned| Arc::unwrap_or_clone(scanned.value)))
     }
 }
 
 /// A scan with nothing left to read.
-struct Fetched(admin::RolloutProgress);
+struct Fetched(GateProgress);
 
 impl Scan for Fetched {
-    type Output = Option<admin::RolloutProgress>;
+    type Output = Option<GateProgress>;
 
     fn step(&mut self, _: Inputs<'_>) -> Option<u64> {
         None

@@ -110,6 +110,7 @@ fn unary_operations() -> Vec<(String, Route)> {
         ReleaseService: put_release_config, get_release, list_releases, delete_release;
         RolloutService: transition_rollout_state, put_rollout_policy, get_rollout_policy, list_rollout_policies,
             delete_rollout_policy, get_rollout_status, check_fleet;
+        StatusService: list_rollouts;
         TrustService: get_trust, change_trust, push_metadata, list_proposals, get_proposal;
     }
 }

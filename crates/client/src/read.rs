@@ -5,6 +5,7 @@ use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::apply_service_client::ApplyServiceClient;
 use tidegate_proto::admin::v1::audit_service_client::AuditServiceClient;
 use tidegate_proto::admin::v1::rollout_service_client::RolloutServiceClient;
+use tidegate_proto::admin::v1::status_service_client::StatusServiceClient;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::types::v1 as types;
 
@@ -185,8 +186,33 @@ impl Client {
     pub async fn rollout_status(&self, release: &ReleaseId, consistency: Consistency) -> Result<Read<RolloutStatus>, Error> {
         let message = admin::GetRolloutStatusRequest { release: release.to_string(), consistency: wire(consistency) };
         let response = self.call(Kind::Read, &message, rpc!(RolloutServiceClient::get_rollout_status)).await?;
+        Ok(Read { config_version: response.config_version, value: response.try_into()? })
+    }
+
+    /// The state, cause, counts and suggested action of the rollouts that `request` selects, from all pages.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND` if it names a release that does not exist, or `UNIMPLEMENTED` from an older node.
+    pub async fn rollouts(&self, mut request: admin::ListRolloutsRequest) -> Result<Vec<admin::RolloutSummary>, Error> {
+        let mut rollouts = Vec::new();
+        for _ in 0..limits::PAGES_MAX {
+            let page = self.call(Kind::Read, &request, rpc!(StatusServiceClient::list_rollouts)).await?;
+            rollouts.extend(page.rollouts);
+            if page.next_page_token.is_empty() {
+                return Ok(rollouts);
+            }
+            request.page_token = page.next_page_token;
+        }
+        Err(Error::bad_response("too many pages"))
+    }
+}
+
+impl TryFrom<admin::GetRolloutStatusResponse> for RolloutStatus {
+    type Error = Error;
+
+    fn try_from(response: admin::GetRolloutStatusResponse) -> Result<Self, Error> {
         let release = response.release.ok_or_else(|| Error::bad_response("missing field `release`"))?;
-        let value = RolloutStatus {
+        Ok(Self {
             release: Object::try_from(release).map_err(Error::bad_response)?,
             policy: response.policy.map(Object::try_from).transpose().map_err(Error::bad_response)?,
             sub_status: Some(response.sub_status).filter(|text| !text.is_empty()),
@@ -197,8 +223,7 @@ impl Client {
             is_latest: response.is_latest,
             as_of: Timestamp::from_millis(response.as_of_ms),
             progress: response.progress,
-        };
-        Ok(Read { value, config_version: response.config_version })
+        })
     }
 }
 

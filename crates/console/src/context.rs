@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_admin::{Action, Admin, Caller, Demand, View};
+use tidegate_controller::status::Status;
 use tidegate_model::{CohortId, ObjectRef, Product, ProductId, Release, ReleaseId, Stored, Timestamp};
 use tidegate_replica::{RequestError, Result};
 
@@ -43,7 +44,12 @@ impl<'a> Context<'a> {
     }
 
     pub fn index(&self) -> Arc<ReleaseIndex> {
-        self.console.index.get(&self.view.catalog, self.view.now)
+        self.console.index.get(&self.view.catalog)
+    }
+
+    /// The status of a rollout, without the leader's counters.
+    pub fn status<'r>(&'r self, release: &'r Release) -> Status<'r> {
+        self.view.statuses.of(release, None)
     }
 
     pub fn product(&self, id: &str) -> Result<&'a Product> {

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::{
-    CellProgress, Counts, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress,
-};
+use tidegate_controller::{CellProgress, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress};
 use tidegate_gateway::event_rules;
-use tidegate_model::{BundleId, Catalog, DeviceKey, Held, Invalid, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
@@ -131,7 +129,7 @@ fn check_time(checked_at_ms: Option<i64>, at: Timestamp) -> Option<Timestamp> {
 
 pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, node: u64) -> admin::RolloutProgress {
     admin::RolloutProgress {
-        counts: Some(counts_out(&progress.counts)),
+        counts: Some(progress.counts.into()),
         verdict: progress.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
         cells: progress.cells.iter().map(cell_out).collect(),
         known: progress.known,
@@ -146,18 +144,14 @@ pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, no
         run_minutes: progress.crash_stats.run_minutes,
         discarded_unauthenticated: discarded.unauthenticated,
         discarded_decommissioned: discarded.decommissioned,
-        held: progress.held.as_ref().map(held_out),
+        held: progress.held.as_ref().map(Into::into),
     }
-}
-
-fn held_out(held: &Held) -> admin::RolloutHeld {
-    admin::RolloutHeld { cause: held.cause.as_str().to_owned(), message: held.message.clone() }
 }
 
 fn stage_out(stage: &StageProgress) -> admin::StageProgress {
     admin::StageProgress {
         name: stage.name.clone(),
-        counts: Some(counts_out(&stage.outcomes)),
+        counts: Some(stage.outcomes.into()),
         excluded_ppm: stage.excluded_percent.map(|percent| (percent * 1e4).round() as u32),
     }
 }
@@ -166,19 +160,8 @@ fn cell_out(cell: &CellProgress) -> admin::CellProgress {
     admin::CellProgress {
         domain: cell.domain.clone(),
         state: cell.state.as_str().to_owned(),
-        counts: Some(counts_out(&cell.counts)),
+        counts: Some(cell.counts.into()),
         verdict: cell.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
-    }
-}
-
-fn counts_out(counts: &Counts) -> admin::RolloutCounts {
-    admin::RolloutCounts {
-        attempted: counts.attempted,
-        succeeded: counts.succeeded,
-        failed: counts.failed,
-        rolled_back: counts.rolled_back,
-        running: counts.running,
-        silent: counts.silent,
     }
 }
 

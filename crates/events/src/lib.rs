@@ -57,6 +57,7 @@ mod service;
 mod shared_controller;
 mod shedding;
 mod state;
+mod status;
 mod stored_rows;
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,6 @@ mod fixtures;
 #[cfg(test)]
 mod git_tests;
 pub mod graph;
-pub mod headline;
 mod inventory;
 pub mod machines;
 mod plural;
@@ -24,6 +23,7 @@ pub mod reach;
 pub mod release;
 mod size;
 pub mod staging;
+pub mod status;
 pub mod targeting;
 pub mod time_based;
 pub mod verdict;

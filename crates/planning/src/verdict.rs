@@ -1,5 +1,6 @@
 //! Whether the targets of a finished rollout are healthy. Its gates may have passed long ago, or before failures were reported.
 
+use tidegate_eligibility::Reason;
 use tidegate_model::{Policy, Ppm};
 
 /// The share of failed targets that is too much for a policy that sets no limit, as for the built-in one.
@@ -22,6 +23,47 @@ impl Outcomes {
         // A partial list may have only absent targets. A device that has rolled back is listed with the release until its next check.
         let succeeded = known.map_or(self.succeeded.max(reported.succeeded), |known| self.succeeded.min(known - failed));
         Self { succeeded, failed }
+    }
+}
+
+/// Why a target does not run the release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Absence {
+    /// It failed to install it, or rolled it back.
+    Failed,
+    /// A freeze or a safeguard keeps it from the device.
+    Blocked,
+    /// Another hold or an override does.
+    HeldBack,
+    /// It stays on a higher version.
+    Ahead,
+    /// It stays on a higher version that was withdrawn or recalled.
+    Stranded,
+    /// It cannot install it.
+    Ineligible,
+    /// It has not checked or finished yet.
+    Pending,
+}
+
+impl Absence {
+    /// From the reason that its next check would get. `by_version` is `Ahead` or `Stranded` if it runs a higher version.
+    pub fn of(reason: Option<Reason>, by_version: Option<Self>) -> Self {
+        match reason {
+            Some(Reason::HoldBackoff) => Self::Failed,
+            Some(Reason::HoldFreeze | Reason::HoldSafeguard) => Self::Blocked,
+            Some(Reason::OfferOverride | Reason::UpToDateOverride | Reason::OverrideUnavailable) => Self::HeldBack,
+            Some(reason) if reason.is_hold() => Self::HeldBack,
+            // A device may refuse a revert, or be too broken to check, so the offer of one does not count.
+            Some(reason) if reason.is_offer() && reason != Reason::OfferRevert => Self::Pending,
+            Some(
+                Reason::DowngradeBlocked
+                | Reason::IncompatibleHardware
+                | Reason::IncompatibleOs
+                | Reason::IncompatibleFramework
+                | Reason::IncompatibleFromVersion,
+            ) => by_version.unwrap_or(Self::Ineligible),
+            Some(_) | None => by_version.unwrap_or(Self::Pending),
+        }
     }
 }
 

@@ -18,24 +18,9 @@ pub enum Until {
     Stage(String),
 }
 
-/// The state of a rollout relative to a condition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// The condition holds.
-    Reached,
-    /// The release is still a draft.
-    Unpublished,
-    /// The rollout is active and may yet meet the condition.
-    Running,
-    /// The rollout needs an operator.
-    Paused,
-    /// The condition will never hold.
-    Withdrawn,
-}
-
 impl Until {
     /// Evaluates the condition. Fails if the policy has no such stage.
-    pub fn progress(&self, view: &RolloutView<'_>) -> Result<Progress, Invalid> {
+    pub fn is_reached(&self, view: &RolloutView<'_>) -> Result<bool, Invalid> {
         let rollout = &view.release.rollout;
         let is_reached = match self {
             Self::Completed => false,
@@ -46,12 +31,9 @@ impl Until {
             }
         };
         Ok(match rollout.state {
-            RolloutState::Completed => Progress::Reached,
-            RolloutState::Active if is_reached => Progress::Reached,
-            RolloutState::Active => Progress::Running,
-            RolloutState::Draft => Progress::Unpublished,
-            RolloutState::Paused => Progress::Paused,
-            RolloutState::RolledBack => Progress::Withdrawn,
+            RolloutState::Completed => true,
+            RolloutState::Active => is_reached,
+            RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack => false,
         })
     }
 }
@@ -83,7 +65,7 @@ mod tests {
             let mut release = release("r1", RolloutState::Active, None);
             release.rollout.stage_state = stage_state;
             let policy = Policy { auto_complete, ..policy(stages) };
-            Until::Finished.progress(&RolloutView { policy: Some(&policy), ..view(&release) }) == Ok(Progress::Reached)
+            Until::Finished.is_reached(&RolloutView { policy: Some(&policy), ..view(&release) }) == Ok(true)
         };
         assert!(is_finished("{name: a}", false, StageState::Open));
         assert!(!is_finished("{name: a}", true, StageState::Open), "it is about to complete");
@@ -100,10 +82,10 @@ mod tests {
         let release = release("r1", RolloutState::Active, None);
         let policy = staging(Some("2,50,100")).adaptive(0).of(release.id.clone());
         let view = RolloutView { policy: Some(&policy), ..view(&release) };
-        let progress = |stage: &str| Until::Stage(stage.to_owned()).progress(&view).ok();
-        assert_eq!(["1", "2"].map(progress), [Some(Progress::Reached); 2]);
-        assert_eq!(["3", "50"].map(progress), [Some(Progress::Running); 2]);
+        let progress = |stage: &str| Until::Stage(stage.to_owned()).is_reached(&view).ok();
+        assert_eq!(["1", "2"].map(progress), [Some(true); 2]);
+        assert_eq!(["3", "50"].map(progress), [Some(false); 2]);
         assert_eq!(["0", "4"].map(progress), [None; 2]);
-        assert_eq!(Until::Completed.progress(&view), Ok(Progress::Running));
+        assert_eq!(Until::Completed.is_reached(&view), Ok(false));
     }
 }

@@ -206,6 +206,15 @@ named_enum! {
         OpenDomains = "open_domains",
         PassedDomains = "passed_domains",
         Flag = "flag",
+        Status = "status",
+        Cause = "cause",
+        Causes = "causes",
+        Offered = "offered",
+        Action = "action",
+        Targets = "targets",
+        Blocked = "blocked",
+        Succeeded = "succeeded",
+        Failed = "failed",
     }
 }
 
@@ -214,6 +223,7 @@ named_enum! {
 pub(crate) enum ExpectedValue {
     Nothing,
     Text(String),
+    Bool(bool),
     Number(u64),
     Set(BTreeSet<String>),
 }

@@ -4,12 +4,13 @@
 //! each step and at every instant at which a command is due.
 
 use thiserror::Error;
+use tidegate_controller::status::{Counters, Statuses};
 use tidegate_controller::{Controller, Event, Health, Sighting};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_machine::{Code, Genesis, Outcome, Rejection, State};
-use tidegate_model::{Catalog, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp, Verb};
+use tidegate_model::{Catalog, Command, Digest, Entry, Principal, ReleaseId, RequestId, Seed, Timestamp, Verb};
 
 use crate::limits;
 
@@ -70,6 +71,15 @@ impl World {
 
     pub(crate) fn snapshot(&self) -> &Snapshot {
         &self.snapshot
+    }
+
+    pub(crate) fn statuses(&self) -> Statuses {
+        Statuses::new(&self.state, self.now).with_health(&self.health)
+    }
+
+    /// Uses a copy of the controller, so that an expectation cannot affect the run.
+    pub(crate) fn counters(&self, release: &ReleaseId) -> Option<Counters> {
+        self.controller.clone().counters(&self.state, &self.health, std::slice::from_ref(release), self.now).remove(release)
     }
 
     pub(crate) fn sight(&mut self, sighting: &Sighting) {

@@ -127,7 +127,7 @@ impl Metrics {
     /// Samples all values. Called about once per second.
     pub(crate) fn refresh(&self, replica: &Replica, events: &Events, payloads: &Payloads, backups: &Backups) {
         let state = &replica.snapshots.load().state;
-        self.rollouts.refresh(state.catalog(), &events.evidence(), replica.now());
+        self.rollouts.refresh(state.catalog(), &events.statuses(state, replica.now()));
         self.fleet.refresh(events.fleet_usage());
         self.files.refresh(payloads);
         self.expiries.clear();

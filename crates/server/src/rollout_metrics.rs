@@ -8,9 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
-use tidegate_controller::Health;
-use tidegate_machine::{SubStatus, sub_status};
-use tidegate_model::{Catalog, HeldCause, Outcomes, Release, RolloutState, Timestamp};
+use tidegate_controller::status::{Cause, State, Status, Statuses};
+use tidegate_model::{Catalog, HeldCause, Outcomes, Release, RolloutState};
 
 use crate::limits::ROLLOUTS_MEASURED_MAX;
 
@@ -30,12 +29,12 @@ impl Attention {
     const LABELS: [(Self, &str); 4] =
         [(Self::GateFailed, "gate_failed"), (Self::Held, "held"), (Self::Waiting, "waiting"), (Self::None, "none")];
 
-    fn of(release: &Release, now: Timestamp) -> Self {
-        if release.rollout.gate_failed {
+    fn of(status: &Status<'_>) -> Self {
+        if status.has(Cause::GateFailed) {
             Self::GateFailed
-        } else if release.rollout.held().is_some() {
+        } else if status.held.is_some() {
             Self::Held
-        } else if matches!(sub_status(release, now), Some(SubStatus::Inconclusive | SubStatus::AwaitingApproval)) {
+        } else if status.has(Cause::Inconclusive) || status.has(Cause::AwaitingApproval) {
             Self::Waiting
         } else {
             Self::None
@@ -49,6 +48,7 @@ struct Samples {
     listed: Vec<Sample>,
     unlisted: BTreeMap<Attention, u64>,
     by_state: BTreeMap<&'static str, u64>,
+    by_status: BTreeMap<State, u64>,
     held: BTreeMap<HeldCause, u64>,
     gate_failed: u64,
 }
@@ -61,6 +61,9 @@ struct Sample {
     has_gate_failed: bool,
     held: Option<HeldCause>,
     status: &'static str,
+    state: State,
+    cause: Cause,
+    is_offered: bool,
     outcomes: Outcomes,
 }
 
@@ -76,26 +79,28 @@ pub(crate) struct RolloutMetrics(Arc<Mutex<Arc<Samples>>>);
 
 impl RolloutMetrics {
     /// Samples the rollouts in progress.
-    pub(crate) fn refresh(&self, catalog: &Catalog, health: &Health, now: Timestamp) {
-        let samples = Samples::of(catalog.releases().values().map(|stored| &stored.body), health, now);
+    pub(crate) fn refresh(&self, catalog: &Catalog, statuses: &Statuses) {
+        let samples = Samples::of(catalog.releases().values().map(|stored| &stored.body), statuses);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(samples);
     }
 }
 
 impl Samples {
-    fn of<'a>(releases: impl Iterator<Item = &'a Release>, health: &Health, now: Timestamp) -> Self {
+    fn of<'a>(releases: impl Iterator<Item = &'a Release>, statuses: &Statuses) -> Self {
         let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state));
-        let mut ranked: Vec<_> = in_progress.map(|release| (Attention::of(release, now), release)).collect();
-        ranked.sort_by_key(|(attention, _)| *attention);
+        let mut ranked: Vec<_> =
+            in_progress.map(|release| statuses.of(release, None)).map(|status| (Attention::of(&status), status)).collect();
+        ranked.sort_by_key(|(attention, status)| (*attention, status.is_offered()));
         let mut samples = Self::default();
-        for (attention, release) in ranked {
-            *samples.by_state.entry(release.rollout.state.as_str()).or_default() += 1;
-            samples.gate_failed += u64::from(release.rollout.gate_failed);
-            if let Some(held) = release.rollout.held() {
+        for (attention, status) in ranked {
+            *samples.by_status.entry(status.state()).or_default() += 1;
+            *samples.by_state.entry(status.release.rollout.state.as_str()).or_default() += 1;
+            samples.gate_failed += u64::from(status.has(Cause::GateFailed));
+            if let Some(held) = &status.held {
                 *samples.held.entry(held.cause).or_default() += 1;
             }
             if samples.listed.len() < ROLLOUTS_MEASURED_MAX {
-                samples.listed.push(sample(release, health, now));
+                samples.listed.push(sample(&status));
             } else {
                 *samples.unlisted.entry(attention).or_default() += 1;
             }
@@ -117,6 +122,9 @@ impl Samples {
         };
         let by_state = STATES.map(|state| (state.as_str(), self.by_state.get(state.as_str())));
         family("tidegate_rollouts", "Rollouts in progress", "state", &by_state)?;
+        let states = [State::Scheduled, State::Running, State::Waiting, State::Held, State::Blocked, State::Paused];
+        let by_status = states.map(|state| (state.as_str(), self.by_status.get(&state)));
+        family("tidegate_rollouts_by_status", "Rollouts in progress, by the state of their status", "state", &by_status)?;
         let held = HeldCause::ALL.map(|cause| (cause.as_str(), self.held.get(&cause)));
         family("tidegate_rollouts_held", "Rollouts that cannot progress", "cause", &held)?;
         let unlisted = Attention::LABELS.map(|(attention, label)| (label, self.unlisted.get(&attention)));
@@ -124,15 +132,8 @@ impl Samples {
     }
 }
 
-fn sample(release: &Release, health: &Health, now: Timestamp) -> Sample {
-    let mut outcomes = Outcomes::default();
-    for counted in health.outcomes(&release.id).values() {
-        outcomes.succeeded += counted.succeeded;
-        outcomes.failed += counted.failed;
-        outcomes.rolled_back += counted.rolled_back;
-        outcomes.running += counted.running;
-    }
-    let sub_status = sub_status(release, now).map(|status| status.as_str());
+fn sample(status: &Status<'_>) -> Sample {
+    let release = status.release;
     Sample {
         labels: [
             ("product", release.product.to_string()),
@@ -140,10 +141,13 @@ fn sample(release: &Release, health: &Health, now: Timestamp) -> Sample {
             ("release", release.id.to_string()),
         ],
         stage: u64::from(release.rollout.stage_index) + 1,
-        has_gate_failed: release.rollout.gate_failed,
-        held: release.rollout.held().map(|held| held.cause),
-        status: sub_status.unwrap_or(release.rollout.state.as_str()),
-        outcomes,
+        has_gate_failed: status.has(Cause::GateFailed),
+        held: status.held.as_ref().map(|held| held.cause),
+        status: status.sub_status().map_or(release.rollout.state.as_str(), |phase| phase.as_str()),
+        state: status.state(),
+        cause: status.cause(),
+        is_offered: status.is_offered(),
+        outcomes: status.counts.total.unwrap_or_default(),
     }
 }
 
@@ -160,6 +164,16 @@ impl Collector for RolloutMetrics {
         gauge("tidegate_rollout_gate_failed", "1 while a rollout is paused because its gate failed", &|sample| {
             u64::from(sample.has_gate_failed)
         })?;
+        gauge("tidegate_rollout_offered", "1 while the devices that a rollout admits are offered it", &|sample| {
+            u64::from(sample.is_offered)
+        })?;
+        let help = "1 for the state of a rollout in progress, with its cause";
+        let mut state = encoder.encode_descriptor("tidegate_rollout_state", help, None, MetricType::Gauge)?;
+        for sample in samples {
+            let mut labels = sample.labels_with("state", sample.state.as_str());
+            labels.push(("cause", sample.cause.as_str().to_owned()));
+            state.encode_family(&labels)?.encode_gauge(&1_u64)?;
+        }
         let help = "1 for the current status of a rollout in progress";
         let mut status = encoder.encode_descriptor("tidegate_rollout_status", help, None, MetricType::Gauge)?;
         for sample in samples {
@@ -194,7 +208,9 @@ mod tests {
     use std::collections::BTreeSet;
 
     use prometheus_client::registry::Registry;
-    use tidegate_model::{BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, Urgency};
+    use tidegate_model::{
+        BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, Timestamp, Urgency,
+    };
 
     use super::*;
 
@@ -229,7 +245,8 @@ mod tests {
         rollouts.extend(vec![Rollout { flag: Some("NO_OFFERS: 0 of 3".to_owned()), ..active }; held]);
         rollouts.push(Rollout { state: RolloutState::Paused, gate_failed: true, ..Rollout::draft() });
         let releases: Vec<Release> = rollouts.into_iter().enumerate().map(|(number, rollout)| release(number, rollout)).collect();
-        let samples = Samples::of(releases.iter(), &Health::new(), Timestamp::from_secs(1));
+        let statuses = Statuses::of_catalog(Catalog::default(), Default::default(), Timestamp::from_secs(1));
+        let samples = Samples::of(releases.iter(), &statuses);
         let (mut registry, mut page) = (Registry::default(), String::new());
         registry.register_collector(Box::new(RolloutMetrics(Arc::new(Mutex::new(Arc::new(samples))))));
         prometheus_client::encoding::text::encode(&mut page, &registry).unwrap();
@@ -246,6 +263,8 @@ mod tests {
         let lines = [
             r#"tidegate_rollout_held{product="os",cohort="stable",release="r300",cause="NO_OFFERS"} 1"#,
             r#"tidegate_rollout_gate_failed{product="os",cohort="stable",release="r301"} 1"#,
+            r#"tidegate_rollout_state{product="os",cohort="stable",release="r301",state="PAUSED",cause="GATE_FAILED"} 1"#,
+            r#"tidegate_rollout_offered{product="os",cohort="stable",release="r301"} 0"#,
             r#"tidegate_rollouts{state="ACTIVE"} 301"#,
             r#"tidegate_rollouts_unlisted{attention="held"} 0"#,
             r#"tidegate_rollouts_unlisted{attention="none"} 102"#,

@@ -4,6 +4,7 @@ mod actions;
 pub mod browser;
 mod guards;
 mod pages;
+mod status;
 mod trust;
 
 use sha2::{Digest as _, Sha256};

@@ -54,6 +54,11 @@ async fn with_gated_rollout() -> Cluster {
 async fn expect(node: &Node, gap: Option<MonitoringGap>) {
     until(&format!("the gap {gap:?}"), || node.services().events.monitoring_gap() == gap).await;
     assert_eq!(Clients::to(node).await.check("r0").await.eligible, gap.is_none());
+    let mut request = admin::ListRolloutsRequest::default();
+    request.set_consistency(admin::Consistency::Local);
+    let mut client = admin::status_service_client::StatusServiceClient::new(Clients::to(node).await.channel);
+    let status = client.list_rollouts(request).await.unwrap().into_inner().rollouts.remove(0);
+    assert_eq!((status.offered, status.cause == "REPORTS_UNAVAILABLE"), (gap.is_none(), gap.is_some()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

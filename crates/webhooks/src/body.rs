@@ -1,7 +1,8 @@
 //! Message bodies: a CloudEvent in JSON, or a line of text.
 
 use tidegate_check::json_writer as json;
-use tidegate_model::{Digest, Release, Timestamp};
+use tidegate_controller::status::Status;
+use tidegate_model::{Digest, Timestamp};
 use tidegate_platform::escape;
 use tidegate_proto::device::v1::InstallEvent;
 
@@ -51,16 +52,17 @@ impl Message {
         webhook: &Webhook,
         source: &Source,
         event: RolloutEvent,
-        (release, stage): (&Release, &str),
+        (status, stage): (&Status<'_>, &str),
         (config_version, at): (u64, Timestamp),
         last_failure: Option<&InstallEvent>,
     ) -> Self {
+        let release = status.release;
         let id = format!("{}-{config_version}-{}", source.epoch, release.id);
-        let summary = escape::chat_line(&summary(event, release, stage, last_failure));
+        let summary = escape::chat_line(&summary(event, status, stage, last_failure));
         let body = match webhook.format {
             Format::Text => text(&summary),
             Format::CloudEvent => cloud_event(source, &id, event.as_str(), release.id.as_str(), at, |out| {
-                rollout(out, release, stage, config_version, last_failure);
+                rollout(out, status, stage, config_version, last_failure);
                 json::text_field(out, "text", &summary);
             }),
         };
@@ -108,7 +110,8 @@ fn cloud_event(source: &Source, id: &str, kind: &str, subject: &str, at: Timesta
     out
 }
 
-fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64, last_failure: Option<&InstallEvent>) {
+fn rollout(out: &mut String, status: &Status<'_>, stage: &str, config_version: u64, last_failure: Option<&InstallEvent>) {
+    let release = status.release;
     json::open(out, "product");
     json::text(out, release.product.as_str());
     let fields = [
@@ -133,7 +136,8 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
         json::field(out, name);
         json::number(out, value);
     }
-    if let Some(held) = release.rollout.held() {
+    write_status(out, status);
+    if let Some(held) = &status.held {
         json::field(out, "held");
         json::open(out, "cause");
         json::text(out, held.cause.as_str());
@@ -150,8 +154,24 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
     }
 }
 
+fn write_status(out: &mut String, status: &Status<'_>) {
+    json::field(out, "status");
+    json::open(out, "state");
+    json::text(out, status.state().as_str());
+    json::text_field(out, "cause", status.cause().as_str());
+    json::field(out, "offered");
+    out.push_str(if status.is_offered() { "true" } else { "false" });
+    if let Some((action, command)) = status.action().zip(status.command()) {
+        json::text_field(out, "action", action.as_str());
+        json::text_field(out, "command", &command);
+    }
+    json::text_field(out, "message", &status.to_string());
+    out.push('}');
+}
+
 /// One human-readable line.
-fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Option<&InstallEvent>) -> String {
+fn summary(event: RolloutEvent, status: &Status<'_>, stage: &str, last_failure: Option<&InstallEvent>) -> String {
+    let release = status.release;
     let mut summary = format!("{} {}: {} {}", release.product, release.cohort, release.id, event.summary());
     if !stage.is_empty() && event != RolloutEvent::Completed {
         summary.push_str(&format!(", stage {stage}"));
@@ -160,7 +180,7 @@ fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Op
     if !reason.is_empty() {
         summary.push_str(&format!(" ({reason})"));
     }
-    if let Some(held) = release.rollout.held() {
+    if let Some(held) = &status.held {
         summary.push_str(&format!("; {held}"));
     }
     if let Some(InstallEvent { device, code, message, .. }) = last_failure {
@@ -174,44 +194,23 @@ fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Op
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use std::collections::BTreeSet;
-
-    use tidegate_model::{
-        BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, RolloutState, Urgency,
-    };
+    use tidegate_model::{Rollout, RolloutState};
 
     use super::*;
+    use crate::fixtures::{release, statuses};
 
     #[test]
     fn a_message_about_a_held_rollout_has_the_cause() {
         let flag = Some("NO_OFFERS: 0 of 3 were offered it".to_owned());
-        let release = Release {
-            id: ReleaseId::new("r1").unwrap(),
-            product: ProductId::new("os").unwrap(),
-            cohort: CohortId::new("stable").unwrap(),
-            bundle: BundleId::new("b1").unwrap(),
-            version: None,
-            version_requirement: None,
-            required: false,
-            disabled: false,
-            dead_end: false,
-            requirement: Requirement::default(),
-            urgency: Urgency::Normal,
-            install_mode: InstallMode::Auto,
-            published_at: None,
-            notes: String::new(),
-            consents: BTreeSet::new(),
-            place: GraphPlacement::Latest,
-            linked: true,
-            next: None,
-            rollout: Rollout { state: RolloutState::Active, flag, ..Rollout::draft() },
-        };
+        let release = release(Rollout { state: RolloutState::Active, flag, ..Rollout::draft() });
+        let statuses = statuses();
+        let status = statuses.of(&release, None);
         let mut data = String::new();
-        rollout(&mut data, &release, "canary", 7, None);
+        rollout(&mut data, &status, "canary", 7, None);
         assert!(data.ends_with(r#","held":{"cause":"NO_OFFERS","message":"0 of 3 were offered it"}"#), "{data}");
-        let text = summary(RolloutEvent::Held, &release, "canary", None);
+        assert!(data.contains(r#""status":{"state":"BLOCKED","cause":"NOT_UPLOADED","offered":false,"#), "{data}");
+        let text = summary(RolloutEvent::Held, &status, "canary", None);
         assert!(text.ends_with(", stage canary; NO_OFFERS: 0 of 3 were offered it"), "{text}");
     }
 }

@@ -2,7 +2,7 @@
 
 use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
 use tidegate_events::{Page, write_event_json};
-use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Rollout, Timestamp};
+use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Timestamp};
 use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
@@ -26,7 +26,7 @@ pub(super) struct Due {
 /// A release at one config version.
 struct Version {
     at: Timestamp,
-    former: Option<Rollout>,
+    former: Option<Release>,
 }
 
 impl Dispatcher {
@@ -67,6 +67,8 @@ impl Dispatcher {
             }
             Err(error) => return Err(error),
         };
+        let published = self.replica.published()?;
+        let statuses = self.events.statuses(&published.state, self.replica.now().max(published.state.log_time()));
         for batch in batches {
             for change in batch.changes.iter() {
                 let CatalogChange::Put(Object::Release(stored)) = change else { continue };
@@ -75,13 +77,13 @@ impl Dispatcher {
                     continue;
                 }
                 let Version { at, former } = self.version(release, batch.config_version).await?;
-                let Some(event) = changes(former.as_ref(), &release.rollout).filter(|event| webhook.events.contains(event))
-                else {
+                let (before, status) = (former.as_ref().map(|former| statuses.of(former, None)), statuses.of(release, None));
+                let Some(event) = changes(before.as_ref(), &status).filter(|event| webhook.events.contains(event)) else {
                     continue;
                 };
                 let last_failure = if event == RolloutEvent::Failed { self.last_failure(release).await } else { None };
                 let stage = self.stage_of(release);
-                let (about, when) = ((release, stage.as_str()), (batch.config_version, at));
+                let (about, when) = ((&status, stage.as_str()), (batch.config_version, at));
                 due.messages.push(Message::of_rollout(webhook, source, event, about, when, last_failure.as_ref()));
             }
             due.config_version = batch.config_version;
@@ -89,7 +91,7 @@ impl Dispatcher {
         Ok(())
     }
 
-    /// The time of the release's change at this config version, and its rollout before that.
+    /// The time of the release's change at this config version, and the release before that.
     async fn version(&self, release: &Release, config_version: u64) -> Result<Version> {
         let reference = ObjectRef::Release(release.id.clone());
         // Rows are written a little later than entries are applied.
@@ -108,7 +110,7 @@ impl Dispatcher {
                 Some(change::Kind::Remove(_)) | None => None,
             };
             let former = match former {
-                Some(Object::Release(stored)) => Some(stored.body.rollout.clone()),
+                Some(Object::Release(stored)) => Some(stored.body.clone()),
                 _ => None, // Deleted earlier, or created at this version.
             };
             Ok(Version { at, former })

@@ -1,6 +1,7 @@
-//! Derives a rollout event from two revisions of a rollout.
+//! Derives a rollout event from the statuses of two revisions of a rollout.
 
-use tidegate_model::{Rollout, RolloutState, StageState};
+use tidegate_controller::status::{Cause, Status};
+use tidegate_model::RolloutState;
 
 /// An event that receivers can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,7 +73,8 @@ impl RolloutEvent {
 
 /// The event between two revisions. A rollout that was imported as completed has none.
 #[must_use]
-pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
+pub fn changes(before: Option<&Status<'_>>, after: &Status<'_>) -> Option<RolloutEvent> {
+    let (was, now) = (before.map(|status| &status.release.rollout), &after.release.rollout);
     let former = was.map_or(RolloutState::Draft, |rollout| rollout.state);
     if was.is_none() && now.state == RolloutState::Completed {
         return None;
@@ -95,26 +97,33 @@ pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
     if was.is_some_and(|rollout| rollout.stage_index < now.stage_index) {
         return Some(RolloutEvent::Advanced);
     }
-    let is_new = was.is_none_or(|rollout| rollout.stage_state != now.stage_state);
-    let cause = |rollout: &Rollout| rollout.held().map(|held| held.cause);
-    let (former_cause, cause) = (was.and_then(cause), cause(now));
-    match now.stage_state {
-        StageState::AwaitingApproval if is_new => Some(RolloutEvent::ApprovalWanted),
-        StageState::Inconclusive if is_new && cause.is_none() => Some(RolloutEvent::Held),
-        // Other stage states are not events.
-        _ if cause == former_cause => None,
-        _ if cause.is_some() => Some(RolloutEvent::Held),
-        _ => Some(RolloutEvent::Continued),
+    let is_new = |cause| after.has(cause) && !before.is_some_and(|status| status.has(cause));
+    let held = |status: &Status<'_>| status.held.as_ref().map(|held| held.cause);
+    match (before.and_then(held), held(after)) {
+        _ if is_new(Cause::AwaitingApproval) => Some(RolloutEvent::ApprovalWanted),
+        (_, None) if is_new(Cause::Inconclusive) => Some(RolloutEvent::Held),
+        (former, cause) if former == cause => None,
+        (_, Some(_)) => Some(RolloutEvent::Held),
+        (_, None) => Some(RolloutEvent::Continued),
     }
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_model::{Rollout, StageState, Timestamp};
+
     use super::*;
+    use crate::fixtures::{release, statuses};
+
+    fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
+        let (statuses, was, now) = (statuses(), was.cloned().map(release), release(now.clone()));
+        super::changes(was.as_ref().map(|was| statuses.of(was, None)).as_ref(), &statuses.of(&now, None))
+    }
 
     fn rollout(state: RolloutState, stage_state: StageState, stage_index: u32) -> Rollout {
-        Rollout { state, stage_state, stage_index, ..Rollout::draft() }
+        let at = Some(Timestamp::from_secs(0));
+        Rollout { state, stage_state, stage_index, stage_opened_at: at, stage_settled_at: at, ..Rollout::draft() }
     }
 
     #[test]

@@ -10,6 +10,8 @@ mod dispatcher;
 mod due;
 mod event;
 mod file;
+#[cfg(test)]
+mod fixtures;
 mod limits;
 mod send;
 mod signature;

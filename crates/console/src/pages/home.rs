@@ -13,7 +13,6 @@ use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
 use crate::limits::SUMMARY_ROWS;
 use crate::params::link;
-use crate::release_index::state;
 use crate::response::Page;
 use crate::text;
 use crate::widgets::{Badge, Button, Table, Tone};
@@ -48,12 +47,16 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let index = cx.index();
     let troubled = overview.troubles.iter().filter(|(_, trouble)| symptom(trouble).is_some());
     let troubled = troubled.filter_map(|(id, _)| Some(&cx.release(id.as_str()).ok()?.body));
+    let tone = |release: &Release| summary::label(&cx.status(release)).0;
+    let mut stopped: Vec<_> =
+        index.open.iter().map(|stored| (tone(&stored.body), &stored.body)).filter(|(tone, _)| *tone <= Tone::Warn).collect();
+    stopped.sort_by_key(|(tone, _)| *tone);
     // They come first, because nothing has stopped them yet.
-    let failing: Vec<_> = troubled.filter(|release| state(release, cx.view.now).0 == Tone::Info).collect();
-    let urgent = failing.len() + index.urgent.len();
+    let failing: Vec<_> = troubled.filter(|release| tone(release) == Tone::Info).collect();
+    let urgent = failing.len() + stopped.len();
     let rows = if cx.params.optional("all").is_some() { urgent } else { SUMMARY_ROWS };
     let mut attention = cluster_items(cx).await?;
-    let listed = failing.into_iter().chain(index.urgent.iter().map(|stored| &stored.body)).take(rows);
+    let listed = failing.into_iter().chain(stopped.into_iter().map(|(_, release)| release)).take(rows);
     attention.extend(listed.map(|release| rollout_item(cx, &overview, release)).chain(freeze_items(cx)));
     attention.extend(change_items(cx)?);
 

@@ -6,6 +6,7 @@ mod stages;
 use askama::Template;
 use tidegate_controller::OutcomeCounts;
 use tidegate_controller::scans::Timeline;
+use tidegate_controller::status::{self, Status};
 use tidegate_machine::lifecycle::Action;
 use tidegate_machine::stages::last_stage_has_passed;
 use tidegate_model::{ObjectRef, Policy, Release, RolloutState};
@@ -47,7 +48,7 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         cx.admin.timeline(cx.caller, cx.view, &release.id, cx.demand)
     );
     // The layout says why device data is missing.
-    let (progress, scanned) = (progress?, scanned.ok());
+    let ((progress, counters), scanned) = (progress?.unzip(), scanned.ok());
     let (progress, timeline) = (progress.as_ref(), scanned.as_ref().map(|scanned| scanned.value.clone()).unwrap_or_default());
     let view =
         RolloutView { known_devices: progress.map(|progress| progress.known), ..RolloutView::of(&cx.view.catalog, release, now) };
@@ -63,12 +64,12 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     let page = RolloutPage {
         release,
         badge: summary::badge(cx, release),
-        sentence: summary::sentence(cx, release, progress) + &paused_by(cx, release).await.unwrap_or_default(),
+        sentence: summary::sentence(cx, release, counters.flatten().as_ref()) + &paused_by(cx, release).await.unwrap_or_default(),
         buttons: buttons(cx, release, &policy),
         figures: figures(cx, release, &timeline),
         stages: stages::stages(cx, release, &policy, progress),
         cells: stages::cells(cx, release, progress),
-        findings: progress.map(|progress| findings(&view, progress)).unwrap_or_default(),
+        findings: progress.map(|progress| findings(&view, &cx.status(release), progress)).unwrap_or_default(),
         chart: TimelineChart::of(&timeline, &policy.stages, until, now),
         freshness: scanned.map(|scanned| Freshness::of(&scanned, now)).unwrap_or_default(),
         failures: failures::tables(release, &timeline),
@@ -93,24 +94,26 @@ async fn paused_by(cx: &Context<'_>, release: &Release) -> Option<String> {
     rows.iter().find(|row| row.at_ms == at.as_millis()).map(|row| format!(" Paused by {}.", row.principal))
 }
 
-/// The most likely action comes first.
+/// The suggested action comes first, but Pause comes before it while devices are offered the release.
 fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> {
     let rollout = &release.rollout;
     let gate = policy.stages.get(rollout.stage_index as usize).and_then(|stage| stage.gate.as_ref());
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
-    let offers = [
-        (Action::Enable, "Enable", release.disabled && !is_withdrawn),
+    let mut offers = [
         (Action::Pause, "Pause", true),
         (Action::Publish, "Publish", true),
-        (Action::Withdraw, "Withdraw", rollout.gate_failed && !is_withdrawn),
+        (Action::Enable, "Enable", release.disabled && !is_withdrawn),
         (Action::Resume, "Resume", true),
         (Action::Approve, "Approve", gate.is_some_and(|gate| gate.approvals as usize > rollout.approvals.len())),
         (Action::Advance, "Advance", !last_stage_has_passed(release, policy, cx.view.now) && rollout.all_cells_passed()),
         (Action::Complete, "Complete", true),
-        (Action::Withdraw, "Withdraw", !rollout.gate_failed && !is_withdrawn),
+        (Action::Withdraw, "Withdraw", !is_withdrawn),
         (Action::Withdraw, "Revert devices", is_withdrawn && rollout.revert_to.is_none()),
         (Action::Discard, "Discard", true),
     ];
+    let status = cx.status(release);
+    let suggested = status.action().and_then(status::Action::transition);
+    offers.sort_by_key(|(action, ..)| (*action != Action::Pause || !status.is_offered(), Some(*action) != suggested));
     let buttons =
         offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
     buttons
@@ -123,8 +126,7 @@ fn figures(cx: &Context<'_>, release: &Release, timeline: &Timeline) -> Vec<(&'s
     let sum =
         |count: fn(&OutcomeCounts) -> u64| timeline.outcomes.iter().flat_map(|outcomes| &outcomes.counts).map(count).sum::<u64>();
     // The totals are always current, while the timeline of a large fleet is not.
-    let totals = cx.view.health.outcomes(&release.id);
-    let failed = totals.values().map(|counts| counts.failed).sum::<u64>().max(sum(|counts| counts.failed + counts.rolled_back));
+    let failed = cx.status(release).counts.total.unwrap_or_default().failed.max(sum(|counts| counts.failed + counts.rolled_back));
     let figures = [
         ("On this release", cx.running(release)),
         ("Failed", failed),
@@ -135,8 +137,8 @@ fn figures(cx: &Context<'_>, release: &Release, timeline: &Timeline) -> Vec<(&'s
     figures.map(|(label, count)| (label, text::number(count))).into()
 }
 
-fn findings(view: &RolloutView<'_>, progress: &RolloutProgress) -> Vec<String> {
-    let reach = Reach::of(view).filter(|_| view.release.rollout.state == RolloutState::Active).map(|reach| reach.summary);
+fn findings(view: &RolloutView<'_>, status: &Status<'_>, progress: &RolloutProgress) -> Vec<String> {
+    let reach = Reach::of(view).filter(|_| status.is_in_progress() && status.is_offered()).map(|reach| reach.summary);
     let crashes = (progress.crashes + progress.restarts > 0).then(|| {
         format!("{} and {}", text::count(progress.crashes, "crash"), text::count(progress.restarts, "unplanned restart"))
     });

@@ -5,7 +5,6 @@ use tidegate_model::{Release, RolloutState, Stored};
 
 use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
-use crate::release_index;
 use crate::response::Page;
 use crate::text::flag;
 use crate::widgets::{Button, Form, Table, choices};
@@ -50,7 +49,7 @@ pub fn page(cx: &Context<'_>) -> Page {
     let mut found: Vec<_> = index.newest.iter().rev().map(AsRef::as_ref).filter(matches).map(|stored| &stored.body).collect();
     match sort {
         "release" => found.sort_by_key(|release| &release.id),
-        "state" => found.sort_by_cached_key(|release| release_index::state(release, cx.view.now)),
+        "state" => found.sort_by_cached_key(|release| summary::label(&cx.status(release))),
         _ => {}
     }
     if is_descending {

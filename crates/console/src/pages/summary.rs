@@ -2,17 +2,14 @@
 
 use std::cmp::Reverse;
 
-use tidegate_controller::scans::operator_holds;
+use tidegate_controller::status::{Cause, Counters, State, Status};
 use tidegate_eligibility::Reason;
 use tidegate_machine::lifecycle::{self, Action, Step};
-use tidegate_model::{CellState, DeviceKey, HoldKind, HoldScope, ProductId, Release, ReleaseId, RolloutState};
-use tidegate_planning::headline::headline;
+use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState};
 use tidegate_planning::{RolloutView, graph};
-use tidegate_proto::admin::v1::RolloutProgress;
 
 use crate::context::Context;
 use crate::params::link;
-use crate::release_index::state;
 use crate::text;
 use crate::widgets::{Badge, Bar, Button, Cell, Table, Tone};
 
@@ -35,33 +32,46 @@ pub fn meaning(code: &str) -> String {
     text::capitalized(Reason::parse(code).map_or(code, |reason| reason.meaning()))
 }
 
+/// A status in a word or two. The tones `Bad` and `Warn` mean that it needs attention.
+pub fn label(status: &Status<'_>) -> (Tone, &'static str) {
+    let blocked = if status.is_in_progress() { Tone::Warn } else { Tone::Neutral };
+    match (status.state(), status.cause()) {
+        (_, Cause::Superseded) => (Tone::Neutral, "Superseded"),
+        (State::Withdrawn, _) => (Tone::Neutral, "Withdrawn"),
+        (_, Cause::GateFailed) => (Tone::Bad, "Stopped"),
+        (_, Cause::ReportsUnavailable) => (Tone::Bad, "Withheld"),
+        (_, Cause::Recalled) => (blocked, "Recalled"),
+        (_, Cause::Disabled) => (Tone::Neutral, "Disabled"),
+        (_, Cause::Frozen) => (blocked, "Frozen"),
+        (_, Cause::PublishFailed) => (Tone::Warn, "Blocked"),
+        (_, Cause::Suspended) => (Tone::Warn, "Suspended"),
+        (_, Cause::AwaitingApproval) => (Tone::Warn, "Needs approval"),
+        (_, Cause::UnauthenticatedReports) => (Tone::Warn, "Needs advance"),
+        (_, Cause::Inconclusive) => (Tone::Warn, "Too few reports"),
+        (_, Cause::AwaitingCompletion) => (Tone::Info, "Passed"),
+        (_, Cause::Baking) => (Tone::Info, "Baking"),
+        (State::Waiting, _) | (_, Cause::WaitingDomain) => (Tone::Info, "Waiting"),
+        (State::Draft, _) => (Tone::Neutral, "Draft"),
+        (State::Scheduled, _) => (Tone::Info, "Scheduled"),
+        (State::Running, _) => (Tone::Info, "Rolling out"),
+        (State::Held, _) => (Tone::Warn, "Held"),
+        (State::Blocked, _) => (blocked, "Blocked"),
+        (State::Paused, _) => (Tone::Warn, "Paused"),
+        (State::Completed, _) => (Tone::Good, "Completed"),
+    }
+}
+
 pub fn badge(cx: &Context<'_>, release: &Release) -> Badge {
-    let (tone, label) =
-        if graph::is_recalled(&cx.view.catalog, release) { (Tone::Neutral, "Recalled") } else { state(release, cx.view.now) };
+    let (tone, label) = label(&cx.status(release));
     Badge::new(tone, label)
 }
 
-pub fn sentence(cx: &Context<'_>, release: &Release, progress: Option<&RolloutProgress>) -> String {
-    if release.rollout.state != RolloutState::RolledBack && graph::is_recalled(&cx.view.catalog, release) {
-        return "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.".to_owned();
+pub fn sentence(cx: &Context<'_>, release: &Release, counters: Option<&Counters>) -> String {
+    let status = cx.view.statuses.of(release, counters);
+    let mut sentence = status.message(&|at| cx.when(at));
+    if let Some(total) = status.counts.total.filter(|total| total.failed > 0 && release.rollout.state == RolloutState::Active) {
+        sentence += &format!(" So far {} of {} failed.", text::number(total.failed), text::count(total.attempted, "device"));
     }
-    let mut sentence = headline(&RolloutView::of(&cx.view.catalog, release, cx.view.now), progress, &|at| cx.when(at));
-    let outcomes = cx.view.health.outcomes(&release.id);
-    let (failed, tried) =
-        outcomes.values().fold((0, 0), |(failed, tried), counts| (failed + counts.failed, tried + counts.attempted));
-    if failed > 0 && release.rollout.state == RolloutState::Active {
-        sentence += &format!(" So far {} of {} failed.", text::number(failed), text::count(tried, "device"));
-    }
-    let freeze = operator_holds(&cx.view.catalog).find(|hold| {
-        let covers =
-            hold.scope == HoldScope::Product || matches!(&hold.scope, HoldScope::Cohort(cohort) if *cohort == release.cohort);
-        covers
-            && hold.kind == HoldKind::Freeze
-            && hold.product == release.product
-            && !hold.is_limited()
-            && hold.is_in_force(cx.view.now)
-    });
-    sentence.extend(freeze.map(|hold| format!(" For now, freeze {} blocks updates in its cohort.", hold.id)));
     sentence
 }
 
@@ -116,16 +126,14 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
         };
         Cell::text(format!("{} ({}/{})", stage.name, view.stage_index() + 1, policy.stages.len())).note(share)
     });
-    let outcomes = cx.view.health.outcomes(&release.id);
-    let totals =
-        outcomes.values().fold([0; 3], |[a, b, c], counts| [a + counts.succeeded, b + counts.failed, c + counts.running]);
+    let total = cx.status(release).counts.total.unwrap_or_default();
     table.row(
         &release.id,
         [
             release_cell(&release.id).note(format!("{} / {}", release.product, release.cohort)),
             Cell::badge(&badge(cx, release)),
             stage.unwrap_or_default(),
-            outcomes_cell(totals, cx.view.health.usage(&release.product).devices),
+            outcomes_cell([total.succeeded, total.failed, total.running], cx.view.health.usage(&release.product).devices),
             Cell::short(rollout.activated_at.map(|at| cx.ago(at)).unwrap_or_default()),
             Cell::buttons(button(cx, release, Action::Pause, "Pause")),
         ],

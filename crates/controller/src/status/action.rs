@@ -1,5 +1,6 @@
 //! What an operator can do about a status.
 
+use tidegate_machine::lifecycle;
 use tidegate_machine::stages::last_stage_is_for_everybody;
 use tidegate_model::named_enum;
 
@@ -35,6 +36,28 @@ named_enum! {
         CheckDevices = "CHECK_DEVICES",
         /// Find out where the installations stand.
         CheckOutcomes = "CHECK_OUTCOMES",
+    }
+}
+
+impl Action {
+    /// The lifecycle transition that it is, if any.
+    #[must_use]
+    pub fn transition(self) -> Option<lifecycle::Action> {
+        match self {
+            Self::Publish => Some(lifecycle::Action::Publish),
+            Self::Resume => Some(lifecycle::Action::Resume),
+            Self::Enable => Some(lifecycle::Action::Enable),
+            Self::Undo => Some(lifecycle::Action::Withdraw),
+            Self::Approve => Some(lifecycle::Action::Approve),
+            Self::Advance => Some(lifecycle::Action::Advance),
+            Self::Complete => Some(lifecycle::Action::Complete),
+            Self::RemoveHold
+            | Self::RepairBundle
+            | Self::CheckCluster
+            | Self::CheckHolds
+            | Self::CheckDevices
+            | Self::CheckOutcomes => None,
+        }
     }
 }
 

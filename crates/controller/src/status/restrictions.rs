@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Reason;
+use tidegate_model::environment::is_within;
 use tidegate_model::{
     BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Timestamp,
 };
@@ -55,7 +56,7 @@ impl Restrictions {
     pub(super) fn on(&self, catalog: &Catalog, release: &Release) -> Vec<Condition> {
         let mut found = BTreeMap::new();
         if let Some(product) = self.products.get(&release.product) {
-            let covers = |cohort: &CohortId| *cohort == release.cohort;
+            let covers = |cohort: &CohortId| is_within(catalog, &release.product, &release.cohort, cohort);
             let holds =
                 [None, Some(release.bundle.clone())].into_iter().filter_map(|bundle| product.holds.get(&bundle)).flatten();
             let holds = holds.filter(|((cohort, _), _)| cohort.as_ref().is_none_or(covers)).map(|(_, hold)| hold);

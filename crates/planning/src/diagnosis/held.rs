@@ -1,34 +1,19 @@
 //! Health check for rollouts that cannot progress.
 
-use tidegate_model::Release;
+use tidegate_controller::status::{Cause, State};
+use tidegate_proto::admin::v1::RolloutSummary;
 
 use super::Finding;
 
-/// Warns about a held rollout.
-pub fn of_held(release: &Release) -> Option<Finding> {
-    let (id, held) = (&release.id, release.rollout.held()?);
-    // The reader is already there.
-    let found = format!("{id} is held: {held}").replace(": see `tidegate doctor`", "");
-    Some(Finding::warning("rollout", found, format!("tidegate rollout status {id}")))
-}
-
-#[cfg(test)]
-mod tests {
-    use tidegate_model::RolloutState;
-
-    use super::*;
-    use crate::fixtures::release;
-
-    #[test]
-    fn the_flag_of_a_draft_is_not_reported() {
-        let found = |state, flag: &str| {
-            let mut release = release("r1", state, None);
-            release.rollout.flag = Some(flag.to_owned());
-            of_held(&release).map(|finding| finding.found)
-        };
-        assert_eq!(found(RolloutState::Active, "NO_OFFERS: 0 of 3").as_deref(), Some("r1 is held: NO_OFFERS: 0 of 3"));
-        let flag = "NO_OFFERS: no room: see `tidegate doctor`";
-        assert_eq!(found(RolloutState::Active, flag).as_deref(), Some("r1 is held: NO_OFFERS: no room"));
-        assert_eq!(found(RolloutState::Draft, "AFTER_WITHDRAWN"), None);
-    }
+/// Warns about a rollout in progress that is held or blocked.
+pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
+    let RolloutSummary { release, cause, message, .. } = rollout;
+    let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
+        // These have checks of their own, and a freeze with an end is no fault.
+        (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
+        (State::Held, _) => format!("{release} is held: {cause}: {message}"),
+        (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
+        _ => return None, // It progresses, or waits for an operator by design.
+    };
+    Some(Finding::warning("rollout", found, format!("tidegate rollout status {release}")))
 }

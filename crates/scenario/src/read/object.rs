@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_controller::status::{Action, Cause, State};
 use tidegate_machine::SubStatus;
 use tidegate_manifest::read::{Context, Fields, field_names, values};
 use tidegate_manifest::tree::Node;
@@ -95,7 +96,18 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
             RolloutField::Stage | RolloutField::Reason | RolloutField::Flag => {
                 fields.optional(name, values::verbatim).map(ExpectedValue::Text)
             }
-            RolloutField::Admitted => fields.optional(name, values::number).map(ExpectedValue::Number),
+            RolloutField::Status => fields.optional(name, values::word(State::NAMES)).map(|state| text(state.as_str())),
+            RolloutField::Cause => fields.optional(name, values::word(Cause::NAMES)).map(|cause| text(cause.as_str())),
+            RolloutField::Causes => fields
+                .optional(name, values::list(values::word(Cause::NAMES)))
+                .map(|causes| ExpectedValue::Set(causes.iter().map(|cause| cause.as_str().to_owned()).collect())),
+            RolloutField::Offered => fields.optional(name, values::flag).map(ExpectedValue::Bool),
+            RolloutField::Action => fields.optional(name, values::word(Action::NAMES)).map(|action| text(action.as_str())),
+            RolloutField::Admitted
+            | RolloutField::Targets
+            | RolloutField::Blocked
+            | RolloutField::Succeeded
+            | RolloutField::Failed => fields.optional(name, values::number).map(ExpectedValue::Number),
             RolloutField::OpenDomains | RolloutField::PassedDomains => fields.optional(name, domains).map(ExpectedValue::Set),
         };
         let is_null = node.get(name).is_some_and(Node::is_null);

@@ -2,14 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::RolloutView;
-use tidegate_machine::sub_status;
+use tidegate_controller::status::Status;
 use tidegate_manifest::compare;
 use tidegate_manifest::print::Value;
 use tidegate_manifest::tree::{Data, Node};
 use tidegate_model::{
     Cell, CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState,
-    Stored,
 };
 
 use crate::report::Mismatch;
@@ -21,7 +19,9 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     let Some(stored) = world.catalog().releases().get(&expected.release) else {
         return Err(Mismatch::new(format!("release {}", expected.release), "there is none"));
     };
-    let value = |field: RolloutField| field_of(world, stored, field);
+    let statuses = world.statuses();
+    let status = statuses.of(&stored.body, world.counters(&expected.release).as_ref());
+    let value = |field: RolloutField| field_of(&status, field);
     let summary = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
         let fields: Vec<_> = expected
             .fields
@@ -44,8 +44,9 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     }
 }
 
-fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> ExpectedValue {
-    let (release, rollout) = (&stored.body, &stored.body.rollout);
+fn field_of(status: &Status<'_>, field: RolloutField) -> ExpectedValue {
+    let rollout = &status.release.rollout;
+    let count = |count: Option<u64>| count.map_or(ExpectedValue::Nothing, ExpectedValue::Number);
     let text = |text: &str| if text.is_empty() { ExpectedValue::Nothing } else { ExpectedValue::Text(text.to_owned()) };
     let cells = |is_selected: fn(&Cell) -> bool| {
         ExpectedValue::Set(rollout.cells.iter().filter(|(_, cell)| is_selected(cell)).map(|(domain, _)| domain.clone()).collect())
@@ -53,12 +54,8 @@ fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> Exp
     match field {
         RolloutField::State => text(rollout.state.as_str()),
         RolloutField::Stage if rollout.state == RolloutState::Draft => ExpectedValue::Nothing,
-        RolloutField::Stage => {
-            RolloutView::of(world.catalog(), stored).stage().map_or(ExpectedValue::Nothing, |stage| text(&stage.name))
-        }
-        RolloutField::SubStatus => {
-            sub_status(release, world.now()).map_or(ExpectedValue::Nothing, |status| text(status.as_str()))
-        }
+        RolloutField::Stage => status.stage().map_or(ExpectedValue::Nothing, |stage| text(&stage.name)),
+        RolloutField::SubStatus => status.sub_status().map_or(ExpectedValue::Nothing, |status| text(status.as_str())),
         RolloutField::Reason => text(&rollout.reason),
         RolloutField::Admitted => ExpectedValue::Number(u64::try_from(rollout.admitted.len()).unwrap_or(u64::MAX)),
         // A finished rollout holds no domain, whatever its cell states.
@@ -67,6 +64,15 @@ fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> Exp
         }
         RolloutField::OpenDomains => cells(Cell::holds_token),
         RolloutField::PassedDomains => cells(|cell| cell.state == CellState::Passed),
+        RolloutField::Status => text(status.state().as_str()),
+        RolloutField::Cause => text(status.cause().as_str()),
+        RolloutField::Causes => ExpectedValue::Set(status.conditions.iter().map(|it| it.cause.as_str().to_owned()).collect()),
+        RolloutField::Offered => ExpectedValue::Bool(status.is_offered()),
+        RolloutField::Action => text(status.action().map_or("", |action| action.as_str())),
+        RolloutField::Targets => count(status.counts.targets),
+        RolloutField::Blocked => count(status.counts.blocked),
+        RolloutField::Succeeded => count(status.counts.total.map(|total| total.succeeded)),
+        RolloutField::Failed => count(status.counts.total.map(|total| total.failed)),
         RolloutField::Flag => text(rollout.flag.as_deref().unwrap_or_default()),
     }
 }
@@ -75,6 +81,7 @@ fn print(expectation: &ExpectedValue) -> String {
     match expectation {
         ExpectedValue::Nothing => "null".to_owned(),
         ExpectedValue::Text(text) => text.clone(),
+        ExpectedValue::Bool(value) => value.to_string(),
         ExpectedValue::Number(number) => number.to_string(),
         ExpectedValue::Set(set) => format!("[{}]", set.iter().cloned().collect::<Vec<_>>().join(", ")),
     }

@@ -1,7 +1,7 @@
 //! `check`: runs an update check on behalf of a device.
 
 use tidegate_client::{Client, Consistency};
-use tidegate_controller::is_quota_hold;
+use tidegate_controller::HoldOrigin;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Timestamp};
@@ -58,8 +58,8 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     if output == Output::Table && !decision.trace.is_empty() {
         let steps = Value::List(decision.trace.iter().map(step).collect());
         print(output, &steps, &[("step", "step"), ("subject", "subject"), ("code", "code"), ("detail", "detail")]);
-        let lines = match quota_hold(decision) {
-            Some(id) => explain_quota_hold(client, id).await,
+        let lines = match quota_hold(client, decision).await {
+            Some(hold) => explain_quota_hold(&hold),
             None => explanation(decision),
         };
         lines.iter().for_each(print_line);
@@ -79,16 +79,21 @@ fn explanation(decision: &device::CheckResponse) -> Vec<String> {
 }
 
 /// The hold that blocks the device because reports are refused, if any.
-fn quota_hold(decision: &device::CheckResponse) -> Option<HoldId> {
+async fn quota_hold(client: &Client, decision: &device::CheckResponse) -> Option<Hold> {
     let blocking = decision.trace.iter().filter(|step| step.step == "hold" && step.code == decision.reason);
-    blocking.filter_map(|step| HoldId::new(&step.subject).ok()).find(is_quota_hold)
+    for id in blocking.filter_map(|step| HoldId::new(&step.subject).ok()) {
+        // The hold may be gone by now, which does not invalidate the decision.
+        if let Ok(hold) = lookup::get::<Hold>(client, &ObjectRef::Hold(id)).await
+            && HoldOrigin::of(&hold) == HoldOrigin::RefusedReports
+        {
+            return Some(hold);
+        }
+    }
+    None
 }
 
 /// Like [`explanation`], for a hold that the controller manages.
-async fn explain_quota_hold(client: &Client, id: HoldId) -> Vec<String> {
-    // The hold may be gone by now, which does not invalidate the decision.
-    let hold = lookup::get::<Hold>(client, &ObjectRef::Hold(id)).await;
-    let reason = hold.map_or_else(|_| "device reports are refused: see `tidegate doctor`".to_owned(), |hold| hold.reason);
+fn explain_quota_hold(Hold { reason, .. }: &Hold) -> Vec<String> {
     vec![
         format!("why: {reason}"),
         "when: this changes when there is room again; the controller then removes the hold, so do not delete it".to_owned(),

@@ -9,7 +9,7 @@ use tidegate_client::admin::v1::Member;
 use tidegate_client::{Client, Consistency, Endpoint, Options};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Hold, ObjectKind, Release, StoredBody as _};
+use tidegate_model::{Hold, ObjectKind, StoredBody as _};
 use tidegate_planning::diagnosis::{
     Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_reboot_groups,
     of_storage, of_trust,
@@ -100,13 +100,18 @@ fn client_of(client: &Client, member: &Member) -> Outcome<Client> {
 /// Checks the file storage through every reachable node: each has its own bucket credentials.
 async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
     let members = nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member);
-    let probe = async |member: &Member| -> Outcome<_> { Ok(client_of(client, member)?.for_files().storage_status().await?) };
+    let probe = async |member: &Member| -> Outcome<_> {
+        match client_of(client, member)?.for_files().storage_status().await {
+            // The token is limited to products.
+            Err(error) if error.code() == "FORBIDDEN" => Ok(None),
+            status => Ok(Some(status?)),
+        }
+    };
     let (mut statuses, mut findings) = (Vec::new(), Vec::new());
     for (member, response) in members.clone().zip(futures_util::future::join_all(members.map(&probe)).await) {
         match response {
-            Ok(status) => statuses.push((member.id, status)),
-            // The token is limited to products.
-            Err(error) if error.to_string().starts_with("FORBIDDEN") => return Vec::new(),
+            Ok(Some(status)) => statuses.push((member.id, status)),
+            Ok(None) => return Vec::new(),
             Err(error) => {
                 let found = format!("cannot check the storage of node {}: {error}", member.id);
                 findings.push(Finding::warning("files", found, "older builds lack this check: tidegate explain upgrade"));
@@ -131,8 +136,8 @@ async fn freezes(client: &Client) -> Vec<Finding> {
 
 /// Reads from one node, like [`freezes`].
 async fn held_rollouts(client: &Client) -> Vec<Finding> {
-    let releases = client.list(ObjectKind::Release, None, Consistency::Local).await.map(|read| read.value).unwrap_or_default();
-    releases.iter().filter_map(Release::of).filter_map(|release| of_held(&release.body)).collect()
+    let rollouts = super::rollout::fetch::many(client, None, false, Consistency::Local).await.unwrap_or_default();
+    rollouts.iter().filter_map(of_held).collect()
 }
 
 /// Reads from one node, like [`freezes`].

@@ -15,6 +15,7 @@ mod pages {
 }
 
 const LIFECYCLE: &str = include_str!("../../../../docs/reference/lifecycle.md");
+const STATUS: &str = include_str!("../../../../docs/reference/rollout-status.md");
 /// Tables whose rows explain codes: the page, the title of the first column, and the kind of topic.
 const TABLES: [(&str, &str, &str); 6] = [
     (include_str!("../../../../docs/reference/reasons.md"), "Code", "answer"),
@@ -89,7 +90,15 @@ fn has_page(code: &str) -> bool {
 fn topics() -> Vec<Topic> {
     let page = |kind| move |&(name, page): &(&'static str, &'static str)| Topic { name, kind, text: plain(page) };
     let in_tables = TABLES.into_iter().flat_map(rows);
-    pages::ERRORS.iter().map(page("error")).chain(pages::RUNBOOK.iter().map(page("runbook"))).chain(in_tables).collect()
+    let mut topics: Vec<Topic> =
+        pages::ERRORS.iter().map(page("error")).chain(pages::RUNBOOK.iter().map(page("runbook"))).chain(in_tables).collect();
+    // A status reuses other codes in their meaning.
+    for topic in [(STATUS, "State", "rollout status"), (STATUS, "Cause", "status cause")].into_iter().flat_map(rows) {
+        if topics.iter().all(|other| key(other.name) != key(topic.name)) {
+            topics.push(topic);
+        }
+    }
+    topics
 }
 
 fn row(topic: &Topic) -> Value {
@@ -142,7 +151,7 @@ fn rows((page, title, kind): (&'static str, &str, &'static str)) -> Vec<Topic> {
 fn topic(name: &'static str, kind: &'static str, header: &[&str], cells: &[&str]) -> Topic {
     let reason = Reason::parse(name).filter(|_| kind == "answer");
     let mut text = format!("# {name}\n\n{}\n", plain(cells[1]));
-    for (title, cell) in header.iter().zip(cells).skip(2) {
+    for (title, cell) in header.iter().zip(cells).skip(2).filter(|(_, cell)| !cell.is_empty()) {
         text.push_str(&format!("{}: {}\n", plain(title), plain(cell)));
     }
     if let Some(remedy) = reason.and_then(|reason| reason.remedy()) {
@@ -195,8 +204,10 @@ mod tests {
         for reason in Reason::ALL {
             assert!(find(reason.as_str()).iter().any(|topic| topic.kind == "answer"), "{}", reason.as_str());
         }
-        let rollout_reasons =
-            ["GATE_FAILED", "NEW_PROBLEM", "LATE_TROUBLE", "MORE_CRASHES", "MORE_SILENT", "EMPTY_STAGE", "SUPERSEDED"];
+        for cause in tidegate_controller::status::Cause::ALL.map(|cause| cause.as_str()) {
+            assert!(STATUS.contains(&format!("\n| {cause} |")) && !find(cause).is_empty(), "{cause}");
+        }
+        let rollout_reasons = tidegate_machine::ReasonCode::ALL.map(|code| code.as_str());
         for code in WarningCode::ALL.map(WarningCode::as_str).into_iter().chain(rollout_reasons).chain([
             "WRONG_DIGEST",
             "CRASHED",

@@ -1,9 +1,10 @@
 //! `rollout`: dispatch and state transitions.
 
-mod held;
+pub mod fetch;
 mod list;
 mod narrator;
 pub mod ramp;
+mod render;
 mod status;
 pub mod wait;
 
@@ -215,7 +216,10 @@ async fn fetch_status(client: &Client, release: &ReleaseId) -> Option<RolloutSta
 }
 
 async fn fetch_reach(client: &Client, release: &ReleaseId) -> Option<Reach> {
-    Reach::of(&view(&fetch_status(client, release).await?).ok()?)
+    let (status, detail) = tokio::time::timeout(REACH_TIMEOUT, fetch::one(client, release)).await.ok()?.ok()?;
+    let reach = Reach::of(&view(&detail.value).ok()?)?;
+    let is_blocked = !status.offered && render::obstacle(&status).is_some();
+    Some(if is_blocked { Reach { summary: render::advice(&status), ..reach } } else { reach })
 }
 
 fn view(status: &RolloutStatus) -> Outcome<RolloutView<'_>> {

@@ -3,8 +3,9 @@
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::device::v1::CheckRequest;
 use tidegate_client::{Client, Consistency};
+use tidegate_eligibility::Reason;
 use tidegate_model::{ObjectRef, Product, Release, RolloutState, Selector, Timestamp};
-use tidegate_planning::verdict::{Outcomes, Targets};
+use tidegate_planning::verdict::{Absence, Outcomes, Targets};
 use tidegate_planning::{graph, plural};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
@@ -22,17 +23,6 @@ pub struct Summary {
     pub absent: Vec<String>,
     /// Why they are not healthy, if they are not, and what to do.
     pub problem: Option<String>,
-}
-
-/// Where a target stands that does not run the release.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Position {
-    /// Its version is not what keeps the release from it.
-    Behind,
-    /// It stays on a higher version.
-    Ahead,
-    /// It stays on a higher version that was withdrawn or recalled.
-    Stranded,
 }
 
 /// Reads and prints the state of the targets. If that fails, the gates' verdict stands.
@@ -56,27 +46,24 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
     let reasons = reasons(client, release, &absent).await?;
     let total = plural(running.len() + absent.len() + matches.unknown.len(), "target");
     note(format!("{} runs on {} of {}{total}", release.id, running.len(), if matches.is_partial { "the first " } else { "" }));
-    let position = |device, reason: &str| {
+    let absence = |device, reason: &str| {
         let is_higher = |own: &&Release| {
             graph::version_of(&catalog, release)
                 .is_some_and(|version| graph::is_above(&catalog, product.version_scheme, own, version))
         };
-        // A device may refuse a revert, or be too broken to check, so the offer of one does not count.
-        let is_offered = reason.starts_with("OFFER_") && reason != "OFFER_REVERT";
-        match release_of(device).filter(is_higher).filter(|_| !is_offered && !is_held_back(reason)) {
-            Some(own) if own.rollout.state == RolloutState::RolledBack || graph::is_recalled(&catalog, own) => Position::Stranded,
-            Some(_) => Position::Ahead,
-            None => Position::Behind,
-        }
+        let is_stopped = |own: &Release| own.rollout.state == RolloutState::RolledBack || graph::is_recalled(&catalog, own);
+        let by_version =
+            release_of(device).filter(is_higher).map(|own| if is_stopped(own) { Absence::Stranded } else { Absence::Ahead });
+        Absence::of(Reason::parse(reason), by_version)
     };
-    let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, position(device, reason))).collect();
-    let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Position::Stranded).collect();
-    let lines = rows.iter().map(|(device, reason, position)| describe(device, reason, *position));
+    let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, absence(device, reason))).collect();
+    let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
+    let lines = rows.iter().map(|(device, reason, absence)| describe(device, reason, *absence));
     lines
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
         .take(NAMES_MAX)
         .for_each(|line| note(format!("warning: {line}")));
-    let count = |codes: &[&str]| reasons.iter().filter(|reason| codes.contains(&reason.as_str())).count() as u64;
+    let count = |absence| rows.iter().filter(|row| row.2 == absence).count() as u64;
     let progress = progress.clone().unwrap_or_default();
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
     let reported =
@@ -84,19 +71,19 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
     }
-    let listed = Outcomes { succeeded: running.len() as u64, failed: count(&["HOLD_BACKOFF"]) };
+    let listed = Outcomes { succeeded: running.len() as u64, failed: count(Absence::Failed) };
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
     let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
     let targets = Targets {
         running,
         failed,
-        blocked: count(&["HOLD_FREEZE", "HOLD_SAFEGUARD"]),
+        blocked: count(Absence::Blocked),
         stranded: stranded.len() as u64,
         crashes: progress.crashes,
         run_minutes: progress.run_minutes,
     };
     let advice = match stranded.first().filter(|_| Targets { stranded: 0, ..targets }.problem(policy).is_none()) {
-        Some((KnownDevice { key, .. }, reason, _)) if *reason == "OFFER_REVERT" => format!(
+        Some((KnownDevice { key, .. }, reason, _)) if Reason::parse(reason) == Some(Reason::OfferRevert) => format!(
             "{key} is offered a revert: repeat the command when it is done, or see `tidegate device history {key} --product {}`",
             release.product
         ),
@@ -134,27 +121,23 @@ async fn reasons(client: &Client, release: &Release, devices: &[KnownDevice]) ->
     Ok(reasons)
 }
 
-fn is_held_back(reason: &str) -> bool {
-    reason.starts_with("HOLD_") || reason.contains("OVERRIDE")
-}
-
-fn describe(device: &KnownDevice, reason: &str, position: Position) -> String {
+fn describe(device: &KnownDevice, reason: &str, absence: Absence) -> String {
     let (key, runs) = (&device.key, if device.runs.is_empty() { "no known release" } else { &device.runs });
-    match (reason, device.seen_at_ms) {
-        ("HOLD_BACKOFF", _) => format!("failed: {key} (runs {runs})"),
-        _ if position == Position::Stranded => {
+    match (absence, device.seen_at_ms) {
+        (Absence::Failed, _) => format!("failed: {key} (runs {runs})"),
+        (Absence::Stranded, _) => {
             format!("stranded: {key} (runs {runs}, which is higher, but withdrawn or recalled)")
         }
-        _ if position == Position::Ahead => format!("ahead: {key} (runs {runs})"),
-        _ if is_held_back(reason) => format!("held back: {key} (runs {runs}, {reason})"),
-        _ if reason.starts_with("INCOMPATIBLE_") || reason == "DOWNGRADE_BLOCKED" => {
+        (Absence::Ahead, _) => format!("ahead: {key} (runs {runs})"),
+        (Absence::Blocked | Absence::HeldBack, _) => format!("held back: {key} (runs {runs}, {reason})"),
+        (Absence::Ineligible, _) => {
             format!("not eligible: {key} (runs {runs}, {reason})")
         }
-        (_, Some(at)) if device.runs.is_empty() => format!(
+        (Absence::Pending, Some(at)) if device.runs.is_empty() => format!(
             "absent: {key} (switched off, or on a version that the cluster does not know; last recorded {})",
             Timestamp::from_millis(at)
         ),
-        (_, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
-        (_, None) => format!("absent: {key} (never seen)"),
+        (Absence::Pending, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
+        (Absence::Pending, None) => format!("absent: {key} (never seen)"),
     }
 }

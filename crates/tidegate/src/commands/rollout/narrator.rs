@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidegate_proto::admin::v1::RolloutHeld;
 
-use super::held;
+use super::render;
 
 /// Counts are printed at most this often.
 const COUNTS_INTERVAL_MIN: Duration = Duration::from_secs(2);
@@ -16,6 +16,8 @@ const COUNTS_INTERVAL_DIVISOR: u32 = 20;
 pub struct Observation {
     /// Stage and sub-status.
     pub state: String,
+    /// What it waits for and what to do, unless it simply runs.
+    pub advice: Option<String>,
     /// Device counts, if any device is known.
     pub counts: Option<String>,
     /// Why the rollout cannot progress.
@@ -25,7 +27,7 @@ pub struct Observation {
 impl Observation {
     /// A state without details.
     pub fn of(state: String) -> Self {
-        Self { state, counts: None, held: None }
+        Self { state, advice: None, counts: None, held: None }
     }
 }
 
@@ -33,6 +35,7 @@ impl Observation {
 #[derive(Default)]
 pub struct Narrator {
     state: String,
+    advice: Option<String>,
     counts: String,
     counts_due: Duration,
     causes: BTreeSet<String>,
@@ -42,9 +45,10 @@ impl Narrator {
     /// The lines to print for a poll, `elapsed` after the wait began.
     pub fn lines(&mut self, now: &Observation, elapsed: Duration) -> Vec<String> {
         let mut lines = Vec::new();
-        if now.state != self.state {
+        if now.state != self.state || now.advice != self.advice {
+            self.advice.clone_from(&now.advice);
             self.state.clone_from(&now.state);
-            lines.push(now.state.clone());
+            lines.push(now.advice.as_ref().map_or_else(|| now.state.clone(), |advice| format!("{}\n  {advice}", now.state)));
         }
         if let Some(counts) = now.counts.as_ref().filter(|counts| **counts != self.counts && elapsed >= self.counts_due) {
             self.counts.clone_from(counts);
@@ -54,7 +58,7 @@ impl Narrator {
         if let Some(held) = &now.held
             && self.causes.insert(held.cause.clone())
         {
-            lines.push(format!("is {}", held::line(held)));
+            lines.push(format!("is {}", render::held_line(held)));
         }
         lines
     }

@@ -4,14 +4,16 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Error, Filter, RolloutStatus, WatchError, WatchPosition};
+use tidegate_controller::status::Cause;
 use tidegate_manifest::print::{Value, view};
 use tidegate_model::{CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState};
 use tidegate_planning::plural;
 use tidegate_planning::reach::Reach;
-use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, StageProgress};
+use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, RolloutSummary, StageProgress};
 use tokio::time::MissedTickBehavior;
 
-use super::held;
+use super::fetch;
+use super::render::{self, counts};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
@@ -20,14 +22,14 @@ use crate::{lookup, stages, stdio};
 
 /// Prints the state and progress of a rollout.
 pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Outcome {
-    let read = client.rollout_status(release, Consistency::Linearizable).await?;
+    let (summary, read) = fetch::one(client, release).await?;
     let status = read.value;
     let stored = lookup::downcast::<Release>(&status.release)?;
     let rollout = &stored.body.rollout;
     let value = map([
         ("release", text(release.as_str())),
         ("state", text(rollout.state.as_str())),
-        ("sub_status", text(sub_status(&status, output))),
+        ("sub_status", text(if output == Output::Table { render::label(&summary) } else { summary.sub_status.clone() })),
         ("stage", text(&status.stage)),
         ("stage_number", number(u64::from(rollout.stage_index) + 1)),
         ("stages", number(u64::from(status.stage_count))),
@@ -36,7 +38,8 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("latest", Value::Bool(status.is_latest)),
         ("disabled", Value::Bool(stored.body.disabled)),
         ("reason", text(&rollout.reason)),
-        ("held", held::value(held::of(&status).as_ref())),
+        ("held", summary.held.as_ref().map_or(Value::Null, render::held)),
+        ("status", render::status(&summary)),
         ("version", number(stored.version)),
         ("config_version", number(read.config_version)),
         ("as_of", instant(status.as_of.as_millis())),
@@ -54,18 +57,12 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     ];
     print(output, &value, &columns);
     if output == Output::Table {
-        print_details(&status);
+        print_details(&summary, &status);
         if rollout.state == RolloutState::Active {
             super::ramp::keyless_effects(client, &super::view(&status)?).await.iter().for_each(print_line);
         }
     }
     Ok(())
-}
-
-/// A table does not call a rollout RUNNING while it admits no devices.
-fn sub_status(status: &RolloutStatus, output: Output) -> String {
-    let stopped = held::of(status).filter(|held| output == Output::Table && held::stops_admission(held));
-    stopped.as_ref().map(held::label).or_else(|| status.sub_status.clone()).unwrap_or_default()
 }
 
 /// Progress for JSON and YAML output.
@@ -112,35 +109,24 @@ fn stage(stage: &StageProgress) -> Value {
     ])
 }
 
-fn counts(counts: &RolloutCounts) -> Value {
-    map([
-        ("attempted", number(counts.attempted)),
-        ("succeeded", number(counts.succeeded)),
-        ("failed", number(counts.failed)),
-        ("rolled_back", number(counts.rolled_back)),
-        ("running", number(counts.running)),
-        ("silent", number(counts.silent)),
-    ])
-}
-
 /// Prints the reach, stage bars and device counts below the table.
-fn print_details(status: &RolloutStatus) {
+fn print_details(summary: &RolloutSummary, status: &RolloutStatus) {
+    print_line(render::advice(summary));
     let active = super::view(status).ok().filter(|view| view.release.rollout.state == RolloutState::Active);
-    let admits_devices = !held::of(status).is_some_and(|held| held::stops_admission(&held));
-    if let Some(reach) = active.as_ref().filter(|_| admits_devices).and_then(Reach::of) {
+    if let Some(reach) = active.as_ref().filter(|_| summary.offered).and_then(Reach::of) {
         print_line(reach.summary);
     }
     stages::render(status).iter().for_each(print_line);
     if super::view(status).is_ok_and(|view| !view.release.rollout.evidence.is_empty()) {
         print_line("at the gate's verdict (the bars above include later reports):");
     }
-    let unavailable = || vec!["device progress is unavailable: cannot reach the leader".to_owned()];
+    let unavailable =
+        || vec!["device progress is unavailable: the leader is unreachable, or has not loaded the fleet state".to_owned()];
     let mut lines = status.progress.as_ref().map_or_else(unavailable, progress_lines);
-    if let Some(held) = held::of(status) {
-        // One of the leader's lines may have the same message.
-        lines.retain(|line| !line.ends_with(&held.message));
-        lines.push(held::line(&held));
-    }
+    // With refused reports, the leader's only wait repeats the held line.
+    let is_refused = Cause::parse(&summary.cause) == Some(Cause::ReportsRefused) && summary.held.is_some();
+    lines.extend(status.progress.iter().filter(|_| !is_refused).flat_map(|progress| progress.waits.clone()));
+    lines.extend(summary.held.as_ref().map(render::held_line));
     lines.iter().for_each(print_line);
 }
 
@@ -154,8 +140,8 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
             _ = ticks.tick() => {}
             () = stdio::closed() => return Ok(()),
         }
-        let status = match client.rollout_status(release, Consistency::Linearizable).await {
-            Ok(read) => read.value,
+        let (summary, status) = match fetch::one(client, release).await {
+            Ok((summary, read)) => (summary, read.value),
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             // Keep the last frame while the cluster is unreachable.
             Err(error) => {
@@ -165,12 +151,12 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
         };
         let Object::Release(stored) = &status.release else { return Ok(()) };
         let rollout = &stored.body.rollout;
-        let sub_status = sub_status(&status, Output::Table);
-        let summary = [rollout.state.as_str(), sub_status.as_str(), rollout.reason.as_str()];
-        let summary: Vec<&str> = summary.into_iter().filter(|word| !word.is_empty()).collect();
+        let sub_status = render::label(&summary);
+        let words = [rollout.state.as_str(), sub_status.as_str(), rollout.reason.as_str()];
+        let words: Vec<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
         print_text(CLEAR);
-        print_line(format!("{release}  {}  {}", summary.join("  "), status.as_of));
-        print_details(&status);
+        print_line(format!("{release}  {}  {}", words.join("  "), status.as_of));
+        print_details(&summary, &status);
         if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) {
             return Ok(());
         }
@@ -204,7 +190,6 @@ fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
         out.push(format!("{} and {restarts} in {hours}", plural(crashes, "crash")));
     }
     out.extend(tidegate_planning::diagnosis::discards_summary(progress));
-    out.extend(progress.waits.iter().cloned());
     out
 }
 

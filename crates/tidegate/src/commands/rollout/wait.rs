@@ -2,21 +2,22 @@
 
 use std::time::Duration;
 
-use tidegate_client::admin::v1::{EventFilter, RolloutProgress};
+use tidegate_client::admin::v1::{EventFilter, RolloutProgress, RolloutSummary};
 use tidegate_client::device::v1::InstallEventKind;
-use tidegate_client::{Client, Consistency, Error, RolloutStatus};
+use tidegate_client::{Client, Error};
+use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Bundle, BundleState, ObjectRef, Policy, Release, ReleaseId};
-use tidegate_planning::wait::{Progress, Until};
-use tidegate_planning::{RolloutView, plural};
+use tidegate_model::{Policy, Release, ReleaseId};
+use tidegate_planning::plural;
+use tidegate_planning::wait::Until;
 use tokio::time::Instant;
 
-use super::held;
 use super::narrator::{Narrator, Observation};
+use super::{fetch, render};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, number, print, text};
-use crate::{lookup, time};
+use crate::time;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Failure reports that are shown when a gate fails, and the time limit for finding them.
@@ -36,8 +37,7 @@ pub struct Reached {
     pub policy: Policy,
     /// Its counts, if the leader responded.
     pub progress: Option<RolloutProgress>,
-    /// Name of its current stage.
-    stage: String,
+    summary: RolloutSummary,
 }
 
 /// Parses `--for`.
@@ -51,39 +51,25 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
     let mut narrator = Narrator::default();
     loop {
-        let now = match client.rollout_status(release, Consistency::Linearizable).await {
-            Ok(read) => {
-                let (status, view) = (&read.value, super::view(&read.value)?);
-                let rollout = &view.release.rollout;
-                let stopped = |state| Err(Failure::Refused(format!("{release} {state}{}", reason(&rollout.reason))));
-                match until.progress(&view).map_err(Failure::flag("--until"))? {
-                    Progress::Reached => {
-                        return Ok(Reached {
-                            release: view.release.clone(),
-                            policy: view.policy().into_owned(),
-                            progress: status.progress.clone(),
-                            stage: status.stage.clone(),
-                        });
-                    }
-                    Progress::Paused => {
-                        status
-                            .progress
-                            .iter()
-                            .filter(|_| rollout.gate_failed)
-                            .flat_map(|progress| &progress.waits)
-                            .for_each(note);
-                        if rollout.gate_failed {
-                            note_failures(client, release).await;
-                        }
-                        return stopped("is paused");
-                    }
-                    Progress::Withdrawn => return stopped("was withdrawn"),
-                    Progress::Unpublished => Observation::of("is not published yet".to_owned()),
-                    Progress::Running if is_recalled(client, view.release).await => {
-                        return stopped("cannot finish: its bundle was recalled");
-                    }
-                    Progress::Running => observe(status, &view),
+        let now = match fetch::one(client, release).await {
+            Ok((summary, read)) => {
+                let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
+                if until.is_reached(&view).map_err(Failure::flag("--until"))? {
+                    return Ok(Reached {
+                        release: view.release.clone(),
+                        policy: view.policy().into_owned(),
+                        progress: progress.cloned(),
+                        summary,
+                    });
                 }
+                if let Some(ending) = ending(&summary) {
+                    if Cause::parse(&summary.cause) == Some(Cause::GateFailed) {
+                        progress.iter().flat_map(|progress| &progress.waits).for_each(note);
+                        note_failures(client, release).await;
+                    }
+                    return Err(Failure::Refused(format!("{release} {ending}{}", reason(&summary.reason))));
+                }
+                observe(&summary, progress)
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             // The rollout continues even while the cluster is unreachable from here.
@@ -91,16 +77,22 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
         };
         narrator.lines(&now, started.elapsed()).iter().for_each(|line| note(format!("{release} {line}")));
         if deadline.is_some_and(|deadline| Instant::now() + POLL_INTERVAL > deadline) {
-            let held = now.held.map(|held| format!(", held: {}", held.cause)).unwrap_or_default();
-            return Err(Failure::TimedOut(format!("{release} {}{held}; timed out, but the rollout continues", now.state)));
+            return Err(Failure::TimedOut(format!("{release} {}; timed out, but the rollout continues", now.state)));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn is_recalled(client: &Client, release: &Release) -> bool {
-    let bundle = lookup::get::<Bundle>(client, &ObjectRef::Bundle(release.bundle.clone())).await;
-    bundle.is_ok_and(|bundle| bundle.state == BundleState::Recalled)
+/// Why it is pointless to keep waiting, if it is.
+fn ending(rollout: &RolloutSummary) -> Option<&'static str> {
+    if State::parse(&rollout.state) == Some(State::Withdrawn) {
+        return Some("was withdrawn");
+    }
+    rollout.conditions.iter().find_map(|condition| match Cause::parse(&condition.cause)? {
+        Cause::Paused | Cause::GateFailed => Some("is paused"),
+        Cause::Recalled => Some("cannot finish: its bundle was recalled"),
+        _ => None, // It may continue.
+    })
 }
 
 /// Prints the newest failure reports of a release, if they are found quickly.
@@ -116,37 +108,19 @@ pub async fn note_failures(client: &Client, release: &ReleaseId) {
     }
 }
 
-fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
-    let (policy, index) = (view.policy(), view.stage_index());
-    let stage = policy.stages.get(index);
-    let mut state = format!(
-        "is in stage {} of {}, {}: {}",
-        index + 1,
-        status.stage_count,
-        status.stage,
-        status.sub_status.as_deref().unwrap_or_default()
-    );
-    if view.release.disabled {
-        state.push_str(&format!("; it is disabled, to continue: tidegate rollout enable {}", view.release.id));
-    } else if index + 1 < policy.stages.len() && stage.is_some_and(|stage| stage.automatic_gate().is_none()) {
-        state.push_str(&format!("; to open the next stage: tidegate rollout advance {}", view.release.id));
-    } else if stage.and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.manual)
-        && view.release.rollout.passed.len() <= index
-    {
-        state.push_str(&format!("; to pass the stage: tidegate rollout advance {}", view.release.id));
+fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>) -> Observation {
+    if State::parse(&rollout.state) == Some(State::Draft) {
+        return Observation::of("is not published yet".to_owned());
     }
-    let waits = status.progress.iter().flat_map(|progress| &progress.waits).take(1);
-    let is_suspended = |wait: &&String| {
-        view.release.rollout.frozen_since.is_some()
-            || wait.starts_with("reports may have been refused")
-            || wait.starts_with("no gate passes")
-    };
-    state.extend(waits.filter(|_| !view.release.disabled).filter(is_suspended).map(|wait| format!("; {wait}")));
-    let counts = status.progress.as_ref().filter(|progress| progress.known > 0).map(|progress| {
+    let RolloutSummary { stage_number, stage_count, stage, .. } = rollout;
+    let state = format!("is in stage {stage_number} of {stage_count}, {stage}: {}", render::label(rollout));
+    let is_notable = render::obstacle(rollout).is_some() || !rollout.command.is_empty();
+    let held = rollout.held.clone().filter(|held| held.cause == rollout.cause);
+    let advice = (is_notable && held.is_none()).then(|| render::advice(rollout));
+    let counts = progress.filter(|progress| progress.known > 0).map(|progress| {
         let counts = progress.counts.unwrap_or_default();
-        // Only a roster has an exact number of admitted devices.
-        let has_roster = stage.is_some_and(|stage| stage.exposure.needs_roster());
-        let admitted = if has_roster { format!("{} admitted, ", progress.admitted.min(progress.known)) } else { String::new() };
+        let admitted =
+            rollout.admitted.map(|admitted| format!("{} admitted, ", admitted.min(progress.known))).unwrap_or_default();
         let known = plural(progress.known, "known device");
         // Earlier stages may have had other targets.
         let scope = if counts.attempted > progress.known { "with earlier stages " } else { "" };
@@ -155,7 +129,7 @@ fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
             counts.attempted, counts.succeeded, counts.failed
         )
     });
-    Observation { state, counts, held: held::of(status) }
+    Observation { state, advice, counts, held }
 }
 
 fn parse_until(text: &str) -> Outcome<Until> {
@@ -173,12 +147,13 @@ fn reason(reason: &str) -> String {
 }
 
 /// Prints the state of the rollout, and in JSON and YAML one more field.
-pub fn report(output: Output, Reached { release, stage, .. }: &Reached, more: Option<(&str, Value)>) {
+pub fn report(output: Output, Reached { release, summary, .. }: &Reached, more: Option<(&str, Value)>) {
     let fields = [
         ("release", text(release.id.as_str())),
         ("state", text(release.rollout.state.as_str())),
-        ("stage", text(stage)),
+        ("stage", text(&summary.stage)),
         ("stage_number", number(u64::from(release.rollout.stage_index) + 1)),
+        ("status", render::status(summary)),
     ];
     let value = Value::Map(fields.into_iter().chain(more).map(|(name, value)| (name.to_owned(), value)).collect());
     print(output, &value, &[("release", "release"), ("state", "state"), ("stage", "stage")]);

@@ -1,0 +1,81 @@
+//! The inputs of rollout statuses that come from device reports.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidegate_consensus::Target;
+use tidegate_controller::status::{Counters, Statuses};
+use tidegate_machine::State;
+use tidegate_model::{ReleaseId, Timestamp};
+use tidegate_proto::peer::v1 as wire;
+use tidegate_replica::limits::PEER_TIMEOUT;
+use tidegate_replica::peer;
+use tokio::time::{Instant, timeout};
+
+use crate::events::Events;
+
+impl Events {
+    /// The statuses of all rollouts, as this node sees them. It never waits for the fleet state.
+    #[must_use]
+    pub fn statuses(&self, state: &State, now: Timestamp) -> Statuses {
+        let mut statuses = Statuses::new(state, now);
+        if self.unavailable_reason().is_none() {
+            statuses = statuses.with_health(&self.evidence());
+        }
+        if self.monitoring_gap().is_some() { statuses.withholding(crate::needs_monitoring) } else { statuses }
+    }
+
+    /// The leader's counters of these rollouts, with one request and no scan. Those that it does not have in time are left out.
+    pub async fn counters(self: &Arc<Self>, releases: Vec<ReleaseId>) -> BTreeMap<ReleaseId, Counters> {
+        if releases.is_empty() {
+            return BTreeMap::new();
+        }
+        if self.replica.is_leader() {
+            return self.local_counters(releases).await;
+        }
+        let request = wire::CountersQuestion { releases: releases.iter().map(ToString::to_string).collect() };
+        let (request, deadline) = (wire::question::Kind::Counters(request), Instant::now() + PEER_TIMEOUT);
+        let response = peer::request(&self.replica.consensus, Target::Leader, request, deadline).await;
+        let Some(wire::answer::Kind::Counters(response)) = response else { return BTreeMap::new() };
+        response.counters.iter().filter_map(|(id, counters)| Some((ReleaseId::new(id).ok()?, decode(counters)))).collect()
+    }
+
+    /// Serves [`Self::counters`] of another node.
+    pub(crate) async fn serve_counters(self: &Arc<Self>, request: wire::CountersQuestion) -> wire::CountersAnswer {
+        let counters = self.local_counters(request.releases.iter().filter_map(|id| ReleaseId::new(id).ok()).collect()).await;
+        wire::CountersAnswer { counters: counters.iter().map(|(id, counters)| (id.to_string(), encode(counters))).collect() }
+    }
+
+    async fn local_counters(self: &Arc<Self>, releases: Vec<ReleaseId>) -> BTreeMap<ReleaseId, Counters> {
+        let read = async {
+            let _turn = self.controller.readers.lock().await;
+            self.with_controller("counters", move |controller, state, health, now| {
+                controller.counters(state, health, &releases, now)
+            })
+            .await
+        };
+        timeout(PEER_TIMEOUT, read).await.ok().and_then(Result::ok).unwrap_or_default()
+    }
+}
+
+fn encode(counters: &Counters) -> wire::RolloutCounters {
+    wire::RolloutCounters {
+        stage: Some(counters.stage.into()),
+        targets: counters.targets,
+        blocked: counters.blocked,
+        awaits_blocked: counters.awaits_blocked,
+        held: counters.held.as_ref().map(Into::into),
+        resends_until_ms: counters.resends_until.map(Timestamp::as_millis),
+    }
+}
+
+fn decode(counters: &wire::RolloutCounters) -> Counters {
+    Counters {
+        stage: counters.stage.unwrap_or_default().into(),
+        targets: counters.targets,
+        blocked: counters.blocked,
+        awaits_blocked: counters.awaits_blocked,
+        held: counters.held.as_ref().and_then(|held| held.to_model()),
+        resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
+    }
+}

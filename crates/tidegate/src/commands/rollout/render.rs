@@ -1,0 +1,76 @@
+//! How the CLI shows the status of a rollout. Codes of a newer node are printed as they are.
+
+use tidegate_client::admin::v1::{RolloutCondition, RolloutCounts, RolloutHeld, RolloutSummary};
+use tidegate_controller::status::{Cause, State};
+use tidegate_manifest::print::Value;
+use tidegate_model::ObjectRef;
+
+use crate::output::{map, number, text};
+use crate::time::instant;
+
+/// What a table shows instead of the sub-status, if that would hide why the rollout stands still.
+pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
+    match (State::parse(&rollout.state), Cause::parse(&rollout.cause)) {
+        (Some(State::Held | State::Blocked) | None, _) => Some(format!("{}: {}", rollout.state, rollout.cause)),
+        (_, Some(Cause::UnauthenticatedReports | Cause::AwaitingResends | Cause::TargetsBlocked)) => Some(rollout.cause.clone()),
+        (Some(_), _) => None,
+    }
+}
+
+/// The obstacle, or else the sub-status.
+pub fn label(rollout: &RolloutSummary) -> String {
+    obstacle(rollout).unwrap_or_else(|| rollout.sub_status.clone())
+}
+
+/// The message, with the suggested command.
+pub fn advice(rollout: &RolloutSummary) -> String {
+    if rollout.command.is_empty() { rollout.message.clone() } else { format!("{} Next: {}", rollout.message, rollout.command) }
+}
+
+/// The numbers behind a held rollout.
+pub fn held_line(held: &RolloutHeld) -> String {
+    format!("held: {}: {}", held.cause, held.message)
+}
+
+/// The field `held` of JSON and YAML output.
+pub fn held(held: &RolloutHeld) -> Value {
+    map([("cause", text(&held.cause)), ("message", text(&held.message))])
+}
+
+/// The field `status` of JSON and YAML output.
+pub fn status(rollout: &RolloutSummary) -> Value {
+    let condition = |condition: &RolloutCondition| {
+        let object = condition.object.clone().and_then(|object| ObjectRef::try_from(object).ok());
+        map([
+            ("cause", text(&condition.cause)),
+            ("object", object.map_or(Value::Null, |object| text(object.to_string()))),
+            ("until", condition.until_ms.map_or(Value::Null, instant)),
+        ])
+    };
+    map([
+        ("state", text(&rollout.state)),
+        ("cause", text(&rollout.cause)),
+        ("offered", Value::Bool(rollout.offered)),
+        ("conditions", Value::List(rollout.conditions.iter().map(condition).collect())),
+        ("action", text(&rollout.action)),
+        ("command", text(&rollout.command)),
+        ("message", text(&rollout.message)),
+        ("total_counts", rollout.total_counts.as_ref().map_or(Value::Null, counts)),
+        ("stage_counts", rollout.stage_counts.as_ref().map_or(Value::Null, counts)),
+        ("targets", number(rollout.targets)),
+        ("blocked", number(rollout.blocked)),
+        ("admitted", number(rollout.admitted)),
+    ])
+}
+
+/// Outcome counts in JSON and YAML output.
+pub fn counts(counts: &RolloutCounts) -> Value {
+    map([
+        ("attempted", number(counts.attempted)),
+        ("succeeded", number(counts.succeeded)),
+        ("failed", number(counts.failed)),
+        ("rolled_back", number(counts.rolled_back)),
+        ("running", number(counts.running)),
+        ("silent", number(counts.silent)),
+    ])
+}

@@ -62,7 +62,7 @@ pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 pub use missing_files::{FilePresence, missing_file_holds};
-pub use quota::{Shedding, is_quota_hold, quota_percent};
+pub use quota::{Shedding, quota_percent};
 pub use reported_release::{ReleaseMatches, ReportedRelease};
 pub use retention::{expired_attempts, inactive_devices};
 pub use rollout_view::RolloutView;

@@ -85,12 +85,6 @@ pub(crate) fn hold_id(release: &ReleaseId) -> HoldId {
     HoldId::new(&format!("{HOLD_PREFIX}-{}", &hash[..24])).expect("letters, digits and dashes, 35 of them")
 }
 
-/// Whether the id is of the kind that the controller gives to the hold of a rollout whose reports are refused.
-#[must_use]
-pub fn is_quota_hold(id: &HoldId) -> bool {
-    id.as_str().starts_with(HOLD_PREFIX)
-}
-
 /// Why the rollout admits no devices, while it has its hold.
 pub(crate) fn held(catalog: &Catalog, release: &ReleaseId) -> Option<Held> {
     let hold = catalog.holds().get(&hold_id(release)).filter(|hold| hold.body.until.is_none())?;
@@ -112,9 +106,10 @@ pub(crate) fn awaits_resends_since(catalog: &Catalog, release: &Release) -> Opti
     hold.until.filter(|until| hold.reason == AWAITS_RESENDS && release.rollout.stage_opened_at.is_some_and(|at| at <= *until))
 }
 
+/// The key range that contains all quota holds. Callers compare the whole id.
 fn own_holds(catalog: &Catalog) -> impl Iterator<Item = &Hold> {
     let first = HoldId::new(HOLD_PREFIX).expect("letters and a dash");
-    catalog.holds().range(first..).take_while(|(id, _)| is_quota_hold(id)).map(|(_, stored)| &stored.body)
+    catalog.holds().range(first..).take_while(|(id, _)| id.as_str().starts_with(HOLD_PREFIX)).map(|(_, stored)| &stored.body)
 }
 
 /// Commands that hold the gated rollouts whose reports are refused, and that release the others. A hold is an ordinary freeze that is

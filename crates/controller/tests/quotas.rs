@@ -1,7 +1,7 @@
 //! A product near its quota holds its gated rollouts, and loses its oldest attempts.
 
 use tidegate_controller::EventKind::{Failed, Installing, Succeeded};
-use tidegate_controller::{Finished, Shedding, expired_attempts, inactive_devices, is_quota_hold};
+use tidegate_controller::{Finished, HoldOrigin, Shedding, expired_attempts, inactive_devices};
 use tidegate_model::{
     Command, FleetLimitOverrides, FleetLimitsChange, Gate, HeldCause, HoldKind, HoldScope, Retention, SettingsChange, Span, Spec,
 };
@@ -113,7 +113,7 @@ fn a_deadline_stands_still_while_reports_are_refused() {
     runner.at(12 * HOUR).expect("r1", "Paused canary - GATE_FAILED");
     assert_eq!(runner.explain("r1").counts.failed, 1);
     runner.act("r1", WITHDRAW);
-    assert!(!runner.state.catalog().holds().keys().any(is_quota_hold));
+    assert!(!runner.state.catalog().holds().values().any(|hold| HoldOrigin::of(&hold.body) == HoldOrigin::RefusedReports));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_machine::stages::SUPERSEDED;
+use tidegate_machine::ReasonCode;
 use tidegate_model::{
     BundleId, BundleState, Catalog, Command, Delete, DeviceKey, Document, Exposure, Invalid, ObjectBody as _, Override,
     OverrideId, OverrideSpec, OverrideTarget, Policy, Release, ReleaseId, RolloutState, Selector, Spec, Stage, StageState,
@@ -65,7 +65,9 @@ fn stop(release: &Release) -> Option<&'static str> {
     match rollout.state {
         _ if release.disabled => Some("is disabled"),
         RolloutState::Paused => Some("is paused"),
-        RolloutState::RolledBack if rollout.reason != SUPERSEDED || rollout.gate_failed => Some("was withdrawn"),
+        RolloutState::RolledBack if ReasonCode::of(release) != Some(ReasonCode::Superseded) || rollout.gate_failed => {
+            Some("was withdrawn")
+        }
         RolloutState::Draft | RolloutState::Active | RolloutState::Completed | RolloutState::RolledBack => None,
     }
 }

@@ -15,9 +15,13 @@ pub struct Error {
 impl Error {
     /// The code of metadata that could not be fetched. It says nothing about a release.
     pub const UNAVAILABLE: &str = "METADATA_UNAVAILABLE";
+    /// The codes that are about the metadata itself, and not about a release.
+    pub const METADATA_CODES: [&str; 3] = [Self::UNAVAILABLE, Self::INVALID, Self::EXPIRED];
+    const INVALID: &str = "METADATA_INVALID";
+    const EXPIRED: &str = "METADATA_EXPIRED";
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Self { code: "METADATA_INVALID", message: message.into() }
+        Self { code: Self::INVALID, message: message.into() }
     }
 
     pub(crate) fn expired(role: &str, at: impl std::fmt::Display) -> Self {
@@ -26,7 +30,7 @@ impl Error {
             "targets" => "run `tidegate trust renew`",
             _ => "run `tidegate doctor`",
         };
-        Self { code: "METADATA_EXPIRED", message: format!("{role}.json expired at {at}; check the clock, then {advice}") }
+        Self { code: Self::EXPIRED, message: format!("{role}.json expired at {at}; check the clock, then {advice}") }
     }
 }
 

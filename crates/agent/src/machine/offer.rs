@@ -123,7 +123,7 @@ impl Machine {
 
     /// A response has passed its verification.
     pub fn check_trusted(&mut self) {
-        self.state.last_error.take_if(|error| error.code.starts_with("METADATA_"));
+        self.state.last_error.take_if(|error| tidegate_tuf::Error::METADATA_CODES.contains(&error.code.as_str()));
     }
 
     /// No upstream responded to a check: backs off.

@@ -217,9 +217,11 @@ async fn fetch_status(client: &Client, release: &ReleaseId) -> Option<RolloutSta
 
 async fn fetch_reach(client: &Client, release: &ReleaseId) -> Option<Reach> {
     let (status, detail) = tokio::time::timeout(REACH_TIMEOUT, fetch::one(client, release)).await.ok()?.ok()?;
-    let reach = Reach::of(&view(&detail.value).ok()?)?;
-    let is_blocked = !status.offered && render::obstacle(&status).is_some();
-    Some(if is_blocked { Reach { summary: render::advice(&status), ..reach } } else { reach })
+    let mut reach = Reach::of(&view(&detail.value).ok()?)?;
+    if !status.offered && render::obstacle(&status).is_some() {
+        reach.summary = render::advice(&status);
+    }
+    Some(reach)
 }
 
 fn view(status: &RolloutStatus) -> Outcome<RolloutView<'_>> {

@@ -35,20 +35,21 @@ pub async fn status(client: &Client, output: Output, product: Option<&str>) -> O
         .map(|(id, trust)| details(id, trust, &response))
         .transpose()?
         .unwrap_or_default();
+    let revoked = table.values().filter(|_| product.is_some()).flat_map(|trust| &trust.revoked_devices);
+    let revoked: Vec<_> = revoked.map(|(key, at)| format!("revoked device {key} at {}", second(*at))).collect();
     if output == Output::Table {
         print(
             output,
             &rows,
             &[("product", "product"), ("signing", "signing"), ("device identity", "device_identity"), ("review", "review")],
         );
-        let (revoked, others): (Vec<_>, Vec<_>) = details.iter().partition(|line| line.starts_with("revoked device "));
-        others.iter().chain(revoked.iter().take(REVOKED_SHOWN_MAX)).for_each(print_line);
+        details.iter().chain(revoked.iter().take(REVOKED_SHOWN_MAX)).for_each(print_line);
         if revoked.len() > REVOKED_SHOWN_MAX {
             print_line(format!("{} devices are revoked; -o json lists all", revoked.len()));
         }
         print_line(format!("require-edge-role: {}", switch(response.requires_edge_role)));
     } else {
-        let details = Value::List(details.iter().map(text).collect());
+        let details = Value::List(details.iter().chain(&revoked).map(text).collect());
         print(
             output,
             &map([("products", rows), ("require_edge_role", text(switch(response.requires_edge_role))), ("details", details)]),
@@ -66,7 +67,6 @@ pub fn table(response: &GetTrustResponse) -> Outcome<TrustTable> {
 fn details(product: &ProductId, trust: &ProductTrust, response: &GetTrustResponse) -> Outcome<Vec<String>> {
     let node =
         |key: &PublicKey| response.node_keys.iter().find(|(_, own)| own[..] == key.0).map(|(node, _)| format!(" (node {node})"));
-    let second = |at: Timestamp| Timestamp::from_secs(at.as_millis() / 1_000);
     let mut lines: Vec<_> = trust.issuers.iter().map(|key| format!("issuer {key}{}", node(key).unwrap_or_default())).collect();
     lines.extend(trust.enrolments.iter().map(|token| {
         let used = response.enrolled.get(&format!("{product}/{}", token.batch)).map_or("?".to_owned(), u64::to_string);
@@ -74,7 +74,6 @@ fn details(product: &ProductId, trust: &ProductTrust, response: &GetTrustRespons
     }));
     lines.extend(trust.revoked_issuers.iter().map(|key| format!("revoked issuer {key}")));
     lines.extend(trust.revoked_batches.iter().map(|batch| format!("revoked batch {batch}")));
-    lines.extend(trust.revoked_devices.iter().map(|(key, at)| format!("revoked device {key} at {}", second(*at))));
     let Some(repository) = &trust.repository else { return Ok(lines) };
     let root = Root::verify(&repository.roots)?;
     lines.extend(repository.expiries().map(|(name, at)| {
@@ -92,4 +91,8 @@ fn details(product: &ProductId, trust: &ProductTrust, response: &GetTrustRespons
         lines.push(format!("signed {version}/{name}: SHA-256 {}{}", file.sha256, reverts.unwrap_or_default()));
     }
     Ok(lines)
+}
+
+fn second(at: Timestamp) -> Timestamp {
+    Timestamp::from_secs(at.as_millis() / 1_000)
 }

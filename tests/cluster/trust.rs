@@ -62,6 +62,26 @@ fn agent(cluster: &Cluster, name: &str, upstream: &str, flags: &str) -> tokio::p
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn undo_stops_at_once_and_its_revert_waits_for_review() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a rollout undo app-2.0.0 --revert 2> out; echo $?; grep -o 'already in effect.*' out
+        6
+        already in effect: release app-2.0.0 is withdrawn
+        $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out)
+        ...
+        approved and executed change [..]
+        $ tidegate --token-file a rollout undo app-2.0.0 2>&1 | grep offered
+        devices that run it are offered app-1.0.0";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
     let cluster = start().await;
     let steps = "

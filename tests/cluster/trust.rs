@@ -73,6 +73,8 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
         $ tidegate --token-file a rollout undo app-2.0.0 --revert 2> out; echo $?; grep -o 'already in effect.*' out
         6
         already in effect: release app-2.0.0 is withdrawn
+        $ tidegate --token-file a rollout status app-2.0.0 -o json | grep -o 'tidegate change approve'
+        tidegate change approve
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out)
         ...
         approved and executed change [..]

@@ -96,7 +96,9 @@ impl Frontend {
         let command = command.expect("both ends of the connection are the same program");
         let request = format!("{}/{request_id}", caller.principal());
         match self.services.admin.execute(&caller, request_id, command).await {
-            Ok(outcome) => {
+            Ok(mut outcome) => {
+                // The node adds warnings of its own, which are no part of the replicated result.
+                outcome.warnings.retain(|warning| tidegate_machine::WarningCode::parse(&warning.code).is_some());
                 self.world.responded(&request, result_digest(Ok(&outcome)), Some(outcome.config_version));
                 Response::Done { config_version: outcome.config_version }
             }

@@ -171,7 +171,11 @@ mod tests {
             {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
                 let fits = match (table.remove(&path), method.client_streaming(), method.server_streaming()) {
-                    (Some(Route::Operation(Rpc::Unary(_)) | Route::Service(_) | Route::Login(_)), false, false)
+                    (
+                        Some(Route::Operation(Rpc::Unary(_) | Rpc::UnaryWithWarnings(_)) | Route::Service(_) | Route::Login(_)),
+                        false,
+                        false,
+                    )
                     | (Some(Route::Stream(Rpc::ServerStreaming(_), _)), false, true)
                     | (Some(Route::Stream(Rpc::ClientStreaming(_), _)), true, false) => true,
                     (route, _, is_streaming) => is_streaming && matches!(route, Some(Route::ServiceStream(_))),

@@ -13,20 +13,19 @@ use crate::grace::Outage;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::rollout_view::RolloutView;
-use crate::stale::Stale;
 use crate::status::Counters;
 use crate::{limits, quota};
 
 /// Computes the commands that are due.
 ///
 /// Between calls it keeps counters, so that a call costs only as much as the devices that have changed. A new controller, such as that of
-/// a new leader, first reads all devices once. It comes to the same results, except that it starts the leases of roster slots again.
+/// a new leader, first reads all devices once. It comes to the same results, except that it starts the leases of roster slots again,
+/// and does not know when a hold ended.
 #[derive(Clone, Default)]
 pub struct Controller {
     ledgers: Ledgers,
     idle: Idle,
     backoffs: Backoffs,
-    cluster_version: u32,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
     /// The latest time in which the cluster took no reports. After it, gated rollouts wait for devices to resend them.
@@ -164,10 +163,8 @@ impl Controller {
         let catalog = state.catalog();
         let under_way = catalog.releases().values().filter(|stored| is_under_way(stored.body.rollout.state));
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(has_counters);
-        let stale = self.ledgers.update(catalog, health, rollouts, self.outage, now, scan_rows_max);
-        // An upgrade enables steps that were not due before.
-        let is_upgraded = std::mem::replace(&mut self.cluster_version, state.settings().cluster_version) != self.cluster_version;
-        self.idle.retain(if is_upgraded { &Stale::All } else { &stale }, now);
+        let stale = self.ledgers.update(state, health, rollouts, self.outage, now, scan_rows_max);
+        self.idle.retain(&stale, now);
         (DeviceReports { catalog, health, ledgers: &self.ledgers, now }, &mut self.idle)
     }
 }

@@ -26,11 +26,9 @@ impl DeviceReports<'_> {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         if let Some(slots) = Slots::of(self.catalog, rollout, ledger, self.now) {
-            counted.stage.is_growing = slots.is_growing();
-            counted.stage.adaptive = slots.tests.assess(&summary.population, slots.outlook(None));
+            slots.assess(None, &summary.population, &mut counted.stage);
             for (domain, population) in &summary.cell_populations {
-                counted.cells.entry(domain.clone()).or_default().adaptive =
-                    slots.tests.assess(population, slots.outlook(Some(domain)));
+                slots.assess(Some(domain), population, counted.cells.entry(domain.clone()).or_default());
             }
         }
         counted

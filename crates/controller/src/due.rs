@@ -1,12 +1,13 @@
 //! Computes the commands that are due.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
-    Catalog, CellState, CohortId, Command, HeldCause, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction,
-    Stored, Timestamp, Version,
+    Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
+    StepAction, Stored, Timestamp, Version,
 };
 
 use crate::device_reports::DeviceReports;
@@ -74,7 +75,14 @@ pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idl
     let wakeup = |stored: &Stored<Release>| {
         idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
     };
-    active.filter_map(|stored| wakeup(stored)).min()
+    let is_adaptive = |policy: &Arc<Stored<Policy>>| {
+        let is_active =
+            || catalog.releases().get(&policy.body.release).is_some_and(|it| it.body.rollout.state == RolloutState::Active);
+        policy.body.stages.iter().any(Stage::is_adaptive) && is_active()
+    };
+    // Only adaptive gates depend on which targets are blocked.
+    let edge = reports.ledgers.restrictions.next_edge().filter(|_| catalog.policies().values().any(is_adaptive));
+    active.filter_map(|stored| wakeup(stored)).chain(edge).min()
 }
 
 /// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
@@ -117,7 +125,7 @@ impl<'a> Round<'a> {
         if !view.is_running(self.now) {
             return None;
         }
-        if let Some(step) = self.freezes.step(view, self.now) {
+        if let Some(step) = self.freezes.step(view, self.reports.ledgers.outage, self.now) {
             return Some(view.command(step));
         }
         match self.reports.ledgers.coverage(view.release()) {

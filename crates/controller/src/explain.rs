@@ -81,7 +81,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
-    ledgers.update(catalog, health, std::iter::once(view), None, now, u64::MAX);
+    ledgers.update(state, health, std::iter::once(view), None, now, u64::MAX);
     progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, now }, release, now)
 }
 

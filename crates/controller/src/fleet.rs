@@ -5,11 +5,13 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use tidegate_eligibility::Membership;
+use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
 
 use crate::health::index::{Term, min_key};
 use crate::health::{Health, Seen};
+use crate::restrictions::Restrictions;
 
 /// A lookup costs about as much as scanning this many rows.
 pub(crate) const LOOKUP_COST_ROWS: u64 = 4;
@@ -115,7 +117,8 @@ impl DeviceFacts for Known<'_> {
 
 /// The devices of one product, as one version of the catalog and the evidence has them.
 pub(crate) struct Fleet<'a> {
-    catalog: &'a Catalog,
+    pub(crate) catalog: &'a Catalog,
+    restrictions: &'a Restrictions,
     pub(crate) health: &'a Health,
     pub(crate) product: &'a Product,
     membership: Membership<'a>,
@@ -123,14 +126,30 @@ pub(crate) struct Fleet<'a> {
 
 impl<'a> Fleet<'a> {
     /// `None` if the product does not exist.
-    pub(crate) fn of(catalog: &'a Catalog, health: &'a Health, product: &ProductId) -> Option<Self> {
+    pub(crate) fn of(
+        catalog: &'a Catalog,
+        health: &'a Health,
+        restrictions: &'a Restrictions,
+        product: &ProductId,
+    ) -> Option<Self> {
         let product = &catalog.products().get(product)?.body;
-        Some(Self { catalog, health, product, membership: Membership::of(catalog, product) })
+        Some(Self { catalog, restrictions, health, product, membership: Membership::of(catalog, product) })
     }
 
     /// Whether an unchanged device has the same cohort in both.
     pub(crate) fn has_same_cohorts(&self, other: &Self) -> bool {
         self.membership == other.membership && self.product.allow_unregistered == other.product.allow_unregistered
+    }
+
+    /// The targets of a release, without the restrictions that name single devices.
+    pub(crate) fn targets(&self, release: &Release) -> Targets {
+        Targets::under(self.catalog, release, self.restrictions.of_groups(&self.product.id))
+    }
+
+    pub(crate) fn classify(&self, targets: &Targets, known: &Known<'_>) -> Targeting {
+        let (runs, own) =
+            (known.seen.and_then(|seen| seen.runs.as_ref()), self.restrictions.of_device(&self.product.id, known.key));
+        targets.classify_under(self.catalog, known, known.record, runs, own)
     }
 
     pub(crate) fn release(&self, id: &ReleaseId) -> &'a Release {

@@ -1,24 +1,35 @@
 //! Freezes of an entire product, cohort or stage, which suspend its ramps and bakes. A gated release that is disabled or recalled counts
 //! as frozen too: its gates would otherwise take the devices that cannot get it for absent, and pass.
 
-use tidegate_model::{BundleState, Catalog, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Timestamp, missing_files};
+use std::sync::Arc;
 
-use crate::quota;
+use tidegate_eligibility::targets::Restriction;
+use tidegate_model::{
+    BundleState, Catalog, Exposure, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Stored, Timestamp,
+};
+
+use crate::grace::Outage;
+use crate::hold_origin::HoldOrigin;
 use crate::rollout_view::RolloutView;
 
-/// True if this hold stops the rollout: a freeze of all of its current targets, not of one bundle or of some devices.
-/// The hold on a bundle with missing files stops that bundle's rollouts too, and so does the hold of a full fleet quota.
-fn stops(catalog: &Catalog, hold: &Hold, release: &Release) -> bool {
+/// True if this hold stops the rollout: it covers all current targets, and is a freeze of all bundles or of one with missing files.
+/// A gated rollout is stopped by any hard hold on its bundle, such as that of a full fleet quota.
+fn stops(catalog: &Catalog, hold: &Arc<Stored<Hold>>, release: &Release) -> bool {
+    if hold.body.product != release.product || !Restriction::of_hold(catalog, hold).concerns(catalog, release) {
+        return false;
+    }
+    let hold = &hold.body;
     let is_of_all = match &hold.scope {
-        HoldScope::Product => true,
-        HoldScope::Cohort(cohort) => *cohort == release.cohort,
+        HoldScope::Product | HoldScope::Cohort(_) => true,
         HoldScope::Selector(selector) => covers_gated_stage(catalog, selector, release),
         HoldScope::Device(_) => false,
     };
-    let lacks_files = hold.bundle.as_ref() == Some(&release.bundle) && hold.id == missing_files::hold_id(&release.bundle);
-    let lacks_reports = hold.release.as_ref() == Some(&release.id) && hold.id == quota::hold_id(&release.id);
-    let is_of_rollout = !hold.is_limited() || lacks_files || lacks_reports;
-    hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && is_of_rollout
+    let stops_ungated = || hold.kind == HoldKind::Freeze && (!hold.is_limited() || HoldOrigin::of(hold) != HoldOrigin::Operator);
+    is_of_all && (has_gate(catalog, release) || stops_ungated())
+}
+
+fn has_gate(catalog: &Catalog, release: &Release) -> bool {
+    catalog.policies().get(&release.id).is_some_and(|policy| policy.body.stages.iter().any(|stage| stage.gate.is_some()))
 }
 
 /// Whether the current stage has a gate, and the selector matches all that the stage or the rules of the cohort select.
@@ -36,15 +47,15 @@ fn covers_gated_stage(catalog: &Catalog, selector: &Selector, release: &Release)
 /// The freezes of a cluster.
 pub(crate) struct Freezes<'a> {
     catalog: &'a Catalog,
-    holds: Vec<&'a Hold>,
+    holds: Vec<&'a Arc<Stored<Hold>>>,
     log_time: Timestamp,
 }
 
 impl<'a> Freezes<'a> {
     /// All freezes, in force or not. `log_time`: that of the last entry.
     pub(crate) fn of(catalog: &'a Catalog, log_time: Timestamp) -> Self {
-        let holds = catalog.holds().values().map(|stored| &stored.body);
-        Self { catalog, holds: holds.filter(|hold| hold.kind == HoldKind::Freeze).collect(), log_time }
+        let may_stop = |hold: &Hold| hold.kind.is_hard() && !matches!(hold.scope, HoldScope::Device(_));
+        Self { catalog, holds: catalog.holds().values().filter(|stored| may_stop(&stored.body)).collect(), log_time }
     }
 
     /// True if one is in force for the release.
@@ -58,20 +69,14 @@ impl<'a> Freezes<'a> {
             || self.catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled);
         let cause =
             if release.disabled { Some("the release is disabled") } else { is_recalled().then_some("its bundle is recalled") };
-        let has_gate = || {
-            self.catalog
-                .policies()
-                .get(&release.id)
-                .is_some_and(|policy| policy.body.stages.iter().any(|stage| stage.gate.is_some()))
-        };
-        cause.filter(|_| has_gate())
+        cause.filter(|_| has_gate(self.catalog, release))
     }
 
     /// The step that records the start or end of a freeze.
     ///
     /// It uses the hold's time, but never one before the last log entry: a backdated hold, or one that predates a resume,
-    /// suspended nothing back then.
-    pub(crate) fn step(&self, view: &RolloutView<'_>, now: Timestamp) -> Option<StepAction> {
+    /// suspended nothing back then. Nodes withhold a gated release during an `outage`, so its ramp must not count that time either.
+    pub(crate) fn step(&self, view: &RolloutView<'_>, outage: Option<Outage>, now: Timestamp) -> Option<StepAction> {
         let (release, rollout) = (view.release(), view.rollout());
         let is_frozen = self.stop(release, now);
         match rollout.frozen_since {
@@ -89,6 +94,10 @@ impl<'a> Freezes<'a> {
                 let until = ends.max().map_or(self.log_time, |ended| ended.max(self.log_time));
                 Some(StepAction::Thaw { until: until.max(since).min(now) })
             }
+            None if view.has_gate() && matches!(view.stage()?.exposure, Exposure::Ramp(_)) => {
+                let since = outage?.part_after(self.log_time.max(rollout.stage_opened_at?), now)?;
+                (since < view.exposure_ends_at()?).then_some(StepAction::Freeze { since })
+            }
             None | Some(_) => None,
         }
     }
@@ -99,6 +108,6 @@ impl<'a> Freezes<'a> {
     }
 
     fn concerning(&self, release: &Release) -> impl Iterator<Item = &'a Hold> {
-        self.holds.iter().copied().filter(|hold| stops(self.catalog, hold, release))
+        self.holds.iter().copied().filter(|hold| stops(self.catalog, hold, release)).map(|stored| &stored.body)
     }
 }

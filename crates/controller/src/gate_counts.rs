@@ -28,8 +28,14 @@ pub(crate) struct GateCounts {
     pub(crate) acknowledged: u64,
     /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.
     pub(crate) new_problems: u64,
-    /// Known devices of the cohort that match.
+    /// The known targets that match the stage.
     pub(crate) known: u64,
+    /// Of these, active devices without an offer that a hold, a closed window or an override keeps from the release.
+    pub(crate) blocked: u64,
+    /// Of these, devices that the stage admits.
+    pub(crate) blocked_admitted: u64,
+    /// Whether nothing more can be proven until blocked targets are free.
+    pub(crate) awaits_blocked: bool,
     /// Admitted devices that still have to report an outcome in this stage.
     pub(crate) awaited: u64,
     /// Whether devices on the release crash and restart more than similar devices.
@@ -38,7 +44,7 @@ pub(crate) struct GateCounts {
     pub(crate) is_silent: bool,
     /// Whether too many devices fail among those that have run the release for equally long.
     pub(crate) fails_with_age: bool,
-    /// Whether a `proven` exposure is still growing.
+    /// Whether the stage must reach more devices before it can settle or pass.
     pub(crate) is_growing: bool,
     /// What the tests of an adaptive gate say.
     pub(crate) adaptive: Assessment,

@@ -35,6 +35,11 @@ impl Outage {
         (length >= OUTAGE_MIN).then(|| Self { from: before(to, length), to, recovered_at: to, resent_by: resent_by(to, length) })
     }
 
+    /// The start of the part after `earliest`, if that is long enough to count and has ended by `now`.
+    pub(crate) fn part_after(self, earliest: Timestamp, now: Timestamp) -> Option<Timestamp> {
+        Some(self.from.max(earliest)).filter(|since| self.to <= now && self.to.since(*since) >= OUTAGE_MIN)
+    }
+
     /// Extends `previous` if devices had no time to resend in between. That is bounded, so that deadlines pass in a flapping cluster.
     #[must_use]
     pub fn after(self, previous: Option<Self>) -> Self {

@@ -1,18 +1,19 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
-use tidegate_model::{Held, HeldCause, Lack, Span, Timestamp};
+use tidegate_model::{Held, HeldCause, Lack, Span, Timestamp, pacing};
 
 use crate::adaptive;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
+use crate::ledger::Ledger;
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
-/// Why the rollout cannot progress; `None` if it can, or waits for an operator or a trigger by design.
+/// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
 pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<Held> {
     let now = reports.now;
     if !view.is_running(now) {
@@ -26,6 +27,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
         let is_empty = counts.known == 0 && target.begins_at(view).is_some_and(|at| at.plus(view.period()) <= now);
         match target.verdict(view, &counts, now) {
+            _ if counts.awaits_blocked => false,
             Verdict::Fail(_) | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
             Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
             Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
@@ -34,7 +36,8 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     };
     let targets = automatic_targets(view);
     let target = targets.iter().find(is_held)?;
-    Some(describe(view, target, &counted.of(target.domain)))
+    let barred = reports.ledgers.get(view.release()).map_or(0, |ledger| ledger.summary().barred);
+    Some(describe(view, target, &counted.of(target.domain), barred))
 }
 
 /// When the rollout may become held without a new report.
@@ -57,11 +60,13 @@ fn patience(view: &RolloutView<'_>) -> Span {
 fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     let rollout = view.rollout();
     let last_success = reports.last_success(view).map(|at| at.plus(rollout.stage_paused));
+    let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
     let since = Some(target.begins_at(view)?).max(last_success).max(rollout.acknowledged_at)?;
-    Some(since.plus(patience(view)))
+    // Devices whose hold has just ended need one bake to check, and one to install.
+    Some(since.plus(patience(view))).max(unblocked_at.map(|at| at.plus(view.period().times(2))))
 }
 
-fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts) -> Held {
+fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, barred: u64) -> Held {
     let (release, product) = (&view.release().id, &view.release().product);
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
@@ -69,6 +74,9 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let outcomes = format!("tidegate rollout outcomes {release}");
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
+    } else if barred > 0 && view.stage().is_some_and(pacing::is_paced) {
+        let problem = "unregistered devices cannot join registered ones on the roster until you raise cluster_version to 8";
+        (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if 2 * census.download_errors > census.unfinished() {

@@ -12,11 +12,12 @@ use tidegate_model::{
 use crate::adaptive::Assessment;
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
+use crate::hold_origin::HoldOrigin;
 use crate::limits::{FALSE_ALARMS, ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
-/// Id prefix of isolation holds.
+/// Keeps the ids of isolation holds adjacent, so that finding them reads no others. [`HoldOrigin`] decides what is one.
 const PREFIX: &str = "isolated-";
 
 /// The attribute values that are isolated from a release.
@@ -24,7 +25,8 @@ const PREFIX: &str = "isolated-";
 pub fn held(catalog: &Catalog, release: &ReleaseId) -> Vec<(String, String)> {
     let first = HoldId::new(PREFIX).expect("letters and a dash");
     let holds = catalog.holds().range(first..).take_while(|(id, _)| id.as_str().starts_with(PREFIX));
-    let own = holds.filter(|(_, hold)| hold.body.release.as_ref() == Some(release));
+    let own = holds
+        .filter(|(_, hold)| hold.body.release.as_ref() == Some(release) && HoldOrigin::of(&hold.body) == HoldOrigin::Isolation);
     let selectors = own.filter_map(|(_, hold)| match &hold.body.scope {
         HoldScope::Selector(selector) => Some(selector),
         HoldScope::Device(_) | HoldScope::Cohort(_) | HoldScope::Product => None,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Product, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::fleet::{Known, Loaded, has_few_records, records};
 use crate::health::Health;
@@ -28,6 +28,20 @@ pub struct KnownDevice {
     pub attributes: BTreeMap<String, String>,
     /// Its tags, as decisions see them.
     pub tags: BTreeSet<String>,
+}
+
+impl DeviceFacts for KnownDevice {
+    fn key(&self) -> Option<&str> {
+        Some(self.key.as_str())
+    }
+
+    fn attribute(&self, name: &str) -> Option<&str> {
+        self.attributes.get(name).map(String::as_str)
+    }
+
+    fn has_tag(&self, tag: &str) -> bool {
+        self.tags.contains(tag)
+    }
 }
 
 /// Conditions that a device must all match.

@@ -41,6 +41,8 @@ pub(crate) struct Ledger {
     present: Candidates,
     leases: Leases,
     ages: Ages,
+    /// The blocked targets at the last update, and when most of them were last freed.
+    blocked: (u64, Option<Timestamp>),
     /// `None` after a change, until the next [`Ledger::advance`].
     summary: Option<Summary>,
 }
@@ -63,7 +65,11 @@ pub(crate) struct Summary {
     pub(crate) proven: u64,
     /// Devices that have checked since the stage opened, but not while they had a slot.
     pub(crate) missed_slots: u64,
-    /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
+    /// Targets without an offer that are not blocked, and have checked since the stage opened.
+    pub(crate) present: u64,
+    /// Active targets that cannot join the roster, because it takes only registered devices.
+    pub(crate) barred: u64,
+    /// Whether only registered devices can join the roster.
     pub(crate) has_registered: bool,
 }
 
@@ -108,8 +114,22 @@ impl Ledger {
             present: Candidates::default(),
             leases: Leases::new(now),
             ages: Ages::default(),
+            blocked: (0, None),
             summary: None,
         }
+    }
+
+    /// Takes over the times of the ledger that this one replaces, so that a window which opens and closes restarts no lease.
+    pub(crate) fn succeed(&mut self, previous: Self) {
+        if self.rules.has_same_slots(&previous.rules) && previous.leases.now <= self.leases.now {
+            self.leases.succeed(previous.leases);
+            self.blocked = previous.blocked;
+        }
+    }
+
+    /// When most blocked targets were last freed. They need time to check.
+    pub(crate) fn unblocked_at(&self) -> Option<Timestamp> {
+        self.blocked.1
     }
 
     pub(crate) fn rules(&self) -> &Rules {
@@ -136,7 +156,7 @@ impl Ledger {
     pub(crate) fn apply(&mut self, row: &DeviceRow<'_>, change: Change) {
         let delta = if change == Change::Add { 1 } else { -1 };
         self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
-        self.leases.apply(row.known.key, self.rules.slot(row), change, self.rules.lease_terms);
+        self.leases.apply(row.known.key, self.rules.lease(row, &mut self.labels), change, self.rules.lease_terms);
         if let Some(candidate) = self.rules.candidate(row, &mut self.labels) {
             if candidate.details.is_present {
                 self.present.apply(candidate.clone(), change);
@@ -161,6 +181,12 @@ impl Ledger {
                 .iter()
                 .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
             self.summary = Some(summary::of(&self.rules, &self.labels, current));
+            let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
+            // The time of a freeze is taken out of the stage's age instead.
+            self.blocked = (
+                if self.rules.is_frozen() { 0 } else { blocked },
+                if 2 * blocked < before { Some(self.leases.now) } else { unblocked_at },
+            );
         }
         has_changed
     }
@@ -185,6 +211,16 @@ impl Ledger {
     /// The candidates that have checked since the stage opened, in order.
     pub(crate) fn present(&self) -> impl Iterator<Item = Candidate<'_>> {
         self.in_order(&self.present)
+    }
+
+    /// The dismissed devices that are not blocked, in the order of their dismissal.
+    pub(crate) fn dismissed(&self, only_present: bool) -> impl Iterator<Item = Candidate<'_>> {
+        self.leases.turns(only_present).map(|(key, turn)| Candidate {
+            key,
+            is_new: false,
+            is_present: turn.is_present,
+            model: turn.model.map_or("", |model| self.labels.text(model)),
+        })
     }
 
     fn in_order<'a>(&'a self, queue: &'a Candidates) -> impl Iterator<Item = Candidate<'a>> {

@@ -9,6 +9,8 @@ mod tracked;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_eligibility::targets::Installed;
+use tidegate_machine::State;
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
 
 use self::scan::Budget;
@@ -19,6 +21,7 @@ use crate::grace::{Grace, Outage};
 use crate::health::Health;
 use crate::health::tables::{Changes, TableId};
 use crate::ledger::{Change, Ledger, Rules};
+use crate::restrictions::Restrictions;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 
@@ -26,7 +29,9 @@ use crate::stale::Stale;
 #[derive(Clone, Default)]
 pub(crate) struct Ledgers {
     catalog: Catalog,
+    cluster_version: u32,
     health: Health,
+    pub(crate) restrictions: Restrictions,
     pub(crate) outage: Option<Outage>,
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
     /// Device rows read so far.
@@ -79,7 +84,7 @@ impl Ledgers {
     /// incomplete. Returns the rollouts whose inputs have changed.
     pub(crate) fn update<'a>(
         &mut self,
-        catalog: &Catalog,
+        state: &State,
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         outage: Option<Outage>,
@@ -92,30 +97,39 @@ impl Ledgers {
         }
         let previous = std::mem::take(self);
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
-        let mut stale = Stale::between(&previous.catalog, catalog);
-        let records: Vec<_> = changed_keys(previous.catalog.devices(), catalog.devices()).collect();
+        let (catalog, cluster_version) = (state.catalog(), state.settings().cluster_version);
+        let restrictions = previous.restrictions.at(catalog, now);
+        // An upgrade enables steps that were not due before.
+        let concerns_all = cluster_version != previous.cluster_version || !restrictions.has_same_groups(&previous.restrictions);
+        let mut stale = if concerns_all { Stale::All } else { Stale::between(&previous.catalog, catalog) };
+        let records = changed_keys(previous.catalog.devices(), catalog.devices());
+        let records: Vec<_> = records.chain(previous.restrictions.changed_devices(&restrictions)).collect();
+        let redefined = redefined_products(&previous.catalog, catalog, &previous.health);
         let changes = health.changes_since(&previous.health);
         for (product, rollouts) in wanted {
-            let Some(new) = Fleet::of(catalog, health, product) else { continue };
-            let old = Fleet::of(&previous.catalog, &previous.health, product)
-                .filter(|old| old.has_same_cohorts(&new))
+            let Some(new) = Fleet::of(catalog, health, &restrictions, product) else { continue };
+            let old = Fleet::of(&previous.catalog, &previous.health, &previous.restrictions, product)
+                .filter(|old| old.has_same_cohorts(&new) && !redefined.contains(product))
                 .filter(|old| old.health.device_table(product).is_none_or(|table| Some(table) == health.device_table(product)))
                 .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
             for view in rollouts {
-                let (id, rules) = (&view.release().id, || Rules::of(catalog, health, &view));
+                let (id, rules) = (&view.release().id, || Rules::of(&new, &view, cluster_version));
                 let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
                 let as_of = Grace::of(catalog, &view, outage, now).map_or(now, |grace| grace.since.min(now));
+                let mut existing = before.remove(id);
                 if let Some(mut tracked) =
-                    before.remove(id).filter(|tracked| has_same_table && tracked.is_usable_at(as_of) && has_same_rules(tracked))
+                    existing.take_if(|tracked| has_same_table && tracked.is_usable_at(as_of) && has_same_rules(tracked))
                 {
                     tracked.begin(as_of, now);
                     kept.insert(id.clone(), tracked);
                 } else if let Some(rules) = rules() {
-                    built.insert(id.clone(), Tracked::new(rules, as_of, now));
+                    let mut tracked = Tracked::new(rules, as_of, now);
+                    existing.into_iter().for_each(|replaced| tracked.ledger.succeed(*replaced.ledger));
+                    built.insert(id.clone(), tracked);
                 }
             }
             if let Some((old, changes)) = old.filter(|_| !kept.is_empty()) {
@@ -126,7 +140,7 @@ impl Ledgers {
             self.by_product.insert(product.clone(), kept);
         }
         (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
-        self.outage = outage;
+        (self.outage, self.cluster_version, self.restrictions) = (outage, cluster_version, restrictions);
         if scan_rows_max > 0 {
             self.scan(Budget(scan_rows_max));
         }
@@ -142,14 +156,23 @@ impl Ledgers {
         let unfinished = self.by_product.iter_mut().filter(|(_, ledgers)| !ledgers.values().all(Tracked::is_complete));
         let unfinished: Vec<_> = unfinished.collect();
         for (takers, (product, ledgers)) in (1..=unfinished.len()).rev().zip(unfinished) {
-            let fleet =
-                Fleet::of(&self.catalog, &self.health, product).expect("ledgers exist only for products of their catalog");
+            let fleet = Fleet::of(&self.catalog, &self.health, &self.restrictions, product)
+                .expect("ledgers exist only for products of their catalog");
             self.rows_read += budget.share(takers, |budget| scan::proceed(ledgers, &fleet, budget));
         }
     }
 }
 
-/// Replaces each device that differs between two versions of a fleet. `records` are the keys of the changed device records.
+/// The products in which a release that devices run has changed in a way that decides what they can update to.
+fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, health: &Health) -> BTreeSet<&'a ProductId> {
+    let changed = changed_keys(old.releases(), new.releases()).filter(|id| Installed::of(old, id) != Installed::of(new, id));
+    let changed: BTreeSet<_> = changed.collect();
+    let runs_one =
+        |product: &&ProductId| health.current_versions(product).any(|(runs, _)| runs.is_some_and(|runs| changed.contains(runs)));
+    old.products().keys().take_while(|_| !changed.is_empty()).filter(runs_one).collect()
+}
+
+/// Replaces each device that differs between two versions of a fleet. `records` are the devices whose record or holds changed.
 /// Returns the number of rows read.
 fn apply_changes<'a>(
     ledgers: &mut BTreeMap<ReleaseId, Tracked>,
@@ -169,6 +192,7 @@ fn apply_changes<'a>(
             let (before, after) = (&old.release(id).rollout, &new.release(id).rollout);
             keys.extend(changed_members(&before.admitted, &after.admitted));
             keys.extend(changed_members(&before.dismissed, &after.dismissed));
+            keys.extend(old.release(id).consents.symmetric_difference(&new.release(id).consents));
         }
         if tracked.outsiders.len() < changed.len() {
             keys.extend(tracked.outsiders.iter().filter_map(|key| changed.get(key)));
@@ -198,7 +222,7 @@ fn apply_changes<'a>(
             let before = if is_changed { old.health.trial(id, key) } else { after.clone() };
             for ((fleet, cohort, device, change), trial) in versions.iter().zip([before, after]) {
                 if tracked.covers(key, trial.as_deref()) {
-                    tracked.apply(fleet.release(id), device, *cohort, trial.as_deref(), *change);
+                    tracked.apply(fleet, fleet.release(id), device, *cohort, trial.as_deref(), *change);
                 }
             }
         }

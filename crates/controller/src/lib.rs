@@ -40,6 +40,7 @@ mod missing_files;
 mod proven;
 mod quota;
 mod reported_release;
+mod restrictions;
 mod retention;
 mod rollout_view;
 mod roster;

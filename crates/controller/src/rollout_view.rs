@@ -1,10 +1,11 @@
 //! The controller's view of a rollout.
 
 use std::borrow::Cow;
+use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
-    Stored, Timestamp,
+    Stored, Timestamp, pacing,
 };
 
 /// A release with its effective policy.
@@ -12,6 +13,8 @@ pub struct RolloutView<'a> {
     stored: &'a Stored<Release>,
     /// The policy that applies.
     pub policy: Cow<'a, Policy>,
+    /// The current stage, if its effective exposure is not that of the policy.
+    opened: OnceLock<Option<Box<Stage>>>,
 }
 
 impl<'a> RolloutView<'a> {
@@ -20,7 +23,7 @@ impl<'a> RolloutView<'a> {
     pub fn of(catalog: &'a Catalog, stored: &'a Stored<Release>) -> Self {
         let own = catalog.policies().get(&stored.body.id).map(|policy| Cow::Borrowed(&policy.body));
         let policy = own.unwrap_or_else(|| Cow::Owned(Policy::implicit(stored.body.id.clone())));
-        Self { stored, policy }
+        Self { stored, policy, opened: OnceLock::new() }
     }
 
     /// The release.
@@ -35,10 +38,15 @@ impl<'a> RolloutView<'a> {
         &self.stored.body.rollout
     }
 
-    /// The stage that it is in, passed or not.
+    /// The stage that it is in, passed or not, with its effective exposure.
     #[must_use]
     pub fn stage(&self) -> Option<&Stage> {
-        self.policy.stages.get(self.index())
+        let stage = self.policy.stages.get(self.index())?;
+        let opened = self.opened.get_or_init(|| {
+            let exposure = pacing::current_exposure(self.release(), &self.policy).filter(|it| **it != stage.exposure)?;
+            Some(Box::new(Stage { exposure: exposure.clone(), ..stage.clone() }))
+        });
+        Some(opened.as_deref().unwrap_or(stage))
     }
 
     fn index(&self) -> usize {

@@ -47,6 +47,8 @@ pub struct Status<'a> {
     pub counts: DeviceCounts,
     /// The controller's account of why its gate can neither pass nor fail.
     pub held: Option<Held>,
+    /// The oldest change to the release that awaits review.
+    pub proposal: Option<u64>,
     /// The instant that it describes.
     pub as_of: Timestamp,
 }
@@ -96,12 +98,14 @@ impl Statuses {
     pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
         let own = self.catalog.policies().get(&release.id).map(|stored| Cow::Borrowed(&stored.body));
         let is_active = release.rollout.state == RolloutState::Active;
+        let name = ObjectRef::Release(release.id.clone());
         let mut status = Status {
             release,
             policy: own.unwrap_or_else(|| Cow::Owned(Policy::implicit(release.id.clone()))),
             conditions: Vec::new(),
             counts: DeviceCounts::default(),
             held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
+            proposal: self.trust.open_proposals(self.now).find(|proposal| proposal.objects.contains(&name)).map(|it| it.id),
             as_of: self.now,
         };
         status.counts = self.counts(&status, counters);
@@ -138,7 +142,9 @@ impl Statuses {
             stage,
             targets: counters.map(|counters| counters.targets),
             blocked: counters.map(|counters| counters.blocked),
-            admitted: status.stage().filter(|stage| stage.exposure.needs_roster()).map(|_| rollout.admitted.len() as u64),
+            admitted: tidegate_model::pacing::current_exposure(status.release, &status.policy)
+                .filter(|exposure| exposure.needs_roster())
+                .map(|_| rollout.admitted.len() as u64),
         }
     }
 }

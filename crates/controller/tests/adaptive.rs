@@ -18,13 +18,15 @@ pub fn gate() -> Gate {
     Gate { bake: BAKE, deadline: Some(BAKE), sequential_test, adaptive: true, ..Gate::default() }
 }
 
-fn policy(canary: Exposure, gate: &Gate) -> Policy {
+pub fn policy(canary: Exposure, gate: &Gate) -> Policy {
     let stages = vec![stage("canary", canary, Some(gate.clone())), stage("all", Exposure::All, Some(gate.clone()))];
     Policy { auto_complete: !gate.manual, ..staged("r1", stages) }
 }
 
 pub fn built_in() -> Policy {
-    policy(Exposure::Proven(Proven { first: 10, factor: 3, soak: BAKE }), &gate())
+    let mut policy = policy(Exposure::Proven(Proven { first: 10, factor: 3, soak: BAKE }), &gate());
+    policy.stages[1].exposure = policy.stages[0].exposure.clone();
+    policy
 }
 
 pub fn with_fleet(policy: Policy, known: usize) -> Runner {
@@ -49,7 +51,7 @@ pub fn take(runner: &mut Runner, active: Range<usize>, reports: &[EventKind]) ->
 }
 
 /// The `active` devices check three times per bake for `bakes`, and each sends its `reports` once. Returns those with an offer.
-fn play(
+pub fn play(
     runner: &mut Runner,
     active: Range<usize>,
     bakes: u64,

@@ -144,16 +144,12 @@ fn a_freeze_stands_between_a_ramp_and_its_end() {
 }
 
 #[test]
-fn freezes_of_one_bundle_or_of_some_devices_stop_no_bake() {
+fn freezes_of_another_bundle_or_of_some_devices_stop_no_bake() {
     let mut runner = Runner::with(canary("r1", Gate { bake: Span::from_secs(HOUR), ..Gate::default() }));
     let mut of_bundle = hold("a", HoldKind::Freeze, HoldScope::Product);
-    of_bundle.release = Some(crate::support::release_id("r1"));
+    of_bundle.release = Some(crate::support::release_id("r2"));
     let of_device = hold("b", HoldKind::Freeze, HoldScope::Device(crate::support::key("d1")));
-    let repair = hold("c", HoldKind::Repair, HoldScope::Product);
-    runner
-        .apply(vec![Spec::Hold(of_bundle), Spec::Hold(of_device), Spec::Hold(repair)])
-        .at(HOUR)
-        .expect("r1", "Active all RUNNING");
+    runner.apply(vec![Spec::Hold(of_bundle), Spec::Hold(of_device)]).at(HOUR).expect("r1", "Active all RUNNING");
 }
 
 #[test]

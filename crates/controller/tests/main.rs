@@ -21,4 +21,5 @@ mod rosters;
 mod scans;
 mod status;
 mod support;
+mod targets;
 mod verdicts;

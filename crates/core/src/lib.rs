@@ -5,6 +5,7 @@
 
 pub mod command;
 mod from_released;
+pub mod pacing;
 mod proposal;
 
 pub use tidegate_model as released;

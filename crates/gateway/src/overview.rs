@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use tidegate_check::ceil_ms;
 use tidegate_model::{
-    Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, Rollout, RolloutState, Stage, Stored, Timestamp,
+    Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, Rollout, RolloutState, Stage, Stored, Timestamp, pacing,
 };
 use tidegate_platform::BootTime;
 
@@ -153,7 +153,7 @@ fn line(source: &dyn SnapshotSource, catalog: &Catalog, release: &Release, now: 
         stage: stage.map(|stage| stage.name.clone()),
         stage_number: stage.map(|_| rollout.stage_index.saturating_add(1)),
         stages: policy.stages.len(),
-        share_ppm: stage.and_then(|stage| release.share(&stage.exposure, now)).map(Ppm::get),
+        share_ppm: stage.and_then(|_| release.share(pacing::current_exposure(release, &policy)?, now)).map(Ppm::get),
         latest: release.linked && release.next.is_none(),
         required: release.required,
         disabled: release.disabled,

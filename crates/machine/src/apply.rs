@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, Role, TrustChange};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
+use crate::commands::attempt;
 use crate::edit::Edit;
 use crate::limits;
 use crate::outcome::Outcome;
@@ -18,7 +19,7 @@ use crate::requests::RequestRecord;
 use crate::review::split;
 use crate::settings::{CONTROLLER, is_for_the_controller};
 use crate::state::State;
-use crate::{commands, readiness, review, scope};
+use crate::{review, scope};
 
 /// The result of applying one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -178,13 +179,6 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
     let (outcome, (changes, _)) =
         execute(state, state.applied_index + 1, entry).map_err(|cause| cause.into_rejection(|_| None))?;
     Ok((outcome, changes))
-}
-
-/// Executes the command without committing it.
-pub(crate) fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result<(), Cause>) {
-    let mut edit = Edit::new(state, state.genesis.version_base.saturating_add(index), entry);
-    let result = commands::execute(&mut edit, &entry.command).and_then(|()| readiness::check_new_uses(&edit));
-    (edit, result)
 }
 
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {

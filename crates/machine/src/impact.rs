@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use tidegate_model::{Catalog, Command, Entry, Principal, ProductId, ReleaseId, RequestId, Role, Seed, Timestamp};
 
 pub(crate) use self::objects::{is_inert, stops, widens};
-use crate::apply::attempt;
+use crate::commands::attempt;
 use crate::edit::Edit;
 use crate::settings::{ANONYMOUS, CLUSTER_VERSION_MAX};
 use crate::state::{Genesis, State};

@@ -8,8 +8,10 @@ use tidegate_model::{
     Stage, StageState, Stored, Timestamp, named_enum,
 };
 
+use crate::reason_code::ReasonCode;
+
 /// The reason of a rollout whose stage or cell has no known device.
-pub(crate) const EMPTY_STAGE: &str = "EMPTY_STAGE";
+pub(crate) const EMPTY_STAGE: &str = ReasonCode::EmptyStage.as_str();
 /// The reason of a rollout that was withdrawn by the publication of its successor.
 pub const SUPERSEDED: &str = "SUPERSEDED";
 

@@ -69,7 +69,8 @@ impl Trust {
         last.and_then(|proposal| proposal.command.as_ref()).unwrap_or(command)
     }
 
-    pub(crate) fn open_proposals(&self, now: Timestamp) -> impl Iterator<Item = &Arc<Proposal>> {
+    /// The proposals that await approval, the oldest first.
+    pub fn open_proposals(&self, now: Timestamp) -> impl Iterator<Item = &Arc<Proposal>> {
         self.proposals.values().filter(move |proposal| proposal.state_at(now) == ProposalState::Open)
     }
 

@@ -9,7 +9,7 @@ use tidegate_machine::ReasonCode;
 use tidegate_model::{
     BundleId, BundleState, Catalog, Command, Delete, DeviceKey, Document, Exposure, Invalid, ObjectBody as _, Override,
     OverrideId, OverrideSpec, OverrideTarget, Policy, Release, ReleaseId, RolloutState, Selector, Spec, Stage, StageState,
-    Stored, Transition, Verb, VersionText,
+    Stored, Transition, Verb, VersionText, pacing,
 };
 
 use crate::graph;
@@ -100,7 +100,8 @@ fn add_machines(catalog: &Catalog, release: &Release, machines: &BTreeSet<Device
     let Some(stored) = stored else { return Some(Vec::new()) };
     let mut policy = stored.body.clone();
     let is_open = rollout.state == RolloutState::Active && rollout.stage_state != StageState::Passed;
-    let stage = policy.stages.get_mut(rollout.stage_index as usize).filter(|stage| is_open && stage.exposure == Exposure::All)?;
+    let admits_all = pacing::current_exposure(release, &policy) == Some(&Exposure::All);
+    let stage = policy.stages.get_mut(rollout.stage_index as usize).filter(|_| is_open && admits_all)?;
     if stage.selector.devices.is_empty() {
         return stage.selector.is_everybody().then(Vec::new);
     }

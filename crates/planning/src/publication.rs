@@ -20,12 +20,13 @@ pub struct Publications(BTreeSet<Subject>);
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
     Published(ReleaseId),
+    Reverted(ReleaseId),
     Adopted(ReleaseId),
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
 }
 
-/// A way in which a release bypasses stages.
+/// A way in which a release bypasses stages, or a revert misses devices.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum Warning {
@@ -35,6 +36,10 @@ pub enum Warning {
     BelowHigher(ReleaseId, ReleaseId),
     #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
     FollowerNotGated(ReleaseId, CohortId),
+    #[error(
+        "the devices of cohort {1} stay on {0}: that cohort has no copy of the revert target. Send them back with an override"
+    )]
+    CopyNotReverted(ReleaseId, CohortId),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
 }
@@ -58,6 +63,9 @@ impl Publications {
                 Command::Apply(documents) => subjects.extend(documents.iter().filter_map(|document| subject(&document.spec))),
                 Command::Transition(step) if matches!(step.verb, Verb::Publish { .. }) => {
                     subjects.insert(Subject::Published(step.release.clone()));
+                }
+                Command::Transition(step) if matches!(step.verb, Verb::Withdraw { revert_to: Some(_), .. }) => {
+                    subjects.insert(Subject::Reverted(step.release.clone()));
                 }
                 _ => {} // Likewise.
             }
@@ -85,7 +93,17 @@ impl Publications {
                 && target(after, release).is_some_and(|target| !graph::published(after, &target).into_iter().all(is_new))
         };
         let warnings = |subject: &Subject| match subject {
-            Subject::Published(id) => of_release(after, find(id).filter(|release| release.linked)?),
+            // By the time of a retry, a gated rollout may have ended.
+            Subject::Published(id) => {
+                let has_ended =
+                    |release: &Release| release.rollout.was_completed || release.rollout.state == RolloutState::RolledBack;
+                of_release(after, find(id).filter(|release| release.linked && !(has_ended(release) && has_gate(after, release)))?)
+            }
+            Subject::Reverted(id) => {
+                let copies = tidegate_eligibility::copies(after, id);
+                let stranded = copies.iter().filter_map(find).filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
+                Some(stranded.map(|copy| Warning::CopyNotReverted(copy.id.clone(), copy.cohort.clone())).collect())
+            }
             Subject::Adopted(id) => of_release(after, find(id).filter(extends_graph)?),
             Subject::Triggered(id) => {
                 of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
@@ -105,6 +123,7 @@ impl From<&Warning> for types::Warning {
             Warning::NotGated(id) => ("NOT_GATED", ObjectRef::Release(id)),
             Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
+            Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }
@@ -131,7 +150,11 @@ fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {
 pub(crate) fn is_gated(catalog: &Catalog, release: &Release) -> bool {
     release.next.is_none()
         && !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
-        && catalog.policies().get(&release.id).is_some_and(|policy| first_gate(&policy.body.stages).is_some())
+        && has_gate(catalog, release)
+}
+
+fn has_gate(catalog: &Catalog, release: &Release) -> bool {
+    catalog.policies().get(&release.id).is_some_and(|policy| first_gate(&policy.body.stages).is_some())
 }
 
 /// The direct and indirect followers whose copy would have no gate. The state machine allows no cycles.

@@ -2,6 +2,7 @@
 
 use tidegate_machine::Impact;
 use tidegate_machine::promotion::admits_all_at_once;
+use tidegate_model::pacing::current_exposure;
 use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger};
 
 use crate::{RolloutView, plural};
@@ -31,7 +32,7 @@ impl Reach {
     /// `None` if the policy lacks the rollout's current stage.
     pub fn of(view: &RolloutView<'_>) -> Option<Self> {
         let (release, policy, index, share) = (view.release, view.policy(), view.stage_index(), view.share);
-        let stage = policy.stages.get(index)?;
+        let stage = &Stage { exposure: current_exposure(release, &policy)?.clone(), ..policy.stages.get(index)?.clone() };
         let mut reach = Self {
             summary: String::new(),
             uncounted: None,

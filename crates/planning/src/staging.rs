@@ -18,12 +18,19 @@ const SAMPLE_DIVISOR: u64 = 5;
 const FIXED_STAGES: [(&str, u32); 3] = [("canary", 10_000), ("pilot", 100_000), ("broad", 1_000_000)];
 const FIXED_LIMIT_PPM: u32 = 50_000;
 
-/// The built-in policy: a roster that grows with the number of healthy devices, then everybody.
+/// The built-in policy: a roster that grows with the number of healthy devices. Its second stage paces the devices that come late.
 pub fn built_in(bake: Span) -> DefaultPolicy {
     let gate = adaptive_gate(bake);
     let stage = |name: &str, exposure| Stage { name: name.to_owned(), exposure, gate: Some(gate.clone()), ..Stage::everybody() };
     let roster = Exposure::Proven(Proven { first: 10, factor: 3, soak: bake });
-    template(vec![stage("canary", roster), stage("everybody", Exposure::All)], true)
+    template(vec![stage("canary", roster.clone()), stage("everybody", roster)], true)
+}
+
+/// Opens the last of the built-in stages to all devices, for a policy or cluster in which `advance` would not.
+pub fn unpace_last_stage(stages: &mut [Stage]) {
+    if let [.., Stage { exposure: exposure @ Exposure::Proven(_), .. }] = stages {
+        *exposure = Exposure::All;
+    }
 }
 
 /// The operator's changes to the built-in policy.
@@ -53,6 +60,9 @@ impl Staging {
             ..adaptive_gate(self.bake)
         };
         let mut stages = self.stages.as_deref().map_or_else(|| built_in(self.bake).stages, shares);
+        if self.is_manual {
+            unpace_last_stage(&mut stages);
+        }
         let mut admitted = 0;
         for stage in &mut stages {
             // A roster grows to all known devices, so the stage after it may have none of its own to sample.

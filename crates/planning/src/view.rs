@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use tidegate_model::{Catalog, Policy, Ppm, Release, RolloutState, Timestamp};
+use tidegate_model::{Catalog, Policy, Ppm, Release, RolloutState, Timestamp, pacing};
 
 /// A rollout at one point in time.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ impl<'a> RolloutView<'a> {
         let policy = catalog.policies().get(&release.id).map(|stored| &stored.body);
         let view = Self { release, policy, share: None, known_devices: None, next_change_at: None, as_of: now };
         let policy = view.policy();
-        let exposure = policy.stages.get(view.stage_index()).map(|stage| &stage.exposure);
+        let exposure = pacing::current_exposure(release, &policy);
         let is_active = release.rollout.state == RolloutState::Active;
         Self {
             share: exposure.filter(|_| is_active).and_then(|exposure| release.share(exposure, now)),

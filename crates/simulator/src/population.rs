@@ -9,7 +9,7 @@
 
 use std::fmt::Write as _;
 
-use tidegate_model::{Basis, DeviceKey, Exposure, Position, Ppm, RolloutState, Salt, Stage, Timestamp};
+use tidegate_model::{Basis, DeviceKey, Exposure, Position, Ppm, RolloutState, Salt, Stage, Timestamp, pacing};
 
 use crate::agenda::Random;
 use crate::cluster::Cluster;
@@ -171,8 +171,8 @@ fn pool_size(stage: &Stage, slots: u64) -> u64 {
 
 /// The sample for the first of `stages`: enough for its gate's absolute limits, in each domain.
 fn sample_size(stages: &[Stage]) -> u64 {
-    // A later roster takes the lowest positions, which are within this share.
-    if stages[1..].iter().any(|later| later.exposure.needs_roster()) {
+    // A later roster takes the lowest positions, which are within this share. One that continues this roster takes no share.
+    if !pacing::is_paced(&stages[0]) && stages[1..].iter().any(|later| later.exposure.needs_roster()) {
         return SAMPLE.1;
     }
     let for_gate = stages[0].gate.as_ref().map_or(0, |gate| {

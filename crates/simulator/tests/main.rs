@@ -7,7 +7,8 @@ use tidegate_simulator::targets::Scenario;
 use tidegate_simulator::{Ending, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
 
 const GATE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
-const CANARY: &str = "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}, {name: all, gate: GATE}";
+const CANARY: &str = "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}, \
+    {name: all, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}";
 
 fn policy(stages: &str) -> Policy {
     let text = format!("{{kind: policy, release: r1, auto_complete: true, stages: [{}]}}", stages.replace("GATE", GATE));

@@ -5,7 +5,6 @@ use std::process::ExitCode;
 
 use tidegate_client::Error as ClientError;
 use tidegate_manifest::ManifestError;
-use tidegate_planning::release::Error as PlanError;
 use tidegate_platform::causes;
 use tidegate_server::config::Problem;
 
@@ -112,13 +111,6 @@ impl From<Vec<ManifestError>> for Failure {
     fn from(errors: Vec<ManifestError>) -> Self {
         let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
         Self::Usage(format!("INVALID_OBJECT: nothing was applied\n{}", lines.join("\n")))
-    }
-}
-
-impl From<PlanError> for Failure {
-    /// Names the flag that supplied the invalid value.
-    fn from(error: PlanError) -> Self {
-        crate::flags::invalid_release(error.into())
     }
 }
 

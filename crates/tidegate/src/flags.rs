@@ -2,6 +2,7 @@
 
 use tidegate_client::{Error, FieldViolation};
 use tidegate_model::{Invalid, Ppm};
+use tidegate_planning::release::Error as PlanError;
 
 use crate::exit::{Failure, Outcome};
 
@@ -54,6 +55,13 @@ pub fn invalid_release(invalid: Invalid) -> Failure {
     match RELEASE_FLAGS.iter().find(|(field, _)| invalid.field.starts_with(field)) {
         Some((_, flag)) => Failure::usage(invalid.at(*flag)),
         None => Failure::usage(invalid),
+    }
+}
+
+impl From<PlanError> for Failure {
+    /// Names the flag that supplied the invalid value.
+    fn from(error: PlanError) -> Self {
+        invalid_release(error.into())
     }
 }
 

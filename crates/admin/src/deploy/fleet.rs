@@ -3,7 +3,7 @@
 use prost::Message as _;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
 use tidegate_controller::{DeviceFilter, Health, KnownDevice, known_device, known_devices};
-use tidegate_model::{Catalog, CohortId, DeviceFacts, Digest, ProductId, Selector};
+use tidegate_model::{Catalog, CohortId, Digest, ProductId, Selector};
 use tidegate_planning::deployment::{Count, Counter, Intent, Plan, Preview, wire};
 use tidegate_replica::DryRun;
 
@@ -21,7 +21,7 @@ pub(super) fn count(catalog: &Catalog, health: &Health, product: &ProductId, coh
     let found = selector.devices.is_empty().then(|| known_devices(catalog, health, product, None, &filter));
     let listed = selector.devices.iter().map(|key| known_device(catalog, health, product, key));
     let mut rows = listed.chain(found.into_iter().flatten().map(|row| row.device)).fuse();
-    let matches = |device: &KnownDevice| device.cohort.as_ref() == Some(cohort) && selector.matches(&Facts(device));
+    let matches = |device: &KnownDevice| device.cohort.as_ref() == Some(cohort) && selector.matches(device);
     let devices = rows.by_ref().take(DEVICES_SCANNED_MAX).flatten().filter(matches).take(Count::ENOUGH).count();
     Count { devices: devices as u64, is_complete: rows.next().is_none() }
 }
@@ -47,27 +47,11 @@ impl Scan for PreviewScan {
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
         self.cursor.next_devices(Inputs { catalog: &self.after, ..inputs }, |_, device| {
-            self.counter.add(&device.key, &Facts(&device), device.cohort.as_ref(), device.runs.as_ref());
+            self.counter.add(&device.key, &device, device.cohort.as_ref(), device.runs.as_ref());
         })
     }
 
     fn output(&self) -> Preview {
         self.counter.preview()
-    }
-}
-
-struct Facts<'a>(&'a KnownDevice);
-
-impl DeviceFacts for Facts<'_> {
-    fn key(&self) -> Option<&str> {
-        Some(self.0.key.as_str())
-    }
-
-    fn attribute(&self, name: &str) -> Option<&str> {
-        self.0.attributes.get(name).map(String::as_str)
-    }
-
-    fn has_tag(&self, tag: &str) -> bool {
-        self.0.tags.contains(tag)
     }
 }

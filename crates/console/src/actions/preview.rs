@@ -6,7 +6,7 @@ use askama::Template;
 use http::StatusCode;
 use tidegate_admin::Scanned;
 use tidegate_eligibility::Reason;
-use tidegate_model::{CatalogChange, Command, Object, RolloutState};
+use tidegate_model::{CatalogChange, Command, Object, RolloutState, pacing};
 use tidegate_planning::RolloutView;
 use tidegate_planning::comparison::{Decision, FleetComparison};
 use tidegate_planning::reach::Reach;
@@ -116,7 +116,7 @@ fn reach(view: &RolloutView<'_>) -> Option<String> {
     let reach = Reach::of(view)
         .filter(|_| release.rollout.state == RolloutState::Active && release.next.is_none() && !release.disabled)?;
     let stage = policy.stages.get(view.stage_index())?;
-    let is_partial = stage.exposure.needs_roster() || stage.domains.is_some();
+    let is_partial = pacing::current_exposure(release, &policy)?.needs_roster() || stage.domains.is_some();
     let later =
         if is_partial { " The count below leaves out the devices that the stage goes on to admit automatically." } else { "" };
     Some(format!("In stage {}, {} will be {}.{later}", reach.stage, release.id, reach.audience()))

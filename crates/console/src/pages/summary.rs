@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use tidegate_controller::status::{Cause, Counters, State, Status};
 use tidegate_eligibility::Reason;
 use tidegate_machine::lifecycle::{self, Action, Step};
-use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState};
+use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState, pacing};
 use tidegate_planning::{RolloutView, graph};
 
 use crate::context::Context;
@@ -99,10 +99,11 @@ pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bo
     buttons.into_iter().flatten().collect()
 }
 
-/// A bar of succeeded, failed and installing devices, with the numbers.
+/// A bar of succeeded, failed and unfinished devices, with the numbers.
 pub fn outcomes_cell([succeeded, failed, running]: [u64; 3], whole: u64) -> Cell {
-    let parts =
-        [(succeeded, "succeeded"), (failed, "failed"), (running, "installing")].into_iter().filter(|(count, _)| *count > 0);
+    let parts = [(succeeded, "succeeded"), (failed, "failed"), (running, "without an outcome")]
+        .into_iter()
+        .filter(|(count, _)| *count > 0);
     let words: Vec<String> = parts.map(|(count, word)| format!("{} {word}", text::number(count))).collect();
     let bar = Bar::new(&[(Tone::Good, succeeded), (Tone::Bad, failed), (Tone::Info, running)], whole);
     Cell::bar(&bar).note(if words.is_empty() { "No reports".to_owned() } else { words.join(", ") })
@@ -114,13 +115,13 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
     let policy = view.policy();
     let stage =
         policy.stages.get(view.stage_index()).filter(|_| matches!(rollout.state, RolloutState::Active | RolloutState::Paused));
-    let stage = stage.map(|stage| {
-        let share = match release.share(&stage.exposure, cx.view.now) {
+    let stage = stage.zip(pacing::current_exposure(release, &policy)).map(|(stage, exposure)| {
+        let share = match release.share(exposure, cx.view.now) {
             _ if !rollout.cells.is_empty() => {
                 let open = rollout.cells.values().filter(|cell| cell.state != CellState::Closed).count();
                 format!("{open} of {} open", text::count(rollout.cells.len() as u64, "domain"))
             }
-            _ if stage.exposure.needs_roster() => format!("{} admitted", text::count(rollout.admitted.len() as u64, "device")),
+            _ if exposure.needs_roster() => format!("{} admitted", text::count(rollout.admitted.len() as u64, "device")),
             Some(share) => format!("{share}% admitted"),
             None => String::new(),
         };

@@ -119,6 +119,11 @@ impl Tests {
         census.pending() > 0 && self.looks_worse(census)
     }
 
+    /// Whether the proven devices are too few to conclude anything, while most admitted devices are blocked.
+    pub(super) fn needs_blocked(&self, census: &Census, blocked: u64) -> bool {
+        blocked > census.started() && !self.failures.pass(census.failed, census.proven)
+    }
+
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
     pub(super) fn brakes(&self, census: &Census) -> bool {
         let awaits_stalled = census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;

@@ -1,7 +1,7 @@
 //! The roster of an adaptive stage: how many slots it has, and who gets them.
 //!
 //! The harm of a release that breaks every device, or every device of one model, is bounded without statistics: only proven devices
-//! earn more slots.
+//! earn more slots. The stage passes only when these slots would suffice for all targets that it can expect, including blocked ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,8 @@ use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Tim
 
 use super::assessment::Outlook;
 use super::{Census, Population, Tests};
-use crate::ledger::{Ledger, Slot};
+use crate::gate_counts::GateCounts;
+use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX,
     SIGHTING_LAG,
@@ -23,7 +24,7 @@ pub(crate) struct Slots<'a> {
     stage: &'a Stage,
     ledger: &'a Ledger,
     population: &'a Population,
-    pub(crate) tests: Tests,
+    tests: Tests,
     now: Timestamp,
 }
 
@@ -37,7 +38,15 @@ impl<'a> Slots<'a> {
     /// The change of the roster that is due, if any.
     pub(crate) fn step(&self) -> Option<StepAction> {
         // Their offer was recorded after they lost their slot. They need it back to retry.
-        let returning: BTreeSet<DeviceKey> = self.former(Slot::Returning).take(ADMIT_KEYS_MAX).cloned().collect();
+        let returning: BTreeSet<DeviceKey> = self
+            .ledger
+            .leases()
+            .queue(Slot::Returning)
+            .map(|(_, key)| key)
+            .filter(|key| self.may_rejoin(key))
+            .take(ADMIT_KEYS_MAX)
+            .cloned()
+            .collect();
         if !returning.is_empty() {
             return Some(self.admit(returning));
         }
@@ -48,27 +57,61 @@ impl<'a> Slots<'a> {
             .take(ADMIT_KEYS_MAX)
             .take_while(|(until, _)| *until <= self.now)
             .map(|(_, key)| key.clone());
-        let expired: BTreeSet<DeviceKey> = if self.candidates().next().is_some() { expired.collect() } else { BTreeSet::new() };
+        let expired: BTreeSet<DeviceKey> = if self.claimants().next().is_some() { expired.collect() } else { BTreeSet::new() };
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
         }
         Some(self.joining()).filter(|devices| !devices.is_empty()).map(|devices| self.admit(devices))
     }
 
-    /// Whether the stage must still give devices a slot before it can settle.
-    pub(crate) fn is_growing(&self) -> bool {
+    /// Completes the counts of the stage, or of one of its cells.
+    pub(crate) fn assess(&self, domain: Option<&str>, population: &Population, counts: &mut GateCounts) {
+        let admitted = &population.admitted;
+        let needs_blocked = if self.allowance().is_some() {
+            // Whether the devices with a running lease are absent is not known yet.
+            let leased = admitted.waiting.saturating_sub(counts.blocked_admitted) * u64::from(self.has_lease());
+            counts.blocked > 0 && !self.covers_targets(leased) || admitted.started() == 0 && 2 * counts.blocked > counts.known
+        } else {
+            self.tests.needs_blocked(admitted, counts.blocked_admitted)
+        };
+        let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
+        counts.awaits_blocked = needs_blocked && is_idle;
+        counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
+        counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked));
+    }
+
+    /// Whether the stage must still give devices their first slot.
+    fn is_growing(&self) -> bool {
         let is_open_ended = matches!(self.stage.exposure, Exposure::Proven(_));
         self.stage.reassigns_slots() && (is_open_ended || self.free() > 0) && self.fresh().next().is_some()
     }
 
+    /// Whether the earned slots would suffice for all targets that are known to be waiting, and `more`.
+    fn covers_targets(&self, more: u64) -> bool {
+        let summary = self.ledger.summary();
+        let waiting = (summary.counts.stage.blocked + summary.present + more).max(summary.barred);
+        waiting == 0
+            || self.taken() >= ROSTER_KEYS_MAX
+            || self.allowance().is_none_or(|allowance| self.population.admitted.started() + waiting <= allowance)
+    }
+
+    /// Whether dismissed devices wait for the slots that others are about to earn.
+    fn retries_dismissed(&self) -> bool {
+        self.second_turns().next().is_some() && (self.has_lease() || self.population.admitted.pending() > 0)
+    }
+
+    fn has_lease(&self) -> bool {
+        self.ledger.leases().next_expiry().is_some()
+    }
+
     /// Whether more offers may come to the stage, or to one of its cells.
-    pub(crate) fn outlook(&self, domain: Option<&str>) -> Outlook {
-        let has_slot_to_fill = self.is_growing() && (self.free() > 0 || self.population.admitted.waiting > 0);
+    fn outlook(&self, domain: Option<&str>, needs_blocked: bool) -> Outlook {
+        let has_slot_to_fill = (self.is_growing() && (self.free() > 0 || self.population.admitted.waiting > 0))
+            || (needs_blocked && self.free() > 0);
         let is_widening = self.view.exposure_ends_at().is_some_and(|at| at > self.now)
             || (domain.is_none() && !self.view.rollout().all_cells_passed());
-        let has_lease = self.ledger.leases().next_expiry().is_some();
         Outlook {
-            expects_offers: has_slot_to_fill || is_widening || has_lease || !self.view.is_stage_open(),
+            expects_offers: has_slot_to_fill || is_widening || self.has_lease() || !self.view.is_stage_open(),
             are_others_absent: self.absent_at(domain).is_some_and(|at| at <= self.now),
         }
     }
@@ -84,7 +127,10 @@ impl<'a> Slots<'a> {
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
         let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
-        Some(opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS)).plus(SIGHTING_LAG))
+        let by_age = opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS));
+        let by_holds =
+            self.ledger.unblocked_at().filter(|_| !self.stage.exposure.needs_roster()).map(|at| at.plus(self.view.period()));
+        Some(by_holds.map_or(by_age, |at| at.max(by_age)).plus(SIGHTING_LAG))
     }
 
     /// Whether slots go to present devices first: some were wasted, and a device that has checked usually checks again in time.
@@ -111,14 +157,18 @@ impl<'a> Slots<'a> {
         Some(self.view.opened_at().filter(|_| self.stage.tops_up_share())?.plus(self.view.period()).plus(SIGHTING_LAG))
     }
 
+    /// The slots of a `proven` exposure, free or not.
+    fn allowance(&self) -> Option<u64> {
+        let Exposure::Proven(proven) = self.stage.exposure else { return None };
+        let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
+        Some(earned((known / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into()), proven.factor, &self.population.admitted))
+    }
+
     /// Slots that no device occupies.
     fn free(&self) -> u64 {
         let (admitted, known) = (&self.population.admitted, self.ledger.summary().roster_members);
         match self.stage.exposure {
-            Exposure::Proven(proven) => {
-                let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(known);
-                earned((known / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into()), proven.factor, admitted)
-            }
+            Exposure::Proven(_) => self.allowance().unwrap_or(0).saturating_sub(admitted.total()),
             Exposure::Percent { share, basis: Basis::Roster } => {
                 crate::roster::share_of(share, known).saturating_sub(admitted.total())
             }
@@ -142,11 +192,15 @@ impl<'a> Slots<'a> {
     fn free_for(&self, model: &str) -> u64 {
         let Exposure::Proven(proven) = self.stage.exposure else { return u64::MAX };
         let census = self.population.models.get(model).copied().unwrap_or_default();
-        if self.tests.is_suspect(&census) { 0 } else { earned(proven.first.into(), proven.factor, &census) }
+        if self.tests.is_suspect(&census) {
+            0
+        } else {
+            earned(proven.first.into(), proven.factor, &census).saturating_sub(census.total())
+        }
     }
 
-    /// Devices that have never had a slot, each with its model, as many as the roster can still take.
-    fn fresh(&self) -> impl Iterator<Item = (&'a DeviceKey, &'a str)> + use<'a> {
+    /// Devices that have never had a slot, as many as the roster can still take.
+    fn fresh(&self) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
         let has_capacity = self.taken() < ROSTER_KEYS_MAX;
         let prefers_present = self.prefers_present();
         let are_others_absent =
@@ -154,23 +208,34 @@ impl<'a> Slots<'a> {
         let present = self.ledger.present().take_while(move |_| prefers_present);
         let others = self.ledger.candidates().take_while(move |_| !are_others_absent);
         let others = others.filter(move |candidate| !(prefers_present && candidate.is_present));
-        present.chain(others).take_while(move |_| has_capacity).map(|candidate| (candidate.key, candidate.model))
+        present.chain(others).take_while(move |_| has_capacity)
     }
 
-    /// Dismissed devices that may rejoin. If the cohort has registered devices by now, only those may.
-    fn former(&self, slot: Slot) -> impl Iterator<Item = &'a DeviceKey> + use<'a> {
-        let (records, product, needs_record) =
-            (self.catalog.devices(), &self.view.release().product, self.ledger.summary().has_registered);
-        let keys = self.ledger.leases().queue(slot).map(|(_, key)| key);
-        keys.filter(move |key| !needs_record || records.contains_key(&(product.clone(), (*key).clone())))
+    /// A roster that takes only registered devices may have dismissed others before the first record existed.
+    fn may_rejoin(&self, key: &DeviceKey) -> bool {
+        !self.ledger.summary().has_registered
+            || self.catalog.devices().contains_key(&(self.view.release().product.clone(), key.clone()))
     }
 
-    /// The devices that get a slot next. If all have had one and none has delivered evidence, they take turns again.
-    fn candidates(&self) -> impl Iterator<Item = (&'a DeviceKey, Option<&'a str>)> + use<'a> {
-        let admitted = &self.population.admitted;
-        let takes_turns = admitted.healthy() + admitted.strikes() == 0;
-        let again = self.former(Slot::Dismissed).take_while(move |_| takes_turns).map(|key| (key, None));
-        self.fresh().map(|(key, model)| (key, Some(model))).chain(again)
+    /// The devices for which an unused slot is reassigned. Dismissed ones take turns while there is no evidence at all, and those
+    /// that are online also while there is too little.
+    fn claimants(&self) -> impl Iterator<Item = Candidate<'a>> {
+        let has_evidence = self.population.admitted.healthy() + self.population.admitted.strikes() > 0;
+        let takes_turns = !has_evidence || (self.population.admitted.healthy() > 0 && !self.covers_targets(0));
+        let again = self.ledger.dismissed(has_evidence).take_while(move |_| takes_turns);
+        self.fresh().chain(again.filter(|candidate| self.may_rejoin(candidate.key)))
+    }
+
+    /// The dismissed devices that get the slots of a `proven` exposure which nobody claims.
+    fn second_turns(&self) -> impl Iterator<Item = Candidate<'a>> {
+        let is_due =
+            self.population.admitted.proven > 0 && self.allowance().is_some() && self.ledger.candidates().next().is_none();
+        self.ledger.dismissed(false).take_while(move |_| is_due).filter(|candidate| self.may_rejoin(candidate.key))
+    }
+
+    /// The devices that get a slot next. One may occur twice.
+    fn candidates(&self) -> impl Iterator<Item = Candidate<'a>> {
+        self.claimants().chain(self.second_turns())
     }
 
     fn joining(&self) -> BTreeSet<DeviceKey> {
@@ -183,17 +248,13 @@ impl<'a> Slots<'a> {
             return BTreeSet::new();
         }
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
-        for (key, model) in self.candidates() {
-            if let Some(model) = model {
-                let left = free_by_model.entry(model).or_insert_with(|| self.free_for(model));
-                if *left == 0 {
-                    continue;
-                }
-                (*left, capacity) = (*left - 1, capacity - 1);
+        for Candidate { key, model, is_new, .. } in self.candidates() {
+            let left = free_by_model.entry(model).or_insert_with(|| self.free_for(model));
+            if *left == 0 || !joining.insert(key.clone()) {
+                continue;
             }
-            joining.insert(key.clone());
-            free -= 1;
-            if free == 0 || (model.is_some() && capacity == 0) {
+            (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);
+            if free == 0 || (is_new && capacity == 0) {
                 break;
             }
         }
@@ -211,7 +272,7 @@ impl<'a> Slots<'a> {
     }
 }
 
-/// The free slots of devices that start with `first`, and earn `factor` more with each proven device.
+/// The slots of devices that start with `first`, and earn `factor` more with each proven device.
 fn earned(first: u64, factor: u32, census: &Census) -> u64 {
-    (first + u64::from(factor) * census.proven).saturating_sub(census.total())
+    first + u64::from(factor) * census.proven
 }

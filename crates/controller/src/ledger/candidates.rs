@@ -11,6 +11,7 @@ use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX};
 /// A device's place in the queue. The order of the fields is the order of admission.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Rank {
+    /// False for all devices, unless records can limit the roster.
     pub(super) is_unregistered: bool,
     /// False for a dismissed device.
     pub(super) is_new: bool,

@@ -12,7 +12,7 @@ use crate::limits::COMPARISON_ATTRIBUTES;
 /// One fact about a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Entry {
-    /// It has a record and belongs to the cohort.
+    /// It belongs to the cohort, and its record limits the roster to registered devices.
     Registered,
     /// It matches the stage and was seen within the active window.
     RosterMember { is_registered: bool },
@@ -35,6 +35,10 @@ pub(super) enum Entry {
         standing: Standing,
         site_hour: Option<(Label, u64)>,
     },
+    /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
+    Blocked { group: Group, is_admitted: bool },
+    /// It is a target without an offer that is not blocked, and has checked since the stage opened.
+    Present,
     /// It has checked since the stage opened, but not while it had a slot.
     MissedSlot,
     /// It takes part in the comparison of silent devices.
@@ -76,7 +80,7 @@ impl Entry {
         match self {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
-            Self::InProgress { .. } => period.until,
+            Self::InProgress { .. } | Self::Blocked { .. } | Self::Present => period.until,
             Self::Registered
             | Self::RosterMember { .. }
             | Self::Member { .. }

@@ -1,12 +1,13 @@
 //! Roster slots whose devices have not been offered the release, and devices that lost theirs.
 //!
-//! The times are those at which this ledger first saw each state, so a rebuilt ledger starts all leases again.
+//! The times are those at which this controller first saw each state, so a new leader starts all leases again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
+use super::entry::Label;
 use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
@@ -21,26 +22,52 @@ pub(crate) enum Slot {
     Returning,
 }
 
+/// A dismissed device that could use a slot now.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Turn {
+    pub(super) model: Option<Label>,
+    /// Whether it has checked since the stage opened.
+    pub(super) is_present: bool,
+}
+
 /// A queue of devices for each state: by the end of their lease, or by the time at which they entered the state.
 #[derive(Clone, Debug)]
 pub(crate) struct Leases {
     by_device: BTreeMap<DeviceKey, (Slot, Timestamp)>,
     queues: BTreeSet<(Slot, Timestamp, DeviceKey)>,
+    /// All turns by the time of dismissal, and those of present devices.
+    turns: [BTreeMap<(Timestamp, DeviceKey), Turn>; 2],
     pub(super) now: Timestamp,
 }
 
 impl Leases {
     pub(super) fn new(now: Timestamp) -> Self {
-        Self { by_device: BTreeMap::new(), queues: BTreeSet::new(), now }
+        Self { by_device: BTreeMap::new(), queues: BTreeSet::new(), turns: Default::default(), now }
+    }
+
+    /// Devices that are added in the state that they had in `previous` keep their time.
+    pub(super) fn succeed(&mut self, previous: Self) {
+        self.by_device = previous.by_device;
     }
 
     /// A device that is removed and added again in the same state keeps its time.
-    pub(super) fn apply(&mut self, key: &DeviceKey, slot: Option<Slot>, change: Change, (opened_at, period): (Timestamp, Span)) {
+    pub(super) fn apply(
+        &mut self,
+        key: &DeviceKey,
+        slot: Option<(Slot, Option<Turn>)>,
+        change: Change,
+        (opened_at, period): (Timestamp, Span),
+    ) {
         let known = self.by_device.get(key).copied();
         match (change, slot, known) {
-            (Change::Remove, _, Some((slot, at))) => drop(self.queues.remove(&(slot, at, key.clone()))),
+            (Change::Remove, _, Some((slot, at))) => {
+                self.queues.remove(&(slot, at, key.clone()));
+                for turns in &mut self.turns {
+                    turns.remove(&(at, key.clone()));
+                }
+            }
             (Change::Add, None, Some(_)) => drop(self.by_device.remove(key)),
-            (Change::Add, Some(slot), _) => {
+            (Change::Add, Some((slot, turn)), _) => {
                 let lease = period
                     .max(Span::from_millis(self.now.since(opened_at).as_millis() / LEASES_PER_STAGE_AGE))
                     .plus(SIGHTING_LAG);
@@ -48,6 +75,9 @@ impl Leases {
                 let at = known.filter(|(before, _)| *before == slot).map_or(new, |(_, at)| at);
                 self.by_device.insert(key.clone(), (slot, at));
                 self.queues.insert((slot, at, key.clone()));
+                for (turns, turn) in self.turns.iter_mut().zip([turn, turn.filter(|turn| turn.is_present)]) {
+                    turns.extend(turn.map(|turn| ((at, key.clone()), turn)));
+                }
             }
             (Change::Remove, _, None) | (Change::Add, None, None) => {}
         }
@@ -55,6 +85,10 @@ impl Leases {
 
     pub(crate) fn queue(&self, slot: Slot) -> impl Iterator<Item = (Timestamp, &DeviceKey)> {
         self.queue_from(slot, Timestamp::from_millis(0))
+    }
+
+    pub(super) fn turns(&self, only_present: bool) -> impl Iterator<Item = (&DeviceKey, &Turn)> {
+        self.turns[usize::from(only_present)].iter().map(|((_, key), turn)| (key, turn))
     }
 
     /// When the next lease ends.

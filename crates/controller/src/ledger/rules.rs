@@ -7,11 +7,12 @@ mod adaptive;
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
+use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
-use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Span,
-    Stage, Timestamp,
+    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
+    Stage, Timestamp, pacing,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -19,8 +20,7 @@ use super::entry::{Attempt, Entry, Group, Labels, Period};
 use crate::adaptive::Timing;
 use crate::bucket::end_of;
 use crate::event::Ending;
-use crate::fleet::Known;
-use crate::health::Health;
+use crate::fleet::{Fleet, Known};
 use crate::health::trial::{Baseline, Trial};
 use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX};
 use crate::rollout_view::{RolloutView, soak_of};
@@ -31,13 +31,14 @@ use crate::{isolation, late, quota};
 pub(crate) struct DeviceRow<'a> {
     pub(crate) known: Known<'a>,
     pub(crate) is_in_cohort: bool,
+    pub(crate) targeting: Targeting,
     pub(crate) trial: Option<&'a Trial>,
     pub(crate) is_on_roster: bool,
     pub(crate) is_dismissed: bool,
 }
 
 /// The parts of the catalog that decide how a device counts. If they change, the ledger is rebuilt.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Rules {
     pub(crate) product: ProductId,
     pub(crate) cohort: CohortId,
@@ -60,22 +61,39 @@ pub(crate) struct Rules {
     /// Attribute values that are held from the release.
     isolated: Vec<(String, String)>,
     silence: Option<Silence>,
-    /// The files of the bundle, if any is for a platform. A device that none fits is no target.
-    files: Vec<Artifact>,
+    pub(crate) targets: Targets,
+    limiting_records: LimitingRecords,
+    /// The selectors of passed stages that were for other devices. All stages share one roster.
+    earlier_selectors: Vec<Selector>,
+}
+
+/// The device records that limit the roster to registered devices.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LimitingRecords {
+    None,
+    /// Those that name the cohort. Below cluster version 8 the state machine insists on this.
+    NamingCohort,
+    Any,
 }
 
 impl Rules {
-    /// The rules of the rollout's current stage; `None` if the stage or the product does not exist.
-    pub(crate) fn of(catalog: &Catalog, health: &Health, view: &RolloutView<'_>) -> Option<Self> {
+    /// The rules of the rollout's current stage; `None` if the stage does not exist.
+    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, cluster_version: u32) -> Option<Self> {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
-        let product = &catalog.products().get(&release.product)?.body;
+        let Fleet { catalog, health, product, .. } = *fleet;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
         let timing = Timing::of(catalog, view, health);
-        let files = catalog.bundles().get(&release.bundle).map(|bundle| &bundle.body.artifacts);
+        let passed = view.policy.stages.iter().take(rollout.stage_index as usize).map(|passed| &passed.selector);
         Some(Self {
-            files: files.filter(|files| files.iter().any(|file| file.platform.is_some())).cloned().unwrap_or_default(),
+            targets: fleet.targets(release),
+            limiting_records: match pacing::samples_all_targets(stage) {
+                true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,
+                true => LimitingRecords::NamingCohort,
+                false => LimitingRecords::Any,
+            },
+            earlier_selectors: passed.filter(|selector| **selector != stage.selector).cloned().collect(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
             timing,
@@ -92,6 +110,14 @@ impl Rules {
             isolated: isolation::held(catalog, &release.id),
             silence: Silence::of(product, view),
         })
+    }
+
+    pub(super) fn has_same_slots(&self, other: &Self) -> bool {
+        (self.index, self.lease_terms) == (other.index, other.lease_terms)
+    }
+
+    pub(super) fn is_frozen(&self) -> bool {
+        self.timing.is_some_and(|timing| timing.retry.is_none())
     }
 
     pub(super) fn gate(&self) -> Option<&Gate> {
@@ -119,6 +145,14 @@ impl Rules {
             return;
         }
         let group = self.group_of(&row.known, labels);
+        if self.is_member(row) && !self.has_started(row) {
+            let while_active = Period::until(self.inactive_at(&row.known));
+            if row.is_blocked() {
+                emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row) }, while_active);
+            } else if pacing::is_paced(&self.stage) && self.is_present(row) {
+                emit(Entry::Present, while_active);
+            }
+        }
         if let Some(timing) = &self.timing {
             return self.standing_entries(timing, row, group, labels, &mut emit);
         }
@@ -167,7 +201,8 @@ impl Rules {
     /// The device's place in the queue for the roster, if it may join.
     pub(super) fn candidate(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Candidate> {
         let may_join = if self.stage.reassigns_slots() {
-            !row.is_dismissed && !self.admits_at_end(row) && !self.is_isolated(&row.known)
+            let can_use_slot = !row.is_blocked() || self.has_started(row);
+            can_use_slot && !row.is_dismissed && !self.admits_at_end(row) && !self.is_isolated(&row.known)
         } else {
             self.stage.exposure.needs_roster() && !row.is_on_roster
         };
@@ -176,14 +211,20 @@ impl Rules {
         }
         let Known { key, record, .. } = row.known;
         let position = self.salt?.position(key.as_str());
-        let rank = Rank { is_unregistered: record.is_none(), is_new: !row.is_dismissed, position, key: key.clone() };
+        let is_unregistered = record.is_none() && self.limiting_records != LimitingRecords::None;
+        let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
         let (expires_at, model) = (self.inactive_at(&row.known), self.model_of(row, labels));
         Some(Candidate { rank, details: Details { expires_at, model, is_present: self.is_present(row) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {
         let is_registered = row.known.record.is_some();
-        if row.is_in_cohort && is_registered {
+        let is_limiting = match self.limiting_records {
+            LimitingRecords::None => false,
+            LimitingRecords::NamingCohort => row.known.record.is_some_and(|record| record.cohort.is_some()),
+            LimitingRecords::Any => is_registered,
+        };
+        if row.is_in_cohort && is_limiting {
             emit(Entry::Registered, Period::ALWAYS);
         }
         let is_sized_by_fleet = match self.stage.exposure {
@@ -209,9 +250,17 @@ impl Rules {
         emit(Entry::Contact { group, was_offered, is_silent: true }, Period::from(silent_at));
     }
 
+    /// Whether the device is a target that the stage selects. An update can change what a device reports, so it stays one after that.
     fn is_member(&self, row: &DeviceRow<'_>) -> bool {
-        let has_file = || self.files.is_empty() || Platform::of_device(|name| row.known.attribute(name)).can_install(&self.files);
-        is_in_service(row) && self.stage.selector.matches(&row.known) && has_file()
+        let is_target = match row.targeting {
+            Targeting::Excluded(mismatch) => mismatch != Mismatch::Platform && self.has_started(row),
+            _ => true, // Ready or blocked.
+        };
+        is_target && is_in_service(row) && self.stage.selector.matches(&row.known)
+    }
+
+    fn has_started(&self, row: &DeviceRow<'_>) -> bool {
+        row.trial.is_some() || row.known.seen.is_some_and(|seen| seen.offer_of(&self.release).is_some())
     }
 
     fn inactive_at(&self, known: &Known<'_>) -> Option<Timestamp> {
@@ -271,6 +320,12 @@ impl Rules {
                 ramp.admission(origin, origin.plus(ramp.length())).admits(position())
             }
         }
+    }
+}
+
+impl DeviceRow<'_> {
+    fn is_blocked(&self) -> bool {
+        matches!(self.targeting, Targeting::Blocked(_))
     }
 }
 

@@ -60,6 +60,11 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             }
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
+            Entry::Blocked { group, is_admitted } => sums.each_target(group, |counts| {
+                counts.blocked += devices;
+                counts.blocked_admitted += devices * u64::from(is_admitted);
+            }),
+            Entry::Present => sums.summary.present = devices,
             Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {
@@ -69,6 +74,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
     }
     let mut summary = sums.summary;
     summary.roster_members = if summary.has_registered { registered_members } else { members };
+    summary.barred = members - summary.roster_members;
     summary.counts.stage.is_silent = silence::is_worse(comparison.into_values());
     if let Exposure::Proven(exposure) = rules.stage.exposure
         && !rules.stage.is_adaptive()

@@ -69,7 +69,7 @@ fn scan_attempts(release: &Release, tracked: &mut Tracked, fleet: &Fleet<'_>, bu
             end = Cursor::At(key);
             break;
         }
-        rows += add_attempt(release, tracked, (key, trial), fleet, budget);
+        rows += add_attempt(release, tracked, (key, Some(trial)), fleet, budget);
     }
     tracked.attempts = end;
     rows
@@ -78,7 +78,7 @@ fn scan_attempts(release: &Release, tracked: &mut Tracked, fleet: &Fleet<'_>, bu
 fn scan_devices(group: Vec<(&Release, &mut Tracked)>, first: DeviceKey, fleet: &Fleet<'_>, budget: &mut Budget) -> u64 {
     let mut by_cohort: BTreeMap<&CohortId, Vec<_>> = BTreeMap::new();
     for (release, tracked) in group {
-        let attempts = fleet.health.attempts_from(&release.id, Some(first.clone())).peekable();
+        let attempts = participants(release, fleet, first.clone()).peekable();
         by_cohort.entry(&release.cohort).or_default().push((release, tracked, attempts));
     }
     let (mut end, mut rows) = (Cursor::End, 0);
@@ -93,10 +93,10 @@ fn scan_devices(group: Vec<(&Release, &mut Tracked)>, first: DeviceKey, fleet: &
             while let Some(attempt) = attempts.next_if(|(key, _)| *key < device.key) {
                 rows += add_attempt(release, tracked, attempt, fleet, budget);
             }
-            let trial = attempts.next_if(|(key, _)| *key == device.key).map(|(_, trial)| trial);
+            let trial = attempts.next_if(|(key, _)| *key == device.key).and_then(|(_, trial)| trial);
             budget.spend(u64::from(trial.is_some()));
             if !tracked.covers(&device.key, trial.as_deref()) {
-                tracked.apply(release, &device, cohort, trial.as_deref(), Change::Add);
+                tracked.apply(fleet, release, &device, cohort, trial.as_deref(), Change::Add);
             }
         }
         budget.spend(1);
@@ -111,19 +111,35 @@ fn scan_devices(group: Vec<(&Release, &mut Tracked)>, first: DeviceKey, fleet: &
     rows
 }
 
-/// Adds the device of an attempt, unless the ledger has it. Returns the number of devices read.
+/// The devices that have an attempt or are on the roster, in key order from `first` on.
+fn participants<'a>(
+    release: &'a Release,
+    fleet: &Fleet<'a>,
+    first: DeviceKey,
+) -> impl Iterator<Item = (DeviceKey, Option<Arc<Trial>>)> {
+    let mut roster = release.rollout.admitted.range(first.clone()..).peekable();
+    let mut attempts = fleet.health.attempts_from(&release.id, Some(first)).peekable();
+    std::iter::from_fn(move || {
+        let key = attempts.peek().map(|(key, _)| key).into_iter().chain(roster.peek().copied()).min()?.clone();
+        roster.next_if_eq(&&key);
+        let trial = attempts.next_if(|(of, _)| *of == key).map(|(_, trial)| trial);
+        Some((key, trial))
+    })
+}
+
+/// Adds a participant, unless the ledger has it. Returns the number of devices read.
 fn add_attempt(
     release: &Release,
     tracked: &mut Tracked,
-    (key, trial): (DeviceKey, Arc<Trial>),
+    (key, trial): (DeviceKey, Option<Arc<Trial>>),
     fleet: &Fleet<'_>,
     budget: &mut Budget,
 ) -> u64 {
-    if tracked.covers(&key, Some(&trial)) {
+    if tracked.covers(&key, trial.as_deref()) {
         return 0;
     }
     let device = fleet.find(&key);
-    tracked.apply(release, &device, fleet.cohort_of(&device.known()), Some(&trial), Change::Add);
+    tracked.apply(fleet, release, &device, fleet.cohort_of(&device.known()), trial.as_deref(), Change::Add);
     budget.spend(LOOKUP_COST_ROWS);
     1
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{CohortId, DeviceKey, Release, Timestamp};
 
-use crate::fleet::Loaded;
+use crate::fleet::{Fleet, Loaded};
 use crate::health::index::min_key;
 use crate::health::trial::Trial;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
@@ -34,7 +34,7 @@ impl Cursor {
 #[derive(Clone)]
 pub(super) struct Tracked {
     pub(super) ledger: Box<Ledger>,
-    /// Devices outside the cohort that tried the release. A change to them is not found through the cohort.
+    /// Devices outside the cohort that tried the release or are on its roster. A change to them is not found through the cohort.
     pub(super) outsiders: BTreeSet<DeviceKey>,
     pub(super) devices: Cursor,
     pub(super) attempts: Cursor,
@@ -72,6 +72,7 @@ impl Tracked {
     /// Adds or removes a device, with its cohort and its attempt.
     pub(super) fn apply(
         &mut self,
+        fleet: &Fleet<'_>,
         release: &Release,
         device: &Loaded<'_>,
         cohort: Option<&CohortId>,
@@ -82,12 +83,13 @@ impl Tracked {
         let row = DeviceRow {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
+            targeting: fleet.classify(&self.ledger.rules().targets, &known),
             trial,
             is_on_roster: release.rollout.admitted.contains(known.key),
             is_dismissed: release.rollout.dismissed.contains(known.key),
         };
         self.ledger.apply(&row, change);
-        if !row.is_in_cohort && row.trial.is_some() {
+        if !row.is_in_cohort && (row.trial.is_some() || row.is_on_roster) {
             match change {
                 Change::Add => self.outsiders.insert(known.key.clone()),
                 Change::Remove => self.outsiders.remove(known.key),

@@ -18,6 +18,8 @@ named_enum! {
         Enable = "ENABLE",
         /// Withdraw the release, and revert its devices.
         Undo = "UNDO",
+        /// Review the change that was proposed for a stopped release.
+        Review = "REVIEW",
         /// Approve the stage.
         Approve = "APPROVE",
         /// Pass the stage or domain manually.
@@ -51,7 +53,8 @@ impl Action {
             Self::Approve => Some(lifecycle::Action::Approve),
             Self::Advance => Some(lifecycle::Action::Advance),
             Self::Complete => Some(lifecycle::Action::Complete),
-            Self::RemoveHold
+            Self::Review
+            | Self::RemoveHold
             | Self::RepairBundle
             | Self::CheckCluster
             | Self::CheckHolds
@@ -66,6 +69,7 @@ impl Status<'_> {
     #[must_use]
     pub fn action(&self) -> Option<Action> {
         match self.cause() {
+            cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
@@ -115,6 +119,7 @@ impl Status<'_> {
             Action::Resume => format!("rollout resume {id}"),
             Action::Enable => format!("rollout enable {id}"),
             Action::Undo => format!("rollout undo {id} --revert"),
+            Action::Review => format!("change approve {}", self.proposal?),
             Action::Approve => format!("rollout approve {id}"),
             Action::Advance => {
                 let domain = self.open_domains().next().map(|domain| format!(" --domain {domain}")).unwrap_or_default();

@@ -29,8 +29,8 @@ impl Counters {
         Self {
             stage: counted.stage.all,
             targets: counted.stage.known,
-            blocked: 0,
-            awaits_blocked: false,
+            blocked: counted.stage.blocked,
+            awaits_blocked: counted.stage.awaits_blocked || counted.cells.values().any(|cell| cell.awaits_blocked),
             held: held::held(round.reports, view, counted, round.is_suspended(view)),
             resends_until: round.reports.grace(view).map(|grace| grace.until),
         }

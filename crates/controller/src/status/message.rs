@@ -23,7 +23,8 @@ impl Status<'_> {
         // While no device is offered it, exceptions for some devices do not matter.
         let matters = |cause: Cause| if self.is_offered() { cause.limits_offers() } else { cause.stops_offers() };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
-        conditions.map(|condition| self.sentence(condition, when)).collect::<Vec<_>>().join(" ")
+        let review = self.proposal.map(|id| format!("Change {id} awaits review."));
+        conditions.map(|condition| self.sentence(condition, when)).chain(review).collect::<Vec<_>>().join(" ")
     }
 
     fn sentence(&self, condition: &Condition, when: When<'_>) -> String {
@@ -70,6 +71,10 @@ impl Status<'_> {
             }
             Cause::UnauthenticatedReports => {
                 format!("Waiting in {place}; under review, no gate passes automatically until you require device identity.")
+            }
+            Cause::AwaitingAdvance if self.open_domains().next().is_some() => {
+                let domains = self.open_domains().collect::<Vec<_>>().join(" or ");
+                format!("Rolling out in {place}; {next} when you advance domain {domains}.")
             }
             Cause::AwaitingAdvance => format!("Rolling out in {place}; {next} when you advance it."),
             Cause::AwaitingCompletion => format!("Offered to the devices of {place}; it stays there until you complete it."),
@@ -123,7 +128,9 @@ impl Status<'_> {
             return format!("{state}{since}{because}; it stays paused until you withdraw or resume it.");
         }
         match &rollout.revert_to {
-            Some(to) => format!("Withdrawn{because}; devices that installed it are offered {to} at their next check."),
+            Some(to) => {
+                format!("Withdrawn{because}; devices that installed it are offered {to} at their next check that no hold blocks.")
+            }
             None => {
                 format!("Withdrawn{because}; devices that installed it keep it until you revert them or publish a newer release.")
             }

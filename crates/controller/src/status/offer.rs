@@ -28,7 +28,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
-    conditions.extend(flags.into_iter().filter_map(|(cause, applies)| applies.then(|| cause.into())).chain(lifecycle));
+    conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| cause.into()).chain(lifecycle));
     conditions
 }
 

@@ -134,6 +134,7 @@ pub struct Runner {
     pub state: State,
     pub health: Health,
     pub store: Store,
+    had_holds: bool,
     passes: u64,
     pub now: Timestamp,
     pub controller: Controller,
@@ -154,6 +155,7 @@ impl Runner {
             state,
             health: Health::new(),
             store: Store::default(),
+            had_holds: false,
             passes: 0,
             now: START,
             controller: Controller::default(),
@@ -219,8 +221,10 @@ impl Runner {
         let mut new = Controller::default();
         (new.is_log_full, new.outage) = (self.controller.is_log_full, self.controller.outage);
         let commands = self.controller.due(state, health, now);
-        // A new controller starts the leases of slots again, so only the counts can be compared.
-        let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(Stage::reassigns_slots));
+        // A new controller starts the leases of slots again, and does not know when a hold ended. Then only the counts can be compared.
+        self.had_holds |= !state.catalog().holds().is_empty();
+        let has_own_times = |stage: &Stage| stage.reassigns_slots() || (self.had_holds && stage.is_adaptive());
+        let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
         assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
         self.sliced.check(&mut self.controller, &commands, has_leases, (state, health, now));
         for release in state.catalog().releases().keys() {

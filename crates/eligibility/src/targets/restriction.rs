@@ -19,7 +19,7 @@ pub struct Restriction(Source);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Source {
-    /// With the bundle that it is limited to.
+    /// With the bundle of the release that it is limited to.
     Hold(Arc<Stored<Hold>>, Option<BundleId>),
     Override(Arc<Stored<Override>>),
 }
@@ -29,7 +29,7 @@ impl Restriction {
     #[must_use]
     pub fn of_hold(catalog: &Catalog, hold: &Arc<Stored<Hold>>) -> Self {
         let of_release = || Some(catalog.releases().get(hold.body.release.as_ref()?)?.body.bundle.clone());
-        Self(Source::Hold(tidy(hold), hold.body.bundle.clone().or_else(of_release)))
+        Self(Source::Hold(tidy(hold), of_release()))
     }
 
     /// An override.
@@ -81,7 +81,9 @@ impl Restriction {
 
     pub(super) fn limits(&self, release: &ReleaseId, bundle: &BundleId) -> bool {
         let Source::Hold(hold, own) = &self.0 else { return true };
-        !hold.body.is_limited() || own.as_ref() == Some(bundle) || hold.body.release.as_ref() == Some(release)
+        !hold.body.is_limited()
+            || own.iter().chain(&hold.body.bundle).any(|own| own == bundle)
+            || hold.body.release.as_ref() == Some(release)
     }
 
     /// Its devices within a cohort that it [concerns](Self::concerns).

@@ -10,13 +10,14 @@ mod stage_change;
 mod tokens;
 mod transition;
 
-use tidegate_model::{Command, Invalid, TrustChange};
+use tidegate_model::{Command, Entry, Invalid, TrustChange};
 
 pub(crate) use self::transition::progress::halt;
 pub(crate) use self::transition::withdraw::roll_back;
 use crate::edit::Edit;
 use crate::rejection::{Cause, Code};
-use crate::{limits, review};
+use crate::state::State;
+use crate::{limits, readiness, review};
 
 /// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
@@ -79,4 +80,11 @@ fn change_trust(edit: &mut Edit, change: &TrustChange) -> Result<(), Cause> {
 /// Validates a value that belongs to no document.
 fn rule(holds: bool, field: &str, value: impl ToString, rule: impl FnOnce() -> String) -> Result<(), Cause> {
     if holds { Ok(()) } else { Err(Cause::field(None, Invalid::new(field, value.to_string(), rule()))) }
+}
+
+/// Executes the command without committing it.
+pub(crate) fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result<(), Cause>) {
+    let mut edit = Edit::new(state, state.genesis.version_base.saturating_add(index), entry);
+    let result = execute(&mut edit, &entry.command).and_then(|()| readiness::check_new_uses(&edit));
+    (edit, result)
 }

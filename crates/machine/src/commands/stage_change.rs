@@ -1,10 +1,12 @@
 //! Opens and passes stages and cells, for both operators and gates. Callers check the preconditions.
 
 use tidegate_model::{
-    Cell, CellState, Evidence, Exposure, Held, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp,
+    Cell, CellState, Evidence, Exposure, Held, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, limits,
+    pacing,
 };
 
 use crate::edit::Edit;
+use crate::settings::EXPOSURE_RULES;
 use crate::stages::EMPTY_STAGE;
 use crate::{roster, stages};
 
@@ -41,8 +43,7 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     if let Some(stage) = policy.stages.get(index).filter(|_| rollout.stage_state != StageState::Passed) {
         let origin = rollout.ramp_origin(release.published_at);
         let exposure = match &stage.exposure {
-            // Once its gate passes, the stage admits all devices.
-            Exposure::Proven(_) if by == PassedBy::Gate => Exposure::All,
+            Exposure::Proven(_) if ends_pacing(edit, rollout, policy, index, by) => Exposure::All,
             exposure => stages::ended_with(exposure, origin, rollout.ramp_now(edit.now)),
         };
         rollout.passed.push(PassedStage { name: stage.name.clone(), exposure });
@@ -54,6 +55,17 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         open_stage(release, policy, next, edit.now);
     } else {
         rollout.stage_state = StageState::Passed;
+    }
+}
+
+/// Whether a `proven` stage admits all of its devices once it has passed.
+fn ends_pacing(edit: &Edit, rollout: &Rollout, policy: &Policy, index: usize, by: PassedBy) -> bool {
+    let continues = |index| edit.settings.cluster_version >= EXPOSURE_RULES && pacing::continues_pace(policy, index);
+    match by {
+        // A full roster cannot grow in the next stage, whose gate must still see the rest of the fleet.
+        PassedBy::Gate => !continues(index + 1) || roster::slots(rollout) >= limits::DEVICE_KEYS_MAX,
+        // Otherwise advancing would change nothing.
+        PassedBy::Operator => continues(index) || continues(index + 1),
     }
 }
 

@@ -22,11 +22,11 @@ pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) {
             (Some(Object::Bundle(old)), _) => {
                 part.put(Bundle { state: BundleState::Recalled, ..old.body.clone() }, BumpRevision::Yes);
             }
-            (_, Some(object @ Object::Hold(hold))) => {
-                // A hold on something that the command creates has nothing to stop yet.
-                if !widens(part, name, before, after) && object.uses().iter().all(|used| part.get(used).is_some()) {
-                    part.put(hold.body.clone(), BumpRevision::Yes);
-                }
+            // A hold on something that the command creates has nothing to stop yet.
+            (_, Some(object @ Object::Hold(hold)))
+                if !widens(part, name, before, after) && object.uses().iter().all(|used| part.get(used).is_some()) =>
+            {
+                part.put(hold.body.clone(), BumpRevision::Yes);
             }
             _ => {} // No other change is a stop.
         }

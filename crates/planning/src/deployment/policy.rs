@@ -1,6 +1,6 @@
 //! Chooses the policy of a release: the requested stages or ramp, else the cohort's default policy, else the built-in one.
 
-use tidegate_machine::settings::ADAPTIVE_GATES;
+use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{DefaultPolicy, Invalid, environment};
 
 use super::{Names, Notice, Request};
@@ -44,7 +44,11 @@ fn build(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPoli
         let is_explicit = wanted.manual && wanted.stages.is_some();
         return Ok(staging.fixed(if is_explicit { FIXED_SAMPLE } else { staging::default_min_sample(known()) }));
     }
-    Ok(staging.adaptive(if staging.derives_sample() { known() } else { 0 }))
+    let mut policy = staging.adaptive(if staging.derives_sample() { known() } else { 0 });
+    if cx.cluster_version < EXPOSURE_RULES {
+        staging::unpace_last_stage(&mut policy.stages);
+    }
+    Ok(policy)
 }
 
 fn inherit(request: &Request<'_>, default: &DefaultPolicy, notices: &mut Vec<Notice>) -> Result<DefaultPolicy, Invalid> {

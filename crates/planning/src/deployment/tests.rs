@@ -7,6 +7,7 @@ use tidegate_proto::types::v1 as types;
 use super::*;
 use crate::fixtures::{Cluster, NOW, withdraw};
 use crate::graph;
+use crate::publication::{Publications, Warning};
 use crate::staging::{DEFAULT_BAKE, built_in, parse_selector};
 
 const ADVANCE: Verb = Verb::Advance { domain: None };
@@ -272,4 +273,14 @@ fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
         let stages = cluster.stages("stable-2.0.0");
         assert_eq!(Vec::from_iter(stages.iter().map(|stage| (&*stage.name, stage.gate.as_ref().unwrap().manual))), expected);
     }
+}
+
+#[test]
+fn a_revert_warns_about_an_environment_that_cannot_follow_it() {
+    let (mut cluster, id) = (Cluster::with_split(), |id| ReleaseId::new(id).unwrap());
+    let verb = Verb::Withdraw { revert_to: Some(id("web-1.0.0")), revert_share: Ppm::EVERYBODY, open_barrier: false };
+    let command = Command::Transition(Transition::new(id("web-2.0.0"), verb));
+    cluster.run(command.clone()).unwrap();
+    let warnings = Publications::of(&command).warnings(&types::Outcome::default(), cluster.catalog());
+    assert_eq!(warnings, [Warning::CopyNotReverted(id("web-2.0.0@prod"), CohortId::new("prod").unwrap())].into());
 }

@@ -13,8 +13,8 @@ fn gates(policy: DefaultPolicy) -> Vec<Gate> {
 
 #[test]
 fn the_built_in_policy_is_an_ordinary_manifest() {
-    let canary = "name: canary, exposure: {proven: {first: 10, factor: 3, soak: 15m}}";
-    let stages = policy(&format!("{{{canary}, gate: {{{GATE}}}}}, {{name: everybody, gate: {{{GATE}}}}}")).stages;
+    let paced = format!("exposure: {{proven: {{first: 10, factor: 3, soak: 15m}}}}, gate: {{{GATE}}}");
+    let stages = policy(&format!("{{name: canary, {paced}}}, {{name: everybody, {paced}}}")).stages;
     assert_eq!(built_in(DEFAULT_BAKE), template(stages, true));
     assert_eq!(staging(None).adaptive(300), built_in(DEFAULT_BAKE));
 }

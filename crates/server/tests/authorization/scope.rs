@@ -52,6 +52,8 @@ fn generate(files: &[FileDescriptorProto], name: &str, product: &str) -> Vec<u8>
         (messages.find(|(own, _)| own == name).unwrap().1, Vec::new(), std::collections::BTreeSet::new());
     for field in message.field.iter().filter(|field| field.oneof_index.is_none_or(|oneof| oneofs.insert(oneof))) {
         let value = match (field.r#type(), field.name()) {
+            // It excludes the field `release`.
+            (Type::Message, "transition") if name.ends_with(".DeployRequest") => continue,
             (Type::String, "sha256") => hash(product).into_bytes(),
             (Type::Bytes, "sha256") => vec![product.len() as u8; 32],
             (Type::String, "version") => b"1.0.0".to_vec(),

@@ -162,7 +162,7 @@ async fn a_device_from_before_the_first_release_counts_and_a_freeze_needs_attent
 
     apply(&mut browser, "{kind: hold, id: winter, product: os, scope: {product: os}, hold: freeze}").await;
     browser.get("/").await.expect(200, &["Product os is frozen indefinitely"]);
-    browser.get("/rollouts/r1").await.expect(200, &["freeze winter blocks"]);
+    browser.get("/rollouts/r1").await.expect(200, &["Not offered, because of freeze winter"]);
     browser.act("/actions/delete?kind=hold&id=winter", &["for 1 of 1 known device"]).await.expect(200, &["!frozen"]);
     cluster.stop().await;
 }

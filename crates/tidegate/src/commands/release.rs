@@ -2,7 +2,6 @@
 
 mod artifacts;
 mod inputs;
-mod old_nodes;
 pub mod operation;
 mod protocols;
 pub mod targets;

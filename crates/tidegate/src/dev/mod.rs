@@ -80,7 +80,7 @@ async fn ready(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut O
     }
     let has_sample = if arguments.no_sample { false } else { sample::load(&client(ports, 1..=arguments.nodes)?).await? };
     // A linearizable read on each node ensures that all of them have applied the sample.
-    for node in nodes.iter() {
+    for node in nodes.iter().filter(|_| has_sample) {
         client(ports, node.id..=node.id)?.list(ObjectKind::Product, None, Consistency::Linearizable).await?;
     }
     if arguments.agents > 0 {

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use tidegate_model::{CellState, Exposure, Gate, Policy, Release, RolloutState, Stage, StageState};
+use tidegate_model::{CellState, Exposure, Gate, Policy, Release, RolloutState, Stage, StageState, pacing};
 use tidegate_proto::admin::v1::RolloutProgress;
 
 use crate::context::Context;
@@ -14,6 +14,7 @@ use crate::widgets::{Badge, Button, Cell, Table, Tone};
 pub fn stages(cx: &Context<'_>, release: &Release, policy: &Policy, progress: Option<&RolloutProgress>) -> Table {
     let mut table = Table::new("Stages", &["Stage", "State", "Devices", "Gate"], "");
     let (rollout, totals) = (&release.rollout, cx.view.health.outcomes(&release.id));
+    let current = pacing::current_exposure(release, policy);
     for (index, stage) in (0..).zip(&policy.stages) {
         let order = u32::cmp(&index, &rollout.stage_index);
         let badge = match (order, rollout.state) {
@@ -32,7 +33,7 @@ pub fn stages(cx: &Context<'_>, release: &Release, policy: &Policy, progress: Op
         table.row(
             index,
             [
-                Cell::text(format!("{}. {}", index + 1, stage.name)).note(exposure(stage)),
+                Cell::text(format!("{}. {}", index + 1, stage.name)).note(exposure(stage, current.filter(|_| order.is_eq()))),
                 Cell::badge(&badge),
                 outcomes_cell(counts.unwrap_or_default(), counts.iter().flatten().sum::<u64>() + waiting),
                 Cell::text(stage.gate.as_ref().map_or_else(|| "None: failures do not stop it.".to_owned(), rules))
@@ -70,8 +71,8 @@ pub fn cells(cx: &Context<'_>, release: &Release, progress: Option<&RolloutProgr
     table
 }
 
-fn exposure(stage: &Stage) -> String {
-    let share = match &stage.exposure {
+fn exposure(stage: &Stage, effective: Option<&Exposure>) -> String {
+    let share = match effective.unwrap_or(&stage.exposure) {
         Exposure::All => "100%".to_owned(),
         Exposure::Percent { share, .. } => format!("{share}%"),
         Exposure::Count(count) => text::count((*count).into(), "device"),

@@ -1,12 +1,12 @@
 //! How one device counts for an adaptive gate.
 
-use tidegate_model::DeviceFacts as _;
+use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Scope, Standing, Timing};
 use crate::event::Ending;
 use crate::ledger::entry::{Entry, Group, Label, Labels, Period};
-use crate::ledger::leases::Slot;
+use crate::ledger::leases::{Slot, Turn};
 use crate::limits::MODEL_ATTRIBUTE;
 
 impl Rules {
@@ -18,8 +18,8 @@ impl Rules {
         labels: &mut Labels,
         emit: &mut impl FnMut(Entry, Period),
     ) {
-        // A ledger follows devices of other cohorts only if they have reported.
-        if !row.is_in_cohort && row.trial.is_none() {
+        // A ledger follows devices of other cohorts only if they have reported or have a slot.
+        if !row.is_in_cohort && row.trial.is_none() && !self.keeps_slot(row) {
             return;
         }
         let is_member = self.is_member(row);
@@ -28,11 +28,12 @@ impl Rules {
         }
         let timeline = timing.timeline(row.trial, self.offer(row));
         let slot = self.slot(row);
-        if slot == Some(Slot::Dismissed) && self.is_present(row) {
+        if slot == Some(Slot::Dismissed) && self.is_present(row) && !row.is_blocked() {
             emit(Entry::MissedSlot, Period::ALWAYS);
         }
         let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
-        let scope = if !(is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning))) {
+        let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
+        let scope = if !is_admitted && !self.keeps_slot(row) {
             Scope::Outside
         } else if began_in < self.index {
             Scope::Earlier
@@ -55,11 +56,25 @@ impl Rules {
         }
     }
 
+    /// A device keeps its slot when it stops being a target. Otherwise moving broken canaries away would admit new ones.
+    fn keeps_slot(&self, row: &DeviceRow<'_>) -> bool {
+        row.is_on_roster
+            && pacing::is_paced(&self.stage)
+            && !self.earlier_selectors.iter().any(|earlier| earlier.matches(&row.known))
+    }
+
+    /// The state of the device's slot, and its turn if it could use another.
+    pub(in crate::ledger) fn lease(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<(Slot, Option<Turn>)> {
+        let slot = self.slot(row)?;
+        let has_turn = slot == Slot::Dismissed && !row.is_blocked();
+        Some((slot, has_turn.then(|| Turn { model: self.model_of(row, labels), is_present: self.is_present(row) })))
+    }
+
     /// The device's state, if its slot may be reassigned or has been.
-    pub(in crate::ledger) fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
+    fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
         if !(row.is_on_roster || row.is_dismissed)
             || !self.stage.reassigns_slots()
-            || !self.is_member(row)
+            || !(self.is_member(row) || self.keeps_slot(row))
             || self.is_isolated(&row.known)
         {
             return None;

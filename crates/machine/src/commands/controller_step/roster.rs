@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, limits};
+use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, limits, pacing};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
+use crate::settings::EXPOSURE_RULES;
 use crate::{roster, stages};
 
 /// Admits devices, up to `size`. Does not change the revision.
@@ -62,10 +63,12 @@ pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet
     Ok(())
 }
 
-/// If the cohort has registered devices, only registered ones are admitted, and none assigned to another cohort.
+/// If the cohort has registered devices, an explicit roster takes only those. No roster takes a device of another cohort.
 fn refuse_unregistered(edit: &Edit, context: &StepContext, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
     let (product, cohort) = (&context.body().product, &context.body().cohort);
-    let has_registered = edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;
+    let takes_all = edit.settings.cluster_version >= EXPOSURE_RULES
+        && stages::current_stage(context.body(), context.policy()).is_some_and(pacing::samples_all_targets);
+    let has_registered = !takes_all && edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;
     for key in devices {
         let Some(device) = edit.device(product, key) else {
             if has_registered {

@@ -1,5 +1,7 @@
 //! Calls the cluster's release operation, and prints what it reports.
 
+mod old_nodes;
+
 use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{DeployNotice, DeployPreview, DeployRequest, DeployResponse};
@@ -8,7 +10,6 @@ use tidegate_model::{Invalid, RequestId};
 use tidegate_planning::deployment::{Intent, wire};
 use tidegate_planning::plural;
 
-use super::old_nodes;
 use super::targets::COUNT_TIMEOUT;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};

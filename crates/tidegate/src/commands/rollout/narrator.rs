@@ -48,7 +48,7 @@ impl Narrator {
         if now.state != self.state || now.advice != self.advice {
             self.advice.clone_from(&now.advice);
             self.state.clone_from(&now.state);
-            lines.push(now.advice.as_ref().map_or_else(|| now.state.clone(), |advice| format!("{}\n  {advice}", now.state)));
+            lines.push(now.advice.as_ref().map_or_else(|| now.state.clone(), |advice| format!("{}. {advice}", now.state)));
         }
         if let Some(counts) = now.counts.as_ref().filter(|counts| **counts != self.counts && elapsed >= self.counts_due) {
             self.counts.clone_from(counts);

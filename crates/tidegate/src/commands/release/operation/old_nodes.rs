@@ -6,8 +6,8 @@ use tidegate_machine::Impact;
 use tidegate_model::{Catalog, CatalogChange, CohortId, Command, ObjectRef, ProductId, Release, RequestId, Selector};
 use tidegate_planning::deployment::{self, Context, Count, Intent, Plan, Refusal, wire};
 
-use super::operation::{Called, Planned};
-use super::{cluster_version, targets};
+use super::{Called, Planned};
+use crate::commands::release::{cluster_version, targets};
 use crate::exit::{Failure, Outcome};
 use crate::{flags, lookup, time};
 

@@ -1,0 +1,100 @@
+//! Pacing covers all targets of a rollout: registered or not, blocked or not, and known at its start or not.
+
+use tidegate_controller::EventKind::{Rebooting, Succeeded};
+use tidegate_model::{Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Selector, Spec};
+
+use crate::adaptive::{built_in, gate, play, policy, with_fleet};
+use crate::support::{ADVANCE, PUBLISH, Runner, cohort, device, hold, key, percent, release_id};
+
+fn name(number: usize) -> String {
+    format!("d{number}")
+}
+
+/// A freeze of the devices from `first` to 59, which is in place when `policy` is published.
+fn with_held_devices(policy: Policy, first: usize) -> (Runner, ObjectRef) {
+    let selector = Selector { devices: (first..60).map(|number| key(&name(number))).collect(), ..Selector::default() };
+    let (freeze, mut runner) = (hold("some", HoldKind::Freeze, HoldScope::Selector(selector)), Runner::new());
+    let reference = ObjectRef::Hold(freeze.id.clone());
+    runner.sees(0..60, &[]).apply(vec![Spec::Hold(freeze), Spec::Policy(policy)]).act("r1", PUBLISH);
+    (runner, reference)
+}
+
+#[test]
+fn a_registered_device_is_one_target_among_the_others() {
+    for named in [None, Some("stable")] {
+        let mut runner = Runner::new();
+        runner
+            .sees(0..100, &[])
+            .apply(vec![Spec::Device(device(&name(0), named, &[])), Spec::Policy(built_in())])
+            .act("r1", PUBLISH);
+        assert_eq!(play(&mut runner, 0..100, 6, |number| if number == 0 { &[Succeeded] } else { &[Rebooting] }).len(), 10);
+        runner.expect("r1", "Paused canary - GATE_FAILED");
+    }
+}
+
+#[test]
+fn devices_that_appear_in_the_last_stage_are_paced() {
+    let mut runner = with_fleet(built_in(), 1);
+    play(&mut runner, 0..1, 1, |_| &[Succeeded]);
+    runner.expect("r1", "Active all BAKING");
+    runner.sees(1..200, &[]);
+    assert_eq!(play(&mut runner, 1..200, 6, |_| &[Rebooting]).len(), 10 + 3 - 1);
+    runner.expect("r1", "Paused all - GATE_FAILED");
+}
+
+#[test]
+fn advancing_the_canary_opens_the_release_to_all() {
+    let mut runner = with_fleet(built_in(), 100);
+    runner.act("r1", ADVANCE);
+    assert_eq!(runner.offered(100, "r1").len(), 100);
+    play(&mut runner, 0..100, 2, |_| &[Succeeded]);
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
+fn a_hard_hold_on_the_release_suspends_its_stages() {
+    for kind in [HoldKind::Freeze, HoldKind::Safeguard] {
+        let mut runner = with_fleet(built_in(), 3);
+        play(&mut runner, 0..3, 1, |_| &[Succeeded]);
+        runner.apply(vec![Spec::Hold(HoldSpec { release: Some(release_id("r1")), ..hold("doubt", kind, HoldScope::Product) })]);
+        assert_eq!(play(&mut runner, 0..3, 12, |_| &[Succeeded]).len(), 0);
+        assert_eq!(runner.release("r1").rollout.stage_index, 0);
+    }
+}
+
+#[test]
+fn a_held_majority_is_paced_when_its_hold_ends() {
+    let (mut runner, freeze) = with_held_devices(built_in(), 3);
+    assert_eq!(play(&mut runner, 0..60, 12, |_| &[Succeeded]).len(), 3);
+    runner.expect("r1", "Active canary RUNNING");
+    assert_eq!(runner.release("r1").rollout.held(), None, "waiting for a hold is no fault");
+    runner.delete(freeze);
+    assert_eq!(runner.offered(60, "r1").len(), 10 + 3 * 3);
+    assert_eq!(play(&mut runner, 3..60, 6, |_| &[Succeeded]).len(), 57);
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
+fn a_held_minority_does_not_delay_the_rollout() {
+    let (mut runner, _) = with_held_devices(built_in(), 40);
+    assert_eq!(play(&mut runner, 0..60, 5, |_| &[Succeeded]).len(), 40);
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
+fn a_share_does_not_pass_on_the_few_devices_that_are_not_held() {
+    let (mut runner, freeze) = with_held_devices(policy(percent(50, Basis::Hash), &gate()), 6);
+    assert!(!play(&mut runner, 0..60, 12, |_| &[Succeeded]).is_empty());
+    runner.delete(freeze);
+    play(&mut runner, 6..60, 3, |_| &[Rebooting]);
+    runner.expect("r1", "Paused canary - GATE_FAILED");
+}
+
+#[test]
+fn canaries_that_move_to_another_cohort_keep_their_slots() {
+    let mut runner = with_fleet(built_in(), 100);
+    let canaries = play(&mut runner, 0..100, 1, |_| &[]);
+    let moved = canaries.iter().map(|number| Spec::Device(device(&name(*number), Some("repair"), &[])));
+    runner.apply(moved.chain([Spec::Cohort(cohort("repair"))]).collect());
+    assert_eq!((canaries.len(), play(&mut runner, 0..100, 8, |_| &[]).len()), (10, 0));
+}

@@ -1,0 +1,326 @@
+//! The product under test: state machine, snapshots, checks, evidence and controller, wired as on a node but on a virtual clock.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidegate_check::{SnapshotGuard, Stop};
+use tidegate_controller::{Controller, Event, EventKind, Health, Outage, ReportedRelease, Sighting};
+use tidegate_eligibility::{Reason, Request, Snapshot, Stamp, compile};
+use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
+use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
+use tidegate_model::presence::Tracking;
+use tidegate_model::{
+    BundleId, Command, DeviceKey, Digest, Entry, Principal, ProductId, ReleaseId, RequestId, Seed, Span, Timestamp, Transition,
+    Verb,
+};
+
+use crate::device::{Device, Offer, Response, Version};
+use crate::fault::Fault;
+use crate::history::{Group, TICK_SECS, Tick};
+use crate::oracle::{Property, Verdict};
+
+pub const PRODUCT: &str = "app";
+const STALENESS_MAX: Duration = Duration::from_secs(5);
+const SIGHTING_REFRESH: Span = Span::from_secs(6 * 60 * 60);
+const ROUNDS_MAX: usize = 200;
+
+pub struct Cluster {
+    pub state: State,
+    pub health: Health,
+    pub controller: Controller,
+    pub now: Timestamp,
+    pub fault: Option<Fault>,
+    snapshot: Snapshot,
+    /// The snapshot of the edge, and when it lost its upstream.
+    cut_edge: Option<(Snapshot, Timestamp)>,
+    refusing_since: Option<Timestamp>,
+    /// Reports that devices will send again.
+    refused: Vec<Event>,
+    recent_checks: BTreeMap<usize, ((Version, u64), u64)>,
+    seed: u64,
+    requests: u64,
+}
+
+/// What one server knows when it answers a check.
+struct Server<'a> {
+    snapshot: &'a Snapshot,
+    staleness: Duration,
+    monitoring_age: Duration,
+}
+
+pub fn time_of(tick: Tick) -> Timestamp {
+    Timestamp::from_secs(1_767_225_600).plus(Span::from_secs(u64::from(tick) * TICK_SECS))
+}
+
+pub fn product() -> ProductId {
+    ProductId::new(PRODUCT).expect("a valid id")
+}
+
+pub fn bundle_of(version: Version) -> BundleId {
+    BundleId::new(&format!("{PRODUCT}-{version}")).expect("a valid id")
+}
+
+pub fn release_id(id: &str) -> ReleaseId {
+    ReleaseId::new(id).expect("a valid id")
+}
+
+pub fn principal(name: &str) -> Principal {
+    Principal::new(name).expect("a valid name")
+}
+
+impl Cluster {
+    pub fn new(seed: u64, fault: Option<Fault>) -> Self {
+        Self {
+            state: State::new(Genesis { version_base: 0, epoch: 1, bare_signatures: true })
+                .at_cluster_version(CLUSTER_VERSION_MAX),
+            health: Health::new(),
+            controller: Controller::default(),
+            now: time_of(0),
+            fault,
+            snapshot: Snapshot::empty(),
+            cut_edge: None,
+            refusing_since: None,
+            refused: Vec::new(),
+            recent_checks: BTreeMap::new(),
+            seed,
+            requests: 0,
+        }
+    }
+
+    pub fn write(&mut self, caller: &str, command: Command) -> Result<(), Box<Rejection>> {
+        let (entry, index) = (self.entry(caller, command), self.state.applied_index() + 1);
+        let applied = tidegate_machine::apply(&mut self.state, index, &entry);
+        self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.stamp());
+        applied.result.map(drop).map_err(Box::new)
+    }
+
+    pub fn entry(&mut self, caller: &str, command: Command) -> Entry {
+        let seed = Seed(Digest::of("history", &self.seed.to_be_bytes()).0);
+        let (principal, auth_epoch) = (principal(caller), self.state.auth_epoch());
+        Entry { proposed_at: self.now, principal, auth_epoch, request_id: self.request_id(), seed, command }
+    }
+
+    /// Runs the controller now, and whenever it asks to be woken up to `until`.
+    pub fn run_until(&mut self, until: Timestamp) -> Verdict {
+        while self.refusing_since.is_none() {
+            self.converge()?;
+            let Some(next) = self.controller.next_due(&self.state, &self.health, self.now).filter(|at| *at <= until) else {
+                break;
+            };
+            Property::Termination.require(next > self.now, || "the controller asks to be woken in the past".to_owned())?;
+            self.now = next;
+        }
+        self.now = until;
+        Ok(())
+    }
+
+    fn converge(&mut self) -> Verdict {
+        for _ in 0..ROUNDS_MAX {
+            let mut due = self.controller.due(&self.state, &self.health, self.now);
+            self.fault.inspect(|fault| fault.alter_steps(&mut due));
+            if due.is_empty() {
+                return Ok(());
+            }
+            for command in due {
+                let rejection = self.write(CONTROLLER, command).err().filter(|rejection| rejection.code != Code::Conflict);
+                Property::Termination.require(rejection.is_none(), || format!("a controller step is rejected: {rejection:?}"))?;
+            }
+        }
+        Property::Termination.require(false, || "the controller does not converge".to_owned())
+    }
+
+    /// A check through the device's node or edge, which records the sighting if it can.
+    pub fn check(&mut self, device: &Device) -> Response {
+        let age = |since: Option<Timestamp>, ignored_by| {
+            let since = since.filter(|_| self.fault != Some(ignored_by));
+            Duration::from_millis(since.map_or(0, |since| self.now.since(since).as_millis()))
+        };
+        let edge = self.cut_edge.as_ref().filter(|_| device.is_in(Group::LargeSite));
+        let server = Server {
+            snapshot: edge.map_or(&self.snapshot, |(snapshot, _)| snapshot),
+            staleness: age(edge.map(|(_, since)| *since), Fault::EdgeNeverExpires),
+            monitoring_age: age(self.refusing_since, Fault::OffersWhileBlind),
+        };
+        let (response, is_recorded) = (server.respond(device, self.now), edge.is_none() && self.refusing_since.is_none());
+        if is_recorded && (response.offer().is_some() || !self.is_suppressed(device)) {
+            self.record_sighting(device, &response);
+        }
+        response
+    }
+
+    /// What a healthy node would answer. Nothing is recorded.
+    pub fn probe(&self, device: &Device) -> Response {
+        Server::healthy(&self.snapshot).respond(device, self.now)
+    }
+
+    /// The same on a copy of the cluster in which an operator has completed the rollout.
+    pub fn probe_without_stages<'d>(
+        &mut self,
+        release: &ReleaseId,
+        devices: impl Iterator<Item = &'d Device>,
+    ) -> Vec<(&'d Device, Response)> {
+        let complete = Transition { reason: Some("test".to_owned()), ..Transition::new(release.clone(), Verb::Complete) };
+        let (mut copy, entry) = (self.state.clone(), self.entry(CONTROLLER, Command::Transition(complete)));
+        let (_, changes) = tidegate_machine::preview(&mut copy, &entry).expect("the rollout is active");
+        let snapshot = compile(&self.snapshot, copy.catalog(), &changes, self.stamp());
+        devices.map(|device| (device, Server::healthy(&snapshot).respond(device, self.now))).collect()
+    }
+
+    /// Like a gateway, this repeats an unchanged check once, and then suppresses it for an hour or until the catalog changes.
+    fn is_suppressed(&mut self, device: &Device) -> bool {
+        let content = (device.runs, self.state.config_version());
+        let (last, repeats) = self.recent_checks.entry(device.index).or_default();
+        *repeats = if std::mem::replace(last, content) == content { (*repeats + 1) % (3_600 / TICK_SECS) } else { 0 };
+        *repeats > 1
+    }
+
+    fn record_sighting(&mut self, device: &Device, response: &Response) {
+        let (catalog, now, version) = (self.state.catalog(), self.now, device.runs.to_string());
+        let mut sighting = Sighting {
+            product: product(),
+            device: DeviceKey::new(&device.key).expect("a valid key"),
+            attributes: device.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            tags: Default::default(),
+            runs: None,
+            offered: response.offer().and_then(|offer| offer.release.as_deref()).map(release_id),
+        };
+        let bundle = device.names_bundle.then(|| bundle_of(device.runs));
+        let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
+        sighting.runs = reported.matches(catalog, &sighting.product).of(&sighting);
+        let inferred = self.health.reconcile(catalog, &mut sighting, Some(now), now);
+        let refresh = Tracking::refresh_age(Tracking::by_product(catalog).into_values().next(), SIGHTING_REFRESH, now);
+        if inferred.is_some() || self.health.is_informative(&sighting, now, refresh.as_millis()) {
+            self.health.record_sighting(&sighting, now);
+        }
+        if let Some(event) = inferred {
+            self.health.ingest(catalog, &event, now);
+        }
+    }
+
+    pub fn report(&mut self, device: &Device, offer: &Offer, kind: EventKind) {
+        let event = Event {
+            event_id: self.request_id().to_string(),
+            product: product(),
+            device: DeviceKey::new(&device.key).expect("a valid key"),
+            release: offer.release.as_deref().map(release_id),
+            bundle: Some(bundle_of(offer.version)),
+            version: None,
+            kind: self.fault.map_or(kind, |fault| fault.alter_report(kind)),
+            at: self.now,
+            code: String::new(),
+            message: String::new(),
+            run_minutes: 0,
+        };
+        if self.refusing_since.is_some() {
+            self.refused.push(event);
+        } else {
+            self.health.ingest(self.state.catalog(), &event, self.now);
+        }
+    }
+
+    pub fn set_edge_cut(&mut self, is_cut: bool) {
+        self.cut_edge = is_cut.then(|| self.cut_edge.take().unwrap_or_else(|| (self.snapshot.clone(), self.now)));
+    }
+
+    pub fn set_refusing_reports(&mut self, is_refusing: bool) {
+        if is_refusing {
+            self.refusing_since.get_or_insert(self.now);
+        } else if let Some(since) = self.refusing_since.take() {
+            let outage = Outage::ending(self.now, self.now.since(since)).map(|outage| outage.after(self.controller.outage));
+            self.controller.outage = outage.or(self.controller.outage);
+            for event in self.refused.drain(..) {
+                self.health.ingest(self.state.catalog(), &event, self.now);
+            }
+        }
+    }
+
+    pub fn is_refusing_reports(&self) -> bool {
+        self.refusing_since.is_some()
+    }
+
+    pub fn change_leader(&mut self) {
+        self.controller.outage = std::mem::take(&mut self.controller).outage;
+    }
+
+    /// Starts a new epoch from a backup, with the default precautions of `cluster restore`.
+    pub fn restore(&mut self, state: &State, health: &Health, taken_at: Timestamp) {
+        let new = NewEpoch {
+            epoch: self.state.epoch() + 1,
+            origin: Origin::Restored,
+            at: self.now,
+            principal: principal("restore"),
+            request_id: self.request_id(),
+            reason: String::new(),
+            as_of: state.log_time(),
+            precautions: Precautions { pause_rollouts: true, ..Precautions::default() },
+        };
+        self.state = tidegate_machine::begin_epoch(state, &new).expect("the epoch is higher").0;
+        (self.health, self.snapshot) = (health.clone(), Snapshot::of(self.state.catalog(), self.stamp()));
+        self.change_leader();
+        self.controller.outage = Outage::ending(self.now, self.now.since(taken_at));
+    }
+
+    fn stamp(&self) -> Stamp {
+        Stamp {
+            config_version: self.state.config_version(),
+            epoch: self.state.epoch(),
+            applied_index: self.state.applied_index(),
+        }
+    }
+
+    fn request_id(&mut self) -> RequestId {
+        self.requests += 1;
+        RequestId::new(&format!("request-{}", self.requests)).expect("a valid id")
+    }
+}
+
+impl<'a> Server<'a> {
+    fn healthy(snapshot: &'a Snapshot) -> Self {
+        Self { snapshot, staleness: Duration::ZERO, monitoring_age: Duration::ZERO }
+    }
+
+    fn respond(&self, device: &Device, now: Timestamp) -> Response {
+        let (version, bundle) = (device.runs.to_string(), device.names_bundle.then(|| bundle_of(device.runs)));
+        let request = Request {
+            product: PRODUCT,
+            device: Some(&device.key),
+            version: Some(&version),
+            bundle: bundle.as_ref().map(BundleId::as_str),
+            attributes: &device.attributes(),
+            ..Request::default()
+        };
+        let decided = tidegate_check::decide(self, &request, now, false);
+        let response = decided.response("node", None, |_| TICK_SECS).expect("the product exists");
+        match response.version.filter(|_| response.eligible) {
+            Some(version) => Response::Offer(Offer {
+                version: Version::parse(version),
+                release: response.target_release.map(str::to_owned),
+                is_revert: response.reason == Reason::OfferRevert,
+            }),
+            None if response.reason == Reason::SnapshotStale => Response::Stale,
+            None => Response::NoUpdate,
+        }
+    }
+}
+
+impl SnapshotGuard for Server<'_> {
+    fn snapshot(&self) -> &Snapshot {
+        self.snapshot
+    }
+
+    fn stopped(&self, _release: Option<&str>, _bundle: &str) -> Option<Stop> {
+        None
+    }
+
+    fn max_staleness(&self) -> Option<Duration> {
+        Some(STALENESS_MAX)
+    }
+
+    fn staleness(&self) -> Option<Duration> {
+        Some(self.staleness)
+    }
+
+    fn monitoring_age(&self) -> Option<Duration> {
+        Some(self.monitoring_age)
+    }
+}

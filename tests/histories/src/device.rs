@@ -1,0 +1,119 @@
+//! A simulated device. It checks once per tick, and an installation takes one tick.
+
+use std::fmt;
+
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+
+use crate::history::{Env, Feature, Group, History, Ring, Tick};
+
+/// `1.MINOR.PATCH`. All devices start on the default, 1.0.0.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version {
+    pub minor: u32,
+    pub patch: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct Device {
+    pub index: usize,
+    pub key: String,
+    /// The ring that it reports. A record can move it to another.
+    pub ring: Ring,
+    pub env: Env,
+    pub site: &'static str,
+    pub is_arm: bool,
+    /// Whether its checks name the installed bundle, besides the version.
+    pub names_bundle: bool,
+    pub runs: Version,
+    pub runs_since: Tick,
+    pub life: Life,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Life {
+    NotShipped,
+    Idle,
+    Installing(Offer),
+    Bricked,
+}
+
+/// The response to a check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Response {
+    Offer(Offer),
+    NoUpdate,
+    /// The server could not vouch for its answer.
+    Stale,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Offer {
+    pub version: Version,
+    /// `None` for a pin.
+    pub release: Option<String>,
+    pub is_revert: bool,
+}
+
+pub fn fleet(history: &History) -> Vec<Device> {
+    let mut dice = ChaCha8Rng::seed_from_u64(!history.seed);
+    let (rings, shipped) = (history.rings(), [0, 1, 3, 8][dice.random_range(0..4)]);
+    let device = |index| {
+        // The number of draws is fixed, so that switching a feature off changes nothing else.
+        let [ring, env, site, arch, names] = [(); 5].map(|()| dice.random_range(0..10));
+        let ring =
+            [Ring::Beta, Ring::Mirror, Ring::Mirror, Ring::Racks].get(ring).filter(|ring| index > 0 && rings.contains(ring));
+        Device {
+            index,
+            key: format!("d{index}"),
+            ring: ring.copied().unwrap_or(Ring::Stable),
+            env: if env < 3 { Env::Test } else { Env::Prod },
+            site: ["a", "b", "c"][if index == 0 { 0 } else { site.min(2) }],
+            is_arm: history.has(Feature::Platforms) && arch < 4,
+            names_bundle: names < 5,
+            runs: Version::default(),
+            runs_since: 0,
+            life: if history.has(Feature::Latecomers) && index >= shipped { Life::NotShipped } else { Life::Idle },
+        }
+    };
+    (0..history.devices).map(device).collect()
+}
+
+impl Device {
+    pub fn attributes(&self) -> [(&'static str, &'static str); 4] {
+        let arch = if self.is_arm { "aarch64" } else { "x86_64" };
+        [("arch", arch), ("env", self.env.name()), ("ring", self.ring.name()), ("site", self.site)]
+    }
+
+    pub fn is_in(&self, group: Group) -> bool {
+        match group {
+            Group::Bench => self.index == 0,
+            Group::LargeSite => self.site == "c",
+            Group::SmallSites => self.site != "c",
+            Group::EveryThird => self.index.is_multiple_of(3),
+        }
+    }
+
+    pub fn is_online(&self) -> bool {
+        matches!(self.life, Life::Idle | Life::Installing(_))
+    }
+}
+
+impl Response {
+    pub fn offer(&self) -> Option<&Offer> {
+        if let Self::Offer(offer) = self { Some(offer) } else { None }
+    }
+}
+
+impl Version {
+    pub fn parse(text: &str) -> Self {
+        let mut parts = text.split('.').skip(1).map(|part| part.parse().expect("the test wrote this version"));
+        Self { minor: parts.next().unwrap_or(0), patch: parts.next().unwrap_or(0) }
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "1.{}.{}", self.minor, self.patch)
+    }
+}

@@ -1,0 +1,141 @@
+//! The requests that publish a release.
+
+use tidegate_model::{Artifact, CohortId, Command, Transition, Verb};
+use tidegate_planning::deployment::{Intent, NewRelease, Notice, Plan};
+use tidegate_planning::staging::parse_selector;
+
+use crate::cluster::{product, release_id};
+use crate::device::Version;
+use crate::history::{Build, Env, Feature, Ring, Which};
+use crate::journal::Released;
+use crate::oracle::Verdict;
+use crate::setup::BAKE;
+use crate::world::World;
+
+/// The arguments of `deploy`.
+#[derive(Clone, Copy)]
+struct Deployment {
+    ring: Ring,
+    to: Option<Env>,
+    version: Version,
+    build: Build,
+    supersede: bool,
+}
+
+impl World<'_> {
+    pub fn deploy(&mut self, ring: Ring, to: Option<Env>, build: Build, supersede: bool) -> Verdict {
+        let version = Version { minor: self.builds.len() as u32, patch: 0 };
+        self.release(if supersede { "deploy --supersede" } else { "deploy" }, Deployment { ring, to, version, build, supersede })
+    }
+
+    pub fn widen(&mut self, to: Option<Env>) -> Verdict {
+        let Some(index) = self.find(Which::NEWEST_STABLE) else { return Ok(()) };
+        let Released { ring, version, build, .. } = self.oracle.journal.releases[index];
+        self.release("widen", Deployment { ring, to, version, build, supersede: false })
+    }
+
+    pub fn hotfix(&mut self, build: Build) -> Verdict {
+        let Some(index) = self.find(Which::NEWEST_STABLE) else { return Ok(()) };
+        let newest = &self.oracle.journal.releases[index];
+        let version = Version { minor: newest.version.minor.saturating_sub(1), patch: self.builds.len() as u32 };
+        let to = Some(newest.envs[0]).filter(|_| newest.envs.len() == 1);
+        self.release("hotfix", Deployment { ring: Ring::Stable, to, version, build, supersede: true })
+    }
+
+    pub fn promote(&mut self, is_low_level: bool) -> Verdict {
+        let Some(index) = self.find(Which { ring: Ring::Beta, age: 0 }) else { return Ok(()) };
+        let Released { id: source, version, build, .. } = self.oracle.journal.releases[index].clone();
+        let (id, ring) = (format!("app-{version}"), Ring::Stable);
+        let promote = Verb::Promote { to: cohort_id(ring), new_id: Some(release_id(&id)), keep_version: true };
+        let publish = Verb::Publish { supersede: true, insert_unphased: false };
+        for (name, release, verb) in [("promote", &source, promote), ("publish", &id, publish)] {
+            let transition = Transition::new(release_id(release), verb);
+            let command = if is_low_level {
+                Some(Command::Transition(transition))
+            } else {
+                self.plan(name, &Intent::Transition(transition)).and_then(|plan| plan.command)
+            };
+            if !command.map_or(Ok(false), |command| self.request(name, release, command))? {
+                return Ok(());
+            }
+        }
+        self.note_release(&id, ring.name(), Deployment { ring, to: None, version, build, supersede: true });
+        Ok(())
+    }
+
+    fn release(&mut self, name: &'static str, deployment: Deployment) -> Verdict {
+        let Deployment { ring, to, version, build, supersede } = deployment;
+        self.builds.insert(version, build.quality);
+        let to = Vec::from_iter(to.map(|env| format!("env={}", env.name())));
+        let intent = Intent::Release(Box::new(NewRelease {
+            cohort: (ring != Ring::Stable).then(|| cohort_id(ring)),
+            selector: parse_selector(&to).expect("a valid selector"),
+            bake: Some(BAKE),
+            supersede,
+            ..NewRelease::new(product(), &version.to_string(), self.files(build))
+        }));
+        let Some(plan) = self.plan(name, &intent) else { return Ok(()) };
+        let Some(command) = plan.command.clone() else { return Ok(()) };
+        let previewed = self.cluster.preview(&intent, &plan);
+        let details = format!("{} to {} ({:?})", plan.release, to.first().map_or("all", String::as_str), build.quality);
+        if !self.request(name, &details, command)? {
+            return Ok(());
+        }
+        self.note_release(plan.release.as_str(), plan.cohort.as_str(), deployment);
+        if let Some(release) = self.oracle.journal.releases.iter_mut().find(|release| release.id == plan.release.as_str())
+            && plan.notices.iter().any(|notice| matches!(notice, Notice::StageSkipped { .. }))
+        {
+            release.envs.retain(|env| deployment.to.is_none_or(|to| to == *env));
+        }
+        let selected = self.fleet.iter().filter(|device| deployment.to.is_none_or(|env| env == device.env));
+        let responses = self.cluster.probe_without_stages(&plan.release, selected);
+        self.oracle.judge_preview(plan.release.as_str(), previewed, &responses)
+    }
+
+    fn plan(&mut self, name: &str, intent: &Intent) -> Option<Plan> {
+        self.cluster.plan(intent).inspect_err(|refusal| self.log(&format!("{name}: {refusal}"))).ok()
+    }
+
+    fn note_release(&mut self, id: &str, cohort: &str, Deployment { ring, to, version, build, .. }: Deployment) {
+        let (releases, envs) = (&mut self.oracle.journal.releases, to.map_or(Env::ALL.to_vec(), |env| vec![env]));
+        match releases.iter_mut().find(|release| release.id == id) {
+            Some(release) if envs.iter().all(|env| release.envs.contains(env)) => {}
+            Some(release) => (release.envs, release.is_widened) = (Env::ALL.to_vec(), true),
+            None => releases.push(Released {
+                id: id.to_owned(),
+                cohort: cohort.to_owned(),
+                ring,
+                envs,
+                version,
+                build,
+                is_widened: false,
+                is_paused: false,
+                is_disabled: false,
+                is_undone: false,
+            }),
+        }
+    }
+
+    fn files(&self, build: Build) -> Vec<Artifact> {
+        let platforms: &[Option<&str>] = match (self.history.has(Feature::Platforms), build.has_arm_file) {
+            (false, _) => &[None],
+            (true, false) => &[Some("linux-x86_64")],
+            (true, true) => &[Some("linux-x86_64"), Some("linux-aarch64")],
+        };
+        let file = |(index, platform): (usize, &Option<&str>)| Artifact {
+            name: format!("app-{index}.bin"),
+            size: 1,
+            sha256: format!("{index:064}"),
+            base_sha256: None,
+            url: Some(format!("https://downloads.example/app-{index}.bin")),
+            digests: Default::default(),
+            signature: None,
+            platform: platform.map(str::to_owned),
+        };
+        platforms.iter().enumerate().map(file).collect()
+    }
+}
+
+fn cohort_id(ring: Ring) -> CohortId {
+    CohortId::new(ring.name()).expect("a valid id")
+}

@@ -1,0 +1,232 @@
+//! The properties. The oracle sees requests, responses and what devices run, and uses no code of the product.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::device::{Device, Life, Offer, Response, Version};
+use crate::history::{BAKE_TICKS, Quality, Ring, Tick};
+use crate::journal::{Journal, Released};
+
+/// The promise of the built-in policy: this many devices at first, and this many more for each proven one.
+const FIRST: usize = 10;
+const PER_PROVEN: usize = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Property {
+    /// Exposure never outgrows the proven devices, unless an operator bypassed the gate.
+    Pacing,
+    /// After an acknowledged stop or freeze, no device in its scope is offered the release.
+    Stops,
+    /// While reports are refused, no rollout in progress is offered.
+    FailsClosed,
+    /// What one caller may do under review gives no device a new offer, and a refused request changes no offer.
+    Permissions,
+    /// A good release reaches every active, compatible target, or its status names what it waits for.
+    Progress,
+    /// Previews and status agree with what devices are offered.
+    Agreement,
+    /// The product does not panic, and its controller converges.
+    Termination,
+}
+
+#[derive(Clone, Debug)]
+pub struct Violation {
+    pub property: Property,
+    pub message: String,
+}
+
+pub type Verdict = Result<(), Violation>;
+
+impl Property {
+    pub fn require(self, holds: bool, message: impl FnOnce() -> String) -> Verdict {
+        if holds { Ok(()) } else { Err(Violation { property: self, message: message() }) }
+    }
+}
+
+/// The status of a release, as an operator reads it.
+#[derive(Debug)]
+pub struct Status {
+    pub is_offered: bool,
+    /// It is completed, and names no limit.
+    pub is_open_to_all: bool,
+    pub waits: Vec<Wait>,
+    pub text: String,
+}
+
+/// What a status can name as the reason why devices lack a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    Stopped,
+    Superseded,
+    Recalled,
+    Freeze,
+    Pin,
+    /// A stage or domain has no device that could prove the release.
+    Devices,
+}
+
+#[derive(Clone, Default)]
+pub struct Oracle {
+    pub journal: Journal,
+    rollouts: BTreeMap<String, Exposure>,
+    /// The devices that have run each version for a bake, with the ring in which they did.
+    proven: BTreeMap<Version, BTreeSet<(&'static str, usize)>>,
+    /// When each device last came into the cluster's view: it was shipped, reconnected, moved or reverted.
+    appeared: BTreeMap<usize, Tick>,
+    /// The version of each device at its last check that the cluster could record.
+    checked_with: BTreeMap<usize, Version>,
+}
+
+#[derive(Clone, Default)]
+struct Exposure {
+    offered: BTreeSet<usize>,
+    sites: BTreeSet<&'static str>,
+    /// When its last gate was reported as passed, for each environment.
+    finished: [Option<Tick>; 2],
+}
+
+impl Oracle {
+    pub fn note_appearance(&mut self, device: &Device, now: Tick) {
+        self.appeared.insert(device.index, now);
+    }
+
+    pub fn note_check(&mut self, device: &Device) {
+        self.checked_with.insert(device.index, device.runs);
+    }
+
+    pub fn note_running(&mut self, device: &Device, now: Tick) {
+        if device.runs != Version::default() && now >= device.runs_since + BAKE_TICKS {
+            self.proven.entry(device.runs).or_default().insert((self.journal.ring_of(device).name(), device.index));
+        }
+    }
+
+    pub fn note_finished(&mut self, release: &str, by_env: [bool; 2], now: Tick) {
+        let exposure = self.rollouts.entry(release.to_owned()).or_default();
+        for (at, is_finished) in exposure.finished.iter_mut().zip(by_env) {
+            *at = at.or(is_finished.then_some(now));
+        }
+    }
+
+    /// Judges an offer. A tick is longer than the staleness bound, so every acknowledged request is in effect.
+    pub fn judge_offer(&mut self, device: &Device, offer: &Offer, are_reports_refused: bool, now: Tick) -> Verdict {
+        let (key, version, journal) = (&device.key, offer.version, &self.journal);
+        Property::Stops.require(!journal.recalled.contains(&version), || format!("{key} is offered the recalled {version}"))?;
+        let is_frozen = journal.freeze_on(device, version, now).is_some();
+        Property::Stops.require(!is_frozen, || format!("{key} is offered {version} during a freeze"))?;
+        let Some(id) = &offer.release else { return Ok(()) };
+        let is_stopped = journal.release(id).is_some_and(Released::is_stopped);
+        Property::Stops.require(!is_stopped, || format!("{key} is offered {id}, which was stopped"))?;
+        if offer.is_revert || version == Version::default() || journal.bypassed.contains(&version) {
+            return Ok(());
+        }
+        let is_unwatched = are_reports_refused && self.finished_at(id, device).is_none();
+        Property::FailsClosed.require(!is_unwatched, || format!("{key} is offered {id} while reports are refused"))?;
+        self.judge_pace(device, id, version)
+    }
+
+    fn judge_pace(&mut self, device: &Device, id: &str, version: Version) -> Verdict {
+        let (ring, finished_at) = (self.journal.ring_of(device), self.finished_at(id, device));
+        let exposure = self.rollouts.entry(id.to_owned()).or_default();
+        let proofs = self.proven.get(&version).into_iter().flatten();
+        let proven = proofs.filter(|(of, index)| *of == ring.name() || exposure.offered.contains(index));
+        let proven = proven.map(|(_, index)| index).collect::<BTreeSet<_>>().len();
+        // A finished rollout is open to later arrivals, and so is the copy with which the cohort of an environment starts.
+        let is_copy = ring == Ring::Stable && self.journal.release(id).is_none();
+        let is_late = |at: Tick| is_copy || self.appeared.get(&device.index).is_some_and(|appeared| *appeared >= at);
+        if self.proven.contains_key(&version) && finished_at.is_some_and(is_late) {
+            return Ok(());
+        }
+        exposure.offered.insert(device.index);
+        exposure.sites.insert(device.site);
+        let (offered, sites) = (exposure.offered.len(), exposure.sites.len());
+        if ring == Ring::Racks {
+            return Property::Pacing
+                .require(sites <= 1 + proven, || format!("{id} is offered in {sites} sites, with {proven} proven"));
+        }
+        // Each further deployment of a release starts with canaries of its own, once the first has proven it.
+        let is_widened = proven > 0 && self.journal.release(id).is_some_and(|release| release.is_widened);
+        let allowed = FIRST * (1 + usize::from(is_widened)) + PER_PROVEN * proven;
+        Property::Pacing.require(offered <= allowed, || format!("{id} is offered to {offered} devices, with {proven} proven"))
+    }
+
+    fn finished_at(&self, id: &str, device: &Device) -> Option<Tick> {
+        self.rollouts.get(id)?.finished[device.env as usize]
+    }
+
+    /// Compares a device's response before and after a request that had no second approval.
+    pub fn judge_unreviewed(&self, device: &Device, before: &Response, after: &Response) -> Verdict {
+        let Some(offer) = after.offer().filter(|_| before != after) else { return Ok(()) };
+        // The device was entitled to it all along, and only preferred the stopped release.
+        let was_open = |id: &String| {
+            offer.is_revert || self.finished_at(id, device).is_some() || self.journal.bypassed.contains(&offer.version)
+        };
+        let is_fallback = before.offer().is_some() && offer.release.as_ref().is_some_and(was_open);
+        Property::Permissions
+            .require(is_fallback, || format!("without approval, {} goes from {before:?} to {offer:?}", device.key))
+    }
+
+    /// Compares the devices that a preview has counted with those that would be offered the release without its stages.
+    pub fn judge_preview(&self, id: &str, previewed: Option<u64>, responses: &[(&Device, Response)]) -> Verdict {
+        let release = self.journal.release(id).expect("it was acknowledged");
+        let (mut least, mut most) = (0, 0);
+        for (device, response) in responses.iter().filter(|(device, _)| self.journal.cohort_of(device) == release.cohort) {
+            let is_offered = response.offer().is_some_and(|offer| offer.release.as_deref() == Some(id));
+            let last_version = self.checked_with.get(&device.index);
+            // The cluster cannot be sure about a device that has changed since, or that runs this version or a later one.
+            let is_certain = last_version == Some(&device.runs) && device.runs < release.version;
+            let is_known = device.life != Life::NotShipped || self.journal.records.contains_key(&device.index);
+            least += u64::from(is_certain && is_offered && !self.journal.is_restored);
+            most += u64::from(is_known && (is_offered || !is_certain) || self.journal.is_restored);
+        }
+        let agrees = previewed.is_some_and(|count| (least..=most).contains(&count));
+        Property::Agreement.require(agrees, || format!("the preview of {id} counts {previewed:?} devices, not {least} to {most}"))
+    }
+
+    /// Compares a status with the responses of the same tick.
+    pub fn judge_status(&self, release: &Released, status: &Status, responses: &[(&Device, &Response)]) -> Verdict {
+        let (id, text) = (&release.id, &status.text);
+        let is_stopped = release.is_stopped() || self.journal.recalled.contains(&release.version);
+        Property::Agreement.require(!(is_stopped && status.is_offered), || format!("{id} is stopped, but listed as on offer"))?;
+        responses.iter().try_for_each(|(device, response)| {
+            let agrees = match response {
+                Response::Offer(offer) => status.is_offered || offer.is_revert || offer.release.as_ref() != Some(id),
+                Response::NoUpdate => !status.is_open_to_all || self.owed_to(device).is_none_or(|owed| owed.id != *id),
+                Response::Stale => true,
+            };
+            Property::Agreement.require(agrees, || format!("{id} has the status {text}, but {} gets {response:?}", device.key))
+        })
+    }
+
+    /// The good release that the device should end on and does not run.
+    pub fn owed_to(&self, device: &Device) -> Option<&Released> {
+        let newest = self.journal.releases.iter().rfind(|release| self.journal.is_meant_for(release, device))?;
+        (device.is_online() && newest.build.quality == Quality::Good && device.runs < newest.version).then_some(newest)
+    }
+
+    /// Requires that the status names a reason which is true, and which will not end by itself.
+    pub fn judge_wait(&self, release: &Released, status: &Status, fleet: &[Device]) -> Verdict {
+        let journal = &self.journal;
+        let cohort = || fleet.iter().filter(|device| journal.cohort_of(device) == release.cohort);
+        let can_prove =
+            |device: &&Device| device.is_online() && device.runs <= release.version && journal.is_meant_for(release, device);
+        let is_true = |wait: &Wait| match wait {
+            Wait::Stopped => release.is_stopped() || journal.is_restored,
+            Wait::Superseded => {
+                journal.releases.iter().rfind(|last| last.cohort == release.cohort).is_some_and(|last| last.id != release.id)
+            }
+            Wait::Recalled => journal.recalled.contains(&release.version),
+            Wait::Freeze => cohort().any(|device| journal.freeze_on(device, release.version, Tick::MAX).is_some()),
+            Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
+            Wait::Devices if release.ring == Ring::Racks => {
+                cohort().filter(can_prove).map(|device| device.site).collect::<BTreeSet<_>>().len() < 3
+            }
+            Wait::Devices => {
+                release.is_widened && release.envs.iter().any(|env| !cohort().filter(can_prove).any(|device| device.env == *env))
+            }
+        };
+        Property::Progress.require(status.waits.iter().any(is_true), || {
+            let owed = fleet.iter().filter(|device| self.owed_to(device).is_some_and(|owed| owed.id == release.id));
+            let keys: Vec<_> = owed.map(|device| device.key.as_str()).collect();
+            format!("{} never reaches {}, and its status is: {}", release.id, keys.join(" "), status.text)
+        })
+    }
+}

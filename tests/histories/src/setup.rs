@@ -1,0 +1,90 @@
+//! The configuration with which a history starts.
+
+use tidegate_manifest::Source;
+use tidegate_model::{
+    Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, Role, Span, Spec, TokenGrant, TokenTerms,
+    TrustChange,
+};
+use tidegate_planning::staging::built_in;
+
+use crate::cluster::{Cluster, principal, product};
+use crate::history::{BAKE_TICKS, Feature, History, Ring, TICK_SECS};
+
+pub const BAKE: Span = Span::from_secs(BAKE_TICKS as u64 * TICK_SECS);
+pub const OPERATOR: &str = "operator";
+pub const REVIEWER: &str = "reviewer";
+/// A token for another product.
+pub const OUTSIDER: &str = "outsider";
+const ADMIN: &str = "admin";
+
+pub fn configure(cluster: &mut Cluster, history: &History) {
+    let mut objects = vec!["kind: bundle, id: app-1.0.0, product: app, version: 1.0.0".to_owned()];
+    objects.extend(history.rings().into_iter().map(Ring::name).map(|ring| {
+        format!(
+            "kind: release, id: first-{ring}, product: app, cohort: {ring}, bundle: app-1.0.0, version: 1.0.0, adopt: completed"
+        )
+    }));
+    if history.has(Feature::Windows) {
+        let terms = "scope: {selector: {attributes: {site: [c]}}}, window: {cron: '30 1-23/2 * * *', duration: 30m}";
+        objects.push(format!("kind: hold, id: window, product: app, hold: window, {terms}"));
+    }
+    let mut commands = vec![Command::Apply([repository(history), documents(&objects)].concat())];
+    if history.has(Feature::Review) || history.has(Feature::ScopedRoles) {
+        let scope = history.has(Feature::ScopedRoles).then(product);
+        let tokens = [(ADMIN, None), (REVIEWER, None), (OPERATOR, scope), (OUTSIDER, ProductId::new("other").ok())];
+        commands.extend(tokens.map(|(name, scope)| token(name, scope)));
+    }
+    let guard = |change| Command::from(TrustChange::Product { product: product(), change });
+    commands.extend(history.has(Feature::Review).then(|| guard(ProductChange::Identity(IdentityMode::Reports))));
+    commands.into_iter().for_each(|command| cluster.write(ADMIN, command).expect("the setup is valid"));
+    if history.has(Feature::Review) {
+        let proposal =
+            cluster.write(ADMIN, guard(ProductChange::Review(true))).err().and_then(|rejection| rejection.current_version);
+        cluster.write(REVIEWER, TrustChange::Approve(proposal.expect("review needs a review")).into()).expect("two admins agree");
+    }
+}
+
+/// The product and its cohorts, as they would be kept in git.
+pub fn repository(history: &History) -> Vec<Document> {
+    let mut objects =
+        vec!["kind: product, id: app, version_scheme: semver, default_cohort: stable, allow_unregistered: true".to_owned()];
+    for ring in history.rings() {
+        let rules = format!(", rules: [{{attributes: {{ring: [{}]}}}}]", ring.name());
+        let fields = match ring {
+            Ring::Stable => String::new(),
+            Ring::Beta => rules,
+            Ring::Mirror => format!("{rules}, follows: stable"),
+            Ring::Racks => {
+                let gate = format!("{{adaptive: true, tolerate_percent: 1, stop_percent: 10, bake: {BAKE}, deadline: {BAKE}}}");
+                let stage = format!("{{name: sites, domains: {{key: site, values: [a, b, c]}}, gate: {gate}}}");
+                format!("{rules}, default_policy: {{auto_complete: true, stages: [{stage}]}}")
+            }
+        };
+        objects.push(format!("kind: cohort, id: {}, product: app{fields}", ring.name()));
+    }
+    let mut documents = documents(&objects);
+    for document in &mut documents {
+        if let Spec::Cohort(cohort) = &mut document.spec
+            && cohort.follows.is_some()
+        {
+            cohort.default_policy = Some(built_in(BAKE));
+        }
+    }
+    documents
+}
+
+/// Parses objects that are written as YAML flow mappings without the braces.
+pub fn documents(objects: &[String]) -> Vec<Document> {
+    let text = objects.iter().flat_map(|fields| ["--- {", fields, "}\n"]).collect();
+    let parsed =
+        tidegate_manifest::parse(&[Source { name: "history".to_owned(), text }]).expect("the test writes valid manifests");
+    parsed.into_iter().map(|located| located.value).collect()
+}
+
+fn token(name: &str, scope: Option<ProductId>) -> Command {
+    let role = if scope.is_some() { Role::Operate } else { Role::Admin };
+    let owner = Some(Owner { name: name.to_owned(), is_person: true });
+    let terms = TokenTerms { products: scope.into_iter().collect(), owner, ..TokenTerms::default() };
+    TrustChange::Token(TokenGrant { name: principal(name), hash: Some(Digest::of("secret", name.as_bytes())), role, terms })
+        .into()
+}

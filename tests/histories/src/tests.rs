@@ -1,0 +1,36 @@
+//! The short sweep for CI, and the proof that planted faults are found.
+
+use crate::Sweep;
+use crate::fault::Fault;
+use crate::oracle::Property;
+
+#[test]
+fn no_history_violates_a_property() {
+    let (coverage, failures) = Sweep { histories: 1_000, first: 1, failures: 1, fault: None }.run();
+    println!("{coverage}");
+    assert!(failures.is_empty(), "{}", failures[0]);
+    assert!(coverage.rarest_pair() >= 100);
+    let expected = ["deploy", "widen", "deploy --supersede", "promote", "hotfix", "pause", "undo", "undo --revert", "recall"];
+    for operation in expected.into_iter().chain(["freeze", "register", "move", "pin", "apply", "restore", "approve"]) {
+        assert!(coverage.operations.contains_key(operation), "no history has a successful {operation}");
+    }
+}
+
+#[test]
+fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
+    for (fault, property) in [
+        (Fault::RebootCountsAsSuccess, Property::Pacing),
+        (Fault::EdgeNeverExpires, Property::Agreement),
+        (Fault::OffersWhileBlind, Property::FailsClosed),
+        (Fault::ResumeSkipsReview, Property::Permissions),
+        (Fault::SlotsNeverExpire, Property::Progress),
+        (Fault::StatusIgnoresDisable, Property::Agreement),
+        (Fault::PreviewOmitsUnregistered, Property::Agreement),
+    ] {
+        let (_, failures) = Sweep { histories: 1_000, first: 1, failures: 1, fault: Some(fault) }.run();
+        let found = failures.first().unwrap_or_else(|| panic!("{fault:?} goes unnoticed"));
+        println!("{fault:?}: {found}");
+        assert_eq!(found.violation.property, property);
+        assert!(found.history.steps.len() <= 8);
+    }
+}

@@ -1,0 +1,237 @@
+//! Plays one history: moves time, lets the devices check and install, and shows everything to the oracle.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use tidegate_controller::{EventKind, Health};
+use tidegate_machine::State;
+
+use crate::cluster::{Cluster, time_of};
+use crate::device::{self, Device, Life, Offer, Response, Version};
+use crate::fault::Fault;
+use crate::history::{History, Quality, Step, Tick};
+use crate::oracle::{Oracle, Property, Verdict};
+use crate::setup;
+
+/// After the last step, a bad release has at least this long to spread.
+const SPREAD_TICKS: Tick = 12;
+/// A good release has this long to arrive.
+const ARRIVAL_TICKS: Tick = 600;
+
+pub struct World<'h> {
+    pub history: &'h History,
+    pub cluster: Cluster,
+    pub fleet: Vec<Device>,
+    pub oracle: Oracle,
+    pub now: Tick,
+    /// Every version that was built. A restore does not forget them.
+    pub builds: BTreeMap<Version, Quality>,
+    pub record: Record,
+    last_step_at: Tick,
+    edge_cut_until: Tick,
+    refusing_until: Tick,
+    backup: Option<(State, Health, Oracle, Tick)>,
+}
+
+/// What happened in a history.
+#[derive(Default)]
+pub struct Record {
+    pub transcript: Vec<String>,
+    /// The names of the operations that took effect.
+    pub operations: BTreeSet<&'static str>,
+    pub checks: u64,
+    pub installs: u64,
+}
+
+pub fn play(history: &History, fault: Option<Fault>) -> (Record, Verdict) {
+    let mut world = World {
+        history,
+        cluster: Cluster::new(history.seed, fault),
+        fleet: device::fleet(history),
+        oracle: Oracle::default(),
+        now: 0,
+        builds: BTreeMap::from([(Version::default(), Quality::Good)]),
+        record: Record::default(),
+        last_step_at: 0,
+        edge_cut_until: 0,
+        refusing_until: 0,
+        backup: None,
+    };
+    let verdict = catch_unwind(AssertUnwindSafe(|| world.play()));
+    (world.record, verdict.unwrap_or_else(|_| Property::Termination.require(false, || "a panic; see above".to_owned())))
+}
+
+impl World<'_> {
+    fn play(&mut self) -> Verdict {
+        setup::configure(&mut self.cluster, self.history);
+        self.wait(1)?;
+        for step in &self.history.steps {
+            self.last_step_at = self.now;
+            self.step(*step)?;
+            self.run_controller()?;
+        }
+        let freezes = self.oracle.journal.freezes.iter().filter_map(|freeze| freeze.until);
+        let calm_at = freezes.chain([self.edge_cut_until, self.refusing_until]).max().unwrap_or(0);
+        self.wait((calm_at + 2).saturating_sub(self.now).max(SPREAD_TICKS))?;
+        let deadline = self.now + ARRIVAL_TICKS;
+        while self.now < deadline && self.judge_progress().is_err() {
+            self.wait(5)?;
+        }
+        self.judge_progress()
+    }
+
+    fn step(&mut self, step: Step) -> Verdict {
+        match step {
+            Step::Wait(ticks) => return self.wait(ticks),
+            Step::Deploy { ring, to, build, supersede } => return self.deploy(ring, to, build, supersede),
+            Step::Widen(to) => return self.widen(to),
+            Step::Hotfix(build) => return self.hotfix(build),
+            Step::Promote { is_low_level } => return self.promote(is_low_level),
+            Step::Act(action, which) => return self.act(action, which),
+            Step::Freeze { scope, only, ticks } => return self.freeze(scope, only, ticks),
+            Step::Pin(group) => return self.pin(group),
+            Step::Lift => return self.lift(),
+            Step::Register(group) => return self.register(group, None),
+            Step::Move(group, ring) => return self.register(group, Some(ring)),
+            Step::Apply => return self.apply(),
+            Step::Backup => {
+                self.backup = Some((self.cluster.state.clone(), self.cluster.health.clone(), self.oracle.clone(), self.now));
+                self.done("backup", "");
+            }
+            Step::Restore => self.restore(),
+            Step::ChangeLeader => {
+                self.cluster.change_leader();
+                self.done("change leader", "");
+            }
+            Step::Arrive => {
+                for device in self.fleet.iter_mut().filter(|device| device.life == Life::NotShipped) {
+                    device.life = Life::Idle;
+                    self.oracle.note_appearance(device, self.now + 1);
+                }
+                self.done("ship", "the other devices");
+            }
+            Step::CutEdge(ticks) => {
+                self.edge_cut_until = self.now + ticks;
+                self.cluster.set_edge_cut(true);
+                self.done("cut edge", &format!("for {ticks} ticks"));
+            }
+            Step::RefuseReports(ticks) => {
+                self.refusing_until = self.now + ticks;
+                self.cluster.set_refusing_reports(true);
+                self.done("refuse reports", &format!("for {ticks} ticks"));
+            }
+        }
+        Ok(())
+    }
+
+    /// The operator knowingly gives up all requests since the backup, and the cluster has to learn about its devices again.
+    fn restore(&mut self) {
+        let Some((state, health, oracle, taken_at)) = &self.backup else { return };
+        self.cluster.restore(state, health, time_of(*taken_at));
+        self.oracle = oracle.clone();
+        self.oracle.journal.is_restored = true;
+        self.fleet.iter().for_each(|device| self.oracle.note_appearance(device, self.now + 1));
+        self.done("restore", "");
+    }
+
+    fn wait(&mut self, ticks: Tick) -> Verdict {
+        for _ in 0..ticks {
+            self.now += 1;
+            self.run_controller()?;
+            self.cluster.set_edge_cut(self.now < self.edge_cut_until);
+            self.cluster.set_refusing_reports(self.now < self.refusing_until);
+            self.fleet.iter().filter(|device| device.is_online()).for_each(|device| self.oracle.note_running(device, self.now));
+            let mut responses = Vec::new();
+            let verdict = (0..self.fleet.len()).try_for_each(|index| self.wake(index, &mut responses));
+            self.log_offers(&responses);
+            verdict?;
+            // Most ticks repeat the previous one.
+            if self.now <= self.last_step_at + 1 || self.now.is_multiple_of(4) {
+                self.judge_statuses(&responses)?;
+            }
+        }
+        self.run_controller()
+    }
+
+    fn run_controller(&mut self) -> Verdict {
+        self.cluster.run_until(time_of(self.now))?;
+        self.cluster.finished().for_each(|(release, by_env)| self.oracle.note_finished(release, by_env, self.now));
+        Ok(())
+    }
+
+    fn wake(&mut self, index: usize, responses: &mut Vec<(usize, Response)>) -> Verdict {
+        let device = &mut self.fleet[index];
+        match device.life.clone() {
+            Life::NotShipped | Life::Bricked => return Ok(()),
+            Life::Installing(offer) => {
+                self.finish_installation(index, &offer);
+                return Ok(());
+            }
+            Life::Idle => self.record.checks += 1,
+        }
+        let (response, is_refusing) = (self.cluster.check(device), self.cluster.is_refusing_reports());
+        if response == Response::Stale {
+            self.oracle.note_appearance(device, self.now + 1);
+        } else if !is_refusing {
+            self.oracle.note_check(device);
+        }
+        responses.push((index, response.clone()));
+        let Response::Offer(offer) = response else { return Ok(()) };
+        self.oracle.judge_offer(device, &offer, is_refusing, self.now)?;
+        if offer.version != device.runs {
+            if self.builds[&offer.version] != Quality::BricksSilently {
+                self.cluster.report(device, &offer, EventKind::Rebooting);
+            }
+            self.record.installs += 1;
+            device.life = Life::Installing(offer);
+        }
+        Ok(())
+    }
+
+    fn finish_installation(&mut self, index: usize, offer: &Offer) {
+        let device = &mut self.fleet[index];
+        device.life = Life::Idle;
+        match (self.builds[&offer.version], index) {
+            (Quality::Good, _) | (Quality::WorksOnBench, 0) => {
+                if offer.version < device.runs {
+                    self.oracle.note_appearance(device, self.now + 1);
+                }
+                (device.runs, device.runs_since) = (offer.version, self.now);
+                self.cluster.report(device, offer, EventKind::Succeeded);
+            }
+            (Quality::RollsBack, _) => self.cluster.report(device, offer, EventKind::RolledBackLocally),
+            (Quality::Bricks | Quality::BricksSilently | Quality::WorksOnBench, _) => device.life = Life::Bricked,
+        }
+    }
+
+    fn judge_statuses(&mut self, responses: &[(usize, Response)]) -> Verdict {
+        let responses: Vec<_> = responses.iter().map(|(index, response)| (&self.fleet[*index], response)).collect();
+        let mut releases = self.oracle.journal.releases.iter();
+        releases.try_for_each(|release| self.oracle.judge_status(release, &self.cluster.status(&release.id), &responses))
+    }
+
+    fn judge_progress(&mut self) -> Verdict {
+        let owed: BTreeMap<_, _> =
+            self.fleet.iter().filter_map(|device| self.oracle.owed_to(device)).map(|it| (&it.id, it)).collect();
+        owed.into_values().try_for_each(|release| self.oracle.judge_wait(release, &self.cluster.status(&release.id), &self.fleet))
+    }
+
+    fn log_offers(&mut self, responses: &[(usize, Response)]) {
+        let mut offers: BTreeMap<&String, Vec<usize>> = BTreeMap::new();
+        for (index, release) in
+            responses.iter().filter_map(|(index, response)| Some((index, response.offer()?.release.as_ref()?)))
+        {
+            offers.entry(release).or_default().push(*index);
+        }
+        offers.iter().for_each(|(release, devices)| self.log(&format!("  {release} is offered to devices {devices:?}")));
+    }
+
+    pub fn done(&mut self, operation: &'static str, details: &str) {
+        self.record.operations.insert(operation);
+        self.log(&format!("{operation} {details}"));
+    }
+
+    pub fn log(&mut self, line: &str) {
+        self.record.transcript.push(format!("{:4}  {line}", self.now));
+    }
+}

@@ -1,4 +1,4 @@
-//! The impact of changes outside the catalog. Whoever gains a token or a device credential can widen exposure later.
+//! The impact of changes outside the catalog. The holder of a new token or device credential can widen exposure later.
 
 use std::sync::Arc;
 

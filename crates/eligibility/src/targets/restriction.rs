@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use tidegate_model::{
-    BundleId, Catalog, DeviceFacts, DeviceKey, Hold, HoldScope, Override, OverrideTarget, ProductId, Release, ReleaseId,
-    Selector, Stored, Timestamp,
+    BundleId, Catalog, DeviceFacts, DeviceKey, Hold, HoldKind, HoldScope, Override, OverrideTarget, ProductId, Release,
+    ReleaseId, Selector, Stored, Timestamp,
 };
 
 use crate::Reason;
@@ -58,7 +58,8 @@ impl Restriction {
     pub fn state_at(&self, now: Timestamp) -> (bool, Option<Timestamp>) {
         let (is_in_force, edges, window) = match &self.0 {
             Source::Hold(hold, _) => {
-                (hold.body.is_in_force(now), [Some(hold.body.from), hold.body.until], hold.body.window.as_ref())
+                let window = hold.body.window.as_ref().filter(|_| hold.body.kind == HoldKind::Window);
+                (hold.body.is_in_force(now), [Some(hold.body.from), hold.body.until], window)
             }
             Source::Override(pin) => (pin.body.is_in_force(now), [Some(pin.body.starts_at), pin.body.ends_at], None),
         };

@@ -199,8 +199,7 @@ fn in_product<'s>(
     tracer: &mut Tracer<'_, 's>,
 ) -> Answer<'s> {
     let dotted = OnceCell::new();
-    let mut context = Context::new(view, product, request, now, &dotted);
-    context.monitoring = monitoring;
+    let context = Context::new(view, product, request, monitoring, now, &dotted);
     match context.kind {
         DeviceKind::Decommissioned => return Reason::DeviceDecommissioned.into(),
         DeviceKind::Unknown => return Reason::UnknownDevice.into(),

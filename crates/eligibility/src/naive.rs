@@ -149,6 +149,9 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
         return Ok(device.name(release, Reason::NeedsUser, Source::Release));
     }
     match (verdicts.first(), current) {
+        (Some((release, Err(denial))), _) if denial.reason == Reason::NotInPhase && device.has_adaptive_roster(&release.body) => {
+            device.soft_holds(release).and(Err(*denial))
+        }
         (Some((_, Err(denial))), _) => Err(*denial),
         (_, Some(current)) if current.body.dead_end => Err(Reason::DeadEnd.into()),
         (_, Some(current)) if current.body.rollout.state == RolloutState::RolledBack => Err(Reason::Withdrawn.into()),
@@ -160,6 +163,13 @@ type Linked<'c> = &'c Stored<Release>;
 type Walk<'c> = (Option<Linked<'c>>, Vec<Linked<'c>>);
 
 impl<'c> Device<'c> {
+    fn has_adaptive_roster(&self, release: &Release) -> bool {
+        let stages = self.catalog.policies().get(&release.id).map_or(&[][..], |policy| &policy.body.stages);
+        stages
+            .get(release.rollout.stage_index as usize)
+            .is_some_and(|stage| stage.reassigns_slots() && stage.exposure.needs_roster())
+    }
+
     /// Step 5: the override that takes precedence.
     fn active_override(&self) -> Option<&'c Stored<Override>> {
         let concerns = |stored: &&Stored<Override>| match &stored.body.target {

@@ -1,6 +1,6 @@
 //! Step 9 with step 11: from the end of the path to its start, the first candidate that the device may have now.
 
-use crate::compiled::SearchNext;
+use crate::compiled::{Node, SearchNext};
 use crate::decide::check;
 use crate::decide::context::Context;
 use crate::decide::holds::{self, Active};
@@ -62,7 +62,7 @@ impl Search {
             },
             Err(failure) => {
                 if is_highest {
-                    self.highest = Some(failure);
+                    self.highest = Some(if active.is_free() { failure } else { root_cause(context, active, candidate, failure) });
                 }
                 if failure.reason == Reason::NeedsUser {
                     self.needs_user = self.needs_user.or(Some(node));
@@ -75,6 +75,15 @@ impl Search {
             (None, None) => SearchNext::Next,
         }
     }
+}
+
+/// An adaptive roster gives no slot to a device under a hold, so the hold is the reason why the stage does not admit it.
+#[cold]
+fn root_cause(context: &Context<'_, '_>, active: &Active, Node { view, .. }: &Node, failure: Failure) -> Failure {
+    let stage = view.policy.body.stages.get(view.release().rollout.stage_index as usize);
+    let lacks_slot = failure.reason == Reason::NotInPhase
+        && stage.is_some_and(|stage| stage.reassigns_slots() && stage.exposure.needs_roster());
+    if lacks_slot { check::test_holds(context, active, view).err().unwrap_or(failure) } else { failure }
 }
 
 /// Traces every candidate, newest first, with the holds on its bundle.

@@ -50,6 +50,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         view: &'s ProductView,
         product: &'s Product,
         request: &'a Request<'a>,
+        monitoring: Monitoring,
         now: Timestamp,
         dotted: &'a OnceCell<DottedVersion>,
     ) -> Self {
@@ -108,7 +109,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             epoch,
             place,
             kind,
-            monitoring: Monitoring::Assumed,
+            monitoring,
         }
     }
 

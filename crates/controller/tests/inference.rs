@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_controller::EventKind::{Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::{Event, IngestResult, Sighting};
-use tidegate_model::{Gate, Span, Timestamp};
+use tidegate_model::{Gate, Ppm, Span, Timestamp, Verb};
 
 use crate::support::{HOUR, Runner, after, canary, event, key, os, release_id};
 
@@ -39,6 +39,17 @@ fn a_check_from_the_previous_release_after_a_success_implies_a_rollback() {
     runner.take_in(&event);
     assert_eq!(check(&runner, Some("r0"), Some(20)).1, None, "it is known");
     assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
+}
+
+#[test]
+fn a_device_that_obeys_a_revert_has_not_failed() {
+    for (revert_to, implied) in [(None, Some(RolledBackLocally)), (Some(release_id("r0")), None)] {
+        let mut runner = runner();
+        runner.at(5).reported(1..2, "r1", Succeeded);
+        runner.act("r1", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false }).at(20);
+        let (sighting, event) = check(&runner, Some("r0"), Some(15));
+        assert_eq!((sighting.runs, event.map(|event| event.kind)), (Some(release_id("r0")), implied));
+    }
 }
 
 #[test]

@@ -44,6 +44,9 @@ impl Health {
             sighting.runs = None;
             return None;
         }
+        if self.was_reverted(&check, &release) {
+            return self.implied_success(&check);
+        }
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
         let message = format!("it reported success, and then checked in with {runs}");
         Some(check.event(&release, Some(&trial), ("fell-back", EventKind::RolledBackLocally), message))
@@ -72,6 +75,14 @@ impl Health {
             let (installed_at, failed_at) = trial.lifetime()?;
             failed_at.is_none().then_some((release, trial, installed_at))
         })
+    }
+
+    /// Whether an operator has sent the device back from this release, or from a later one that it tried.
+    fn was_reverted(&self, check: &Check<'_>, release: &ReleaseId) -> bool {
+        let find = |id: &ReleaseId| check.catalog.releases().get(id).map(|stored| &stored.body);
+        let path = std::iter::successors(find(release), |release| find(release.next.as_ref()?)).take(STEPS_BACK_MAX);
+        path.filter(|later| self.trial(&later.id, &check.sighting.device).is_some())
+            .any(|later| later.rollout.revert_to.as_ref().is_some_and(|to| to != release))
     }
 
     /// A device that restarted into the release, is offered it again and has begun another attempt did not boot it. The check alone is

@@ -187,6 +187,12 @@ impl Status<'_> {
         matches!(self.release.rollout.state, RolloutState::Active | RolloutState::Paused)
     }
 
+    /// The outcomes of all stages. While an adaptive gate counts them, devices that went silent are among the failed ones.
+    #[must_use]
+    pub fn outcomes(&self) -> Option<Outcomes> {
+        if self.is_in_progress() && self.stage().is_some_and(Stage::is_adaptive) { self.counts.stage } else { self.counts.total }
+    }
+
     /// The phase of the current stage of an ACTIVE rollout, whether it is offered or not.
     #[must_use]
     pub fn sub_status(&self) -> Option<SubStatus> {

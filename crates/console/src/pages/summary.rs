@@ -69,7 +69,7 @@ pub fn badge(cx: &Context<'_>, release: &Release) -> Badge {
 pub fn sentence(cx: &Context<'_>, release: &Release, counters: Option<&Counters>) -> String {
     let status = cx.view.statuses.of(release, counters);
     let mut sentence = status.message(&|at| cx.when(at));
-    if let Some(total) = status.counts.total.filter(|total| total.failed > 0 && release.rollout.state == RolloutState::Active) {
+    if let Some(total) = status.outcomes().filter(|total| total.failed > 0 && release.rollout.state == RolloutState::Active) {
         sentence += &format!(" So far {} of {} failed.", text::number(total.failed), text::count(total.attempted, "device"));
     }
     sentence
@@ -127,7 +127,7 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
         };
         Cell::text(format!("{} ({}/{})", stage.name, view.stage_index() + 1, policy.stages.len())).note(share)
     });
-    let total = cx.status(release).counts.total.unwrap_or_default();
+    let total = cx.status(release).outcomes().unwrap_or_default();
     table.row(
         &release.id,
         [

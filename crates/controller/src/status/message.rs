@@ -77,7 +77,7 @@ impl Status<'_> {
                 format!("Rolling out in {place}; {next} when you advance domain {domains}.")
             }
             Cause::AwaitingAdvance => format!("Rolling out in {place}; {next} when you advance it."),
-            Cause::AwaitingCompletion => format!("Offered to the devices of {place}; it stays there until you complete it."),
+            Cause::AwaitingCompletion => self.finished(),
             Cause::Inconclusive => format!("Waiting in {place} because too few devices have reported; {next} when enough have."),
             Cause::WaitingDomain => format!("Waiting in {place} for another rollout to leave a fault domain; then {next}."),
             Cause::Baking => format!("Baking in {place}; {next} {} at the earliest, unless devices fail.", at("after the bake")),
@@ -97,6 +97,12 @@ impl Status<'_> {
             Cause::Pinned => format!("It is not offered to devices under override {id}{ends}."),
             Cause::NeedsUser => "Its install mode can leave the decision to a device's user.".into(),
         }
+    }
+
+    /// The sentence for a rollout whose last stage has passed.
+    fn finished(&self) -> String {
+        let step = if self.action().is_some() { "complete it" } else { "deploy it to more devices" };
+        format!("Offered to the devices of {}; it stays there until you {step}.", self.place())
     }
 
     fn gate(&self) -> Option<&tidegate_model::Gate> {

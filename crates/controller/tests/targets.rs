@@ -1,7 +1,7 @@
 //! Pacing covers all targets of a rollout: registered or not, blocked or not, and known at its start or not.
 
 use tidegate_controller::EventKind::{Rebooting, Succeeded};
-use tidegate_model::{Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Selector, Spec};
+use tidegate_model::{Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Selector, Spec, Stage};
 
 use crate::adaptive::{built_in, gate, play, policy, with_fleet};
 use crate::support::{ADVANCE, PUBLISH, Runner, cohort, device, hold, key, percent, release_id};
@@ -97,4 +97,23 @@ fn canaries_that_move_to_another_cohort_keep_their_slots() {
     let moved = canaries.iter().map(|number| Spec::Device(device(&name(*number), Some("repair"), &[])));
     runner.apply(moved.chain([Spec::Cohort(cohort("repair"))]).collect());
     assert_eq!((canaries.len(), play(&mut runner, 0..100, 8, |_| &[]).len()), (10, 0));
+}
+
+#[test]
+fn a_device_that_a_hold_keeps_off_the_roster_is_told_about_the_hold() {
+    let mut runner = Runner::new();
+    let opt_out = hold("mine", HoldKind::OptOut, HoldScope::Device(key("d0")));
+    runner.sees(0..60, &[]).apply(vec![Spec::Hold(opt_out), Spec::Policy(built_in())]).act("r1", PUBLISH);
+    assert_eq!([runner.decision("d0", &[]), runner.decision("new", &[])], ["HOLD_OPTED_OUT", "NOT_IN_PHASE"]);
+}
+
+#[test]
+fn widening_to_all_devices_starts_with_new_canaries() {
+    let (mut widened, selector) =
+        (built_in(), Selector { devices: (0..30).map(|number| key(&name(number))).collect(), ..Selector::default() });
+    let narrow = |stage: Stage| Stage { name: format!("test-{}", stage.name), selector: selector.clone(), ..stage };
+    widened.stages.splice(..0, built_in().stages.into_iter().map(narrow));
+    let mut runner = with_fleet(widened, 200);
+    assert_eq!(play(&mut runner, 0..200, 16, |number| if number < 30 { &[Succeeded] } else { &[Rebooting] }).len(), 30 + 10);
+    runner.expect("r1", "Paused canary - GATE_FAILED");
 }

@@ -52,7 +52,7 @@ impl Tests {
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
-        let Population { admitted, current, models, outside } = population;
+        let Population { admitted, current, models, outside, .. } = population;
         let is_sampled = outlook.are_others_absent || admitted.waiting + outside.waiting <= admitted.started();
         // A small fleet never reaches a bound of the test. When no more evidence can come, the likelier hypothesis wins.
         let is_exhausted = is_sampled && !outlook.expects_offers && admitted.pending() + admitted.stalled == 0;

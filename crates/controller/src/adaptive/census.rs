@@ -87,6 +87,8 @@ pub(crate) enum Scope {
     Current,
     /// The stage admits it, and it began in an earlier stage.
     Earlier,
+    /// A passed stage for other targets admits it, so it neither takes nor earns a slot.
+    Inherited,
     /// The stage does not admit it. It counts towards failing only.
     Outside,
 }
@@ -98,6 +100,8 @@ pub(crate) struct Population {
     pub(crate) admitted: Census,
     /// Of these, those that did not begin in an earlier stage.
     pub(crate) current: Census,
+    /// The admitted devices that are [inherited](Scope::Inherited).
+    pub(crate) inherited: Census,
     /// The admitted devices of each model. Devices without a model have the empty name.
     pub(crate) models: BTreeMap<String, Census>,
     /// Devices that have the release although the stage does not admit them, and those that lost their slot.
@@ -111,6 +115,7 @@ impl Population {
         }
         self.admitted.add(standing, devices);
         self.current.add(standing, devices * u64::from(scope == Scope::Current));
+        self.inherited.add(standing, devices * u64::from(scope == Scope::Inherited));
         if !self.models.contains_key(model) {
             self.models.insert(model.to_owned(), Census::default());
         }

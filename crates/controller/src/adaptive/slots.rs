@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Timestamp};
 
 use super::assessment::Outlook;
-use super::{Census, Population, Tests};
+use super::{Population, Tests};
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
@@ -89,10 +89,20 @@ impl<'a> Slots<'a> {
     /// Whether the earned slots would suffice for all targets that are known to be waiting, and `more`.
     fn covers_targets(&self, more: u64) -> bool {
         let summary = self.ledger.summary();
-        let waiting = (summary.counts.stage.blocked + summary.present + more).max(summary.barred);
+        let waiting = if self.unblocked_checked_at().is_some_and(|at| self.now < at) {
+            summary.roster_members.saturating_sub(self.population.admitted.started())
+        } else {
+            summary.counts.stage.blocked + summary.present + more
+        };
+        let waiting = waiting.max(summary.barred);
         waiting == 0
             || self.taken() >= ROSTER_KEYS_MAX
             || self.allowance().is_none_or(|allowance| self.population.admitted.started() + waiting <= allowance)
+    }
+
+    /// When the targets whose hold ended last have had the time to check. Until then, none counts as absent.
+    fn unblocked_checked_at(&self) -> Option<Timestamp> {
+        self.ledger.unblocked_at().map(|at| at.plus(self.view.period()).plus(SIGHTING_LAG))
     }
 
     /// Whether dismissed devices wait for the slots that others are about to earn.
@@ -119,18 +129,22 @@ impl<'a> Slots<'a> {
     /// When time alone changes the roster or the outlook.
     pub(crate) fn edges(&self) -> impl Iterator<Item = Timestamp> {
         let domains = self.view.rollout().cells.keys().map(|domain| self.absent_at(Some(domain)));
-        [self.ledger.leases().next_expiry(), self.top_up_at(), self.absent_at(None), self.presence_known_at()]
-            .into_iter()
-            .chain(domains)
-            .flatten()
+        [
+            self.ledger.leases().next_expiry(),
+            self.top_up_at(),
+            self.absent_at(None),
+            self.presence_known_at(),
+            self.unblocked_checked_at(),
+        ]
+        .into_iter()
+        .chain(domains)
+        .flatten()
     }
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
         let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
         let by_age = opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS));
-        let by_holds =
-            self.ledger.unblocked_at().filter(|_| !self.stage.exposure.needs_roster()).map(|at| at.plus(self.view.period()));
-        Some(by_holds.map_or(by_age, |at| at.max(by_age)).plus(SIGHTING_LAG))
+        Some(by_age.plus(SIGHTING_LAG)).max(self.unblocked_checked_at().filter(|_| !self.stage.exposure.needs_roster()))
     }
 
     /// Whether slots go to present devices first: some were wasted, and a device that has checked usually checks again in time.
@@ -161,7 +175,10 @@ impl<'a> Slots<'a> {
     fn allowance(&self) -> Option<u64> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
-        Some(earned((known / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into()), proven.factor, &self.population.admitted))
+        // The proof of inherited devices has already opened the release to the rest of their stage.
+        let Population { admitted, inherited, .. } = self.population;
+        let first = (known.saturating_sub(inherited.total()) / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into());
+        Some(earned(first, proven.factor, admitted.proven - inherited.proven) + inherited.total())
     }
 
     /// Slots that no device occupies.
@@ -195,7 +212,7 @@ impl<'a> Slots<'a> {
         if self.tests.is_suspect(&census) {
             0
         } else {
-            earned(proven.first.into(), proven.factor, &census).saturating_sub(census.total())
+            earned(proven.first.into(), proven.factor, census.proven).saturating_sub(census.total())
         }
     }
 
@@ -273,6 +290,6 @@ impl<'a> Slots<'a> {
 }
 
 /// The slots of devices that start with `first`, and earn `factor` more with each proven device.
-fn earned(first: u64, factor: u32, census: &Census) -> u64 {
-    first + u64::from(factor) * census.proven
+fn earned(first: u64, factor: u32, proven: u64) -> u64 {
+    first + u64::from(factor) * proven
 }

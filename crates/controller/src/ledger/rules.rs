@@ -65,6 +65,8 @@ pub(crate) struct Rules {
     limiting_records: LimitingRecords,
     /// The selectors of passed stages that were for other devices. All stages share one roster.
     earlier_selectors: Vec<Selector>,
+    /// Of these, the ones whose devices are all admitted, if the current stage is paced.
+    open_selectors: Vec<Selector>,
 }
 
 /// The device records that limit the roster to registered devices.
@@ -85,7 +87,8 @@ impl Rules {
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
         let timing = Timing::of(catalog, view, health);
-        let passed = view.policy.stages.iter().take(rollout.stage_index as usize).map(|passed| &passed.selector);
+        let earlier = || view.policy.stages.iter().zip(&rollout.passed).filter(|(earlier, _)| earlier.selector != stage.selector);
+        let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
         Some(Self {
             targets: fleet.targets(release),
             limiting_records: match pacing::samples_all_targets(stage) {
@@ -93,7 +96,8 @@ impl Rules {
                 true => LimitingRecords::NamingCohort,
                 false => LimitingRecords::Any,
             },
-            earlier_selectors: passed.filter(|selector| **selector != stage.selector).cloned().collect(),
+            earlier_selectors: earlier().map(|(earlier, _)| earlier.selector.clone()).collect(),
+            open_selectors: open.map(|(earlier, _)| earlier.selector.clone()).collect(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
             timing,
@@ -256,7 +260,15 @@ impl Rules {
             Targeting::Excluded(mismatch) => mismatch != Mismatch::Platform && self.has_started(row),
             _ => true, // Ready or blocked.
         };
-        is_target && is_in_service(row) && self.stage.selector.matches(&row.known)
+        is_target
+            && is_in_service(row)
+            && self.stage.selector.matches(&row.known)
+            && (!self.is_inherited(row) || self.has_started(row))
+    }
+
+    /// Whether a passed stage already admits the device. A paced stage watches it, but does not wait for it to start.
+    fn is_inherited(&self, row: &DeviceRow<'_>) -> bool {
+        self.open_selectors.iter().any(|selector| selector.matches(&row.known))
     }
 
     fn has_started(&self, row: &DeviceRow<'_>) -> bool {
@@ -313,7 +325,7 @@ impl Rules {
                 (row.is_on_roster && self.stage.tops_up_share()) || position().is_some_and(|position| share.admits(position))
             }
             Exposure::Percent { share, basis: Basis::Roster } => *share == Ppm::EVERYBODY || row.is_on_roster,
-            Exposure::Count(_) | Exposure::Proven(_) => row.is_on_roster,
+            Exposure::Count(_) | Exposure::Proven(_) => row.is_on_roster || self.is_inherited(row),
             Exposure::Tags(any_of) => any_of.iter().any(|tag| row.known.has_tag(tag)),
             Exposure::Ramp(ramp) => {
                 let origin = Timestamp::from_millis(0);

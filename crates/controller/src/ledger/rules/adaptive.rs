@@ -35,6 +35,8 @@ impl Rules {
         let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
         let scope = if !is_admitted && !self.keeps_slot(row) {
             Scope::Outside
+        } else if self.is_inherited(row) {
+            Scope::Inherited
         } else if began_in < self.index {
             Scope::Earlier
         } else {

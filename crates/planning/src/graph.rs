@@ -112,7 +112,7 @@ pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Relea
 }
 
 /// The nearest predecessor of `release` that is neither withdrawn nor disabled. Among equally near ones, the last published wins.
-fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) -> Option<&'r ReleaseId> {
+pub(crate) fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) -> Option<&'r ReleaseId> {
     let mut seen = BTreeSet::from([release]);
     let mut frontier = vec![release];
     while !frontier.is_empty() {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    BundleId, Catalog, Cohort, CohortId, Command, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState, Spec,
-    Trigger, Verb,
+    BundleId, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState,
+    Spec, Trigger, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -21,6 +21,7 @@ pub struct Publications(BTreeSet<Subject>);
 enum Subject {
     Published(ReleaseId),
     Reverted(ReleaseId),
+    Advanced(ReleaseId),
     Adopted(ReleaseId),
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
@@ -40,6 +41,8 @@ pub enum Warning {
         "the devices of cohort {1} stay on {0}: that cohort has no copy of the revert target. Send them back with an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
+    #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
+    PacingEnded(ReleaseId),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
 }
@@ -66,6 +69,9 @@ impl Publications {
                 }
                 Command::Transition(step) if matches!(step.verb, Verb::Withdraw { revert_to: Some(_), .. }) => {
                     subjects.insert(Subject::Reverted(step.release.clone()));
+                }
+                Command::Transition(step) if matches!(step.verb, Verb::Advance { domain: None }) => {
+                    subjects.insert(Subject::Advanced(step.release.clone()));
                 }
                 _ => {} // Likewise.
             }
@@ -104,6 +110,10 @@ impl Publications {
                 let stranded = copies.iter().filter_map(find).filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
                 Some(stranded.map(|copy| Warning::CopyNotReverted(copy.id.clone(), copy.cohort.clone())).collect())
             }
+            Subject::Advanced(id) => {
+                let (passed, stage) = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages).next_back()?;
+                (pacing::is_paced(stage) && passed.exposure == Exposure::All).then(|| vec![Warning::PacingEnded(id.clone())])
+            }
             Subject::Adopted(id) => of_release(after, find(id).filter(extends_graph)?),
             Subject::Triggered(id) => {
                 of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
@@ -124,6 +134,7 @@ impl From<&Warning> for types::Warning {
             Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
+            Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }

@@ -15,13 +15,16 @@ use crate::release::{self, Target};
 /// The exposure of a stage that was passed without evidence. Devices that it selects later must not get the release.
 pub(crate) const SKIPPED: Exposure = Exposure::Percent { share: Ppm::NOBODY, basis: Basis::Hash };
 
+/// The most releases with which the cohort of an environment starts.
+const COPIES_MAX: usize = 10;
+
 /// The cohort of one environment.
 pub struct Environment {
     /// The product and that cohort.
     pub target: Target,
     /// The conditions of the selector besides the environment.
     pub selector: Selector,
-    /// If the cohort is new: itself, and a completed copy of the release that its devices are offered now.
+    /// If the cohort is new: itself, and completed copies of the releases that its devices run or can go back to.
     pub new_objects: Vec<Spec>,
 }
 
@@ -54,17 +57,15 @@ pub fn environment(
         return None;
     }
     let target = target(&name);
-    let current = match offered_to(catalog, default, latest, &rule) {
-        Some(release) => Some(copy(&release, &target, version)?),
-        None => None,
-    };
-    let entry_release = current.as_ref().filter(|_| source.entry_release.is_some()).map(|current| current.id.clone());
+    let copies = copy_path(&offered_to(catalog, default, latest, &rule), &target, version)?;
+    let entry_release = copies.first().filter(|_| source.entry_release.is_some()).map(|oldest| oldest.id.clone());
     let cohort = Cohort { id: name, rules: vec![rule], entry_release, ..source.clone() };
-    let new_objects = [Spec::Cohort(cohort)].into_iter().chain(current.map(|current| Spec::Release(Box::new(current)))).collect();
+    let new_objects =
+        [Spec::Cohort(cohort)].into_iter().chain(copies.into_iter().map(|copy| Spec::Release(Box::new(copy)))).collect();
     Some(Environment { target, selector, new_objects })
 }
 
-/// The ID of a version's release: that of the copy which an environment's cohort started with, or else the default one.
+/// The ID of a version's release: that of a copy which an environment's cohort started with, or else the default one.
 pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionText) -> Result<ReleaseId, release::Error> {
     let cohort = environment::parent(catalog, &target.product, &target.cohort)
         .and_then(|_| catalog.cohorts().get(&(target.product.clone(), target.cohort.clone())));
@@ -85,8 +86,8 @@ fn can_leave(catalog: &Catalog, target: &Target, cohort: &Cohort) -> bool {
         && graph::published(catalog, target).iter().all(|release| !release.required && !release.dead_end)
 }
 
-/// The last release that is offered to all devices that match `rule`.
-fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selector) -> Option<Release> {
+/// The last releases that are offered to all devices that match `rule`, newest first.
+fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selector) -> Vec<Release> {
     let policy = graph::policy(catalog, &latest.id);
     let mut passed = latest.rollout.passed.iter().zip(&policy.stages);
     let admits_all =
@@ -96,7 +97,20 @@ fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selec
         ..release.clone()
     };
     let releases: Vec<Release> = graph::published(catalog, target).into_iter().map(candidate).collect();
-    graph::latest_offered(&releases, &target.cohort).cloned()
+    let previous =
+        |release: &&Release| graph::revert_target(&releases, &release.id).and_then(|id| releases.iter().find(|it| it.id == *id));
+    std::iter::successors(graph::latest_offered(&releases, &target.cohort), previous).take(COPIES_MAX).cloned().collect()
+}
+
+/// Linked copies of `newest_first`, oldest first, as far as their versions descend from `next`. `None` if the newest has no copy.
+fn copy_path(newest_first: &[Release], target: &Target, next: &VersionText) -> Option<Vec<ReleaseSpec>> {
+    let mut copies: Vec<ReleaseSpec> = Vec::new();
+    for release in newest_first {
+        let later = copies.first();
+        let Some(copy) = copy(release, target, later.and_then(|later| later.version.as_ref()).unwrap_or(next)) else { break };
+        copies.insert(0, ReleaseSpec { next: later.map(|later| later.id.clone()), ..copy });
+    }
+    (copies.is_empty() == newest_first.is_empty()).then_some(copies)
 }
 
 /// A completed copy of a release; `None` unless its version is below `next`. Like a follower's copy, it stops with its origin.

@@ -64,11 +64,20 @@ impl Cluster {
 
     /// Production has finished 2.0.0, and got a cohort of its own for 3.0.0.
     fn with_split() -> Self {
-        let mut cluster = Self::with_versions(&["1.0.0"]);
-        cluster.deploy(to("2.0.0", "prod"));
-        cluster.transition("web-2.0.0", ADVANCE);
-        assert_eq!(cluster.deploy(to("3.0.0", "prod")).release.as_str(), "web-prod-3.0.0");
-        cluster
+        Self::with_versions(&["1.0.0"]).split()
+    }
+
+    fn split(mut self) -> Self {
+        self.deploy(to("2.0.0", "prod"));
+        self.transition("web-2.0.0", ADVANCE);
+        assert_eq!(self.deploy(to("3.0.0", "prod")).release.as_str(), "web-prod-3.0.0");
+        self
+    }
+
+    fn warnings_of(&mut self, release: &str, verb: Verb) -> Vec<Warning> {
+        let command = Command::Transition(Transition::new(ReleaseId::new(release).unwrap(), verb));
+        self.run(command.clone()).unwrap();
+        Vec::from_iter(Publications::of(&command).warnings(&types::Outcome::default(), self.catalog()))
     }
 }
 
@@ -276,11 +285,33 @@ fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
 }
 
 #[test]
-fn a_revert_warns_about_an_environment_that_cannot_follow_it() {
-    let (mut cluster, id) = (Cluster::with_split(), |id| ReleaseId::new(id).unwrap());
-    let verb = Verb::Withdraw { revert_to: Some(id("web-1.0.0")), revert_share: Ppm::EVERYBODY, open_barrier: false };
-    let command = Command::Transition(Transition::new(id("web-2.0.0"), verb));
-    cluster.run(command.clone()).unwrap();
-    let warnings = Publications::of(&command).warnings(&types::Outcome::default(), cluster.catalog());
-    assert_eq!(warnings, [Warning::CopyNotReverted(id("web-2.0.0@prod"), CohortId::new("prod").unwrap())].into());
+fn a_promotion_needs_no_flag_for_its_version_or_for_an_id_that_another_product_has() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.deploy(to("2.0.0", "beta"));
+    cluster.deploy(NewRelease { product: ProductId::new("stable").unwrap(), ..new("2.0.0") });
+    let verb = Verb::Promote { to: CohortId::new("stable").unwrap(), new_id: None, keep_version: false };
+    assert_eq!(cluster.deploy(step("web-beta-2.0.0", verb)).release.as_str(), "web-stable-2.0.0");
+}
+
+#[test]
+fn an_environment_follows_a_revert_to_a_release_from_before_its_cohort() {
+    let (versions, id) = (Vec::from_iter((0..10).map(|minor| format!("1.{minor}.0"))), |id| ReleaseId::new(id).unwrap());
+    for (target, copy) in [("web-1.9.0", Some("web-1.9.0@prod")), ("web-1.1.0", Some("web-1.1.0@prod")), ("web-1.0.0", None)] {
+        let mut cluster = Cluster::with_versions(&Vec::from_iter(versions.iter().map(String::as_str))).split();
+        let verb = Verb::Withdraw { revert_to: Some(id(target)), revert_share: Ppm::EVERYBODY, open_barrier: false };
+        let warnings = cluster.warnings_of("web-2.0.0", verb);
+        assert_eq!(cluster.catalog().releases()["web-2.0.0@prod"].body.rollout.revert_to, copy.map(id));
+        let stranded = copy.is_none().then(|| Warning::CopyNotReverted(id("web-2.0.0@prod"), CohortId::new("prod").unwrap()));
+        assert_eq!(warnings, Vec::from_iter(stranded));
+    }
+}
+
+#[test]
+fn advancing_warns_if_it_ends_the_pacing() {
+    for (wanted, is_paced) in [(new("2.0.0"), true), (to("2.0.0", "prod"), false)] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        let ended = Warning::PacingEnded(cluster.deploy(wanted).release);
+        assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), Vec::from_iter(is_paced.then_some(ended)));
+    }
 }

@@ -4,7 +4,7 @@ use tidegate_machine::promotion::{self, admits_all_at_once};
 use tidegate_machine::settings::ADAPTIVE_GATES;
 use tidegate_model::{
     CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
-    Span, Spec, Stored, Transition, Verb, environment,
+    Span, Spec, Stored, Transition, Verb, VersionScheme, environment,
 };
 
 use super::order::{self, Allowed};
@@ -27,20 +27,24 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
             plan.push(Command::Transition(step));
         }
         Verb::Promote { to, new_id, keep_version } => {
+            let target = target(cx, source, to)?;
+            // Only whole numbers have a next one.
+            let keep_version = *keep_version || target.scheme != VersionScheme::Integer;
             let releases = cx.catalog.releases().values().map(|stored| &stored.body);
             let taken = releases.filter(|other| other.product == source.product && other.cohort == *to);
             let taken = taken.filter_map(|other| other.version.clone());
-            let version = if *keep_version { source.version.clone() } else { promotion::next_number(taken) };
-            let derived = || ReleaseId::new(&promotion::default_id(source, to, version.as_ref()));
+            let version = if keep_version { source.version.clone() } else { promotion::next_number(taken) };
+            let usual = promotion::default_id(source, to, version.as_ref());
+            let is_taken = cx.catalog.releases().get(usual.as_str()).is_some_and(|other| other.body.product != source.product);
+            let derived = || ReleaseId::new(&if is_taken { format!("{}-{usual}", source.product) } else { usual });
             plan.release = new_id.clone().map_or_else(derived, Ok).map_err(|invalid| invalid.at("as"))?;
             (plan.action, plan.cohort) = (Action::Draft, to.clone());
             let allowed = Allowed { supersede: false, insert_unphased: false };
-            order::place(cx, &target(cx, source, to)?, version.as_ref(), allowed, &mut plan)?;
+            order::place(cx, &target, version.as_ref(), allowed, &mut plan)?;
             let gated = promoted_policy(cx, source, &policy, to);
-            if gated.is_some() {
-                // The policy must go to this draft, even if another release takes the number first.
-                step.verb = Verb::Promote { to: to.clone(), new_id: Some(plan.release.clone()), keep_version: *keep_version };
-            }
+            // The policy must go to this draft, even if another release takes the number first.
+            let new_id = (new_id.is_some() || gated.is_some() || is_taken).then(|| plan.release.clone());
+            step.verb = Verb::Promote { to: to.clone(), new_id, keep_version };
             plan.push(Command::Transition(step));
             if let Some(gated) = gated {
                 plan.notices.push(Notice::GatesKept(source.id.clone()));

@@ -130,7 +130,7 @@ pub enum Rollout {
         /// ID of the new release
         #[arg(long = "as")]
         new_id: Option<String>,
-        /// Keep the version number
+        /// Keep a whole-number version instead of taking the next one; other versions are always kept
         #[arg(long)]
         keep_version: bool,
     },

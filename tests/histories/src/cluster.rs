@@ -10,8 +10,8 @@ use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{
-    BundleId, Command, DeviceKey, Digest, Entry, Principal, ProductId, ReleaseId, RequestId, Seed, Span, Timestamp, Transition,
-    Verb,
+    BundleId, BundleState, Command, DeviceKey, Digest, Document, Entry, Principal, ProductId, ReleaseId, RequestId, Seed, Span,
+    Spec, Timestamp, Transition, Verb,
 };
 
 use crate::device::{Device, Offer, Response, Version};
@@ -90,7 +90,11 @@ impl Cluster {
     pub fn write(&mut self, caller: &str, command: Command) -> Result<(), Box<Rejection>> {
         let (entry, index) = (self.entry(caller, command), self.state.applied_index() + 1);
         let applied = tidegate_machine::apply(&mut self.state, index, &entry);
-        self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.stamp());
+        let is_recall = |document: &Document| matches!(&document.spec, Spec::Bundle(it) if it.state == BundleState::Recalled);
+        let is_recall = matches!(&entry.command, Command::Apply(documents) if documents.iter().any(is_recall));
+        if !(is_recall && self.fault == Some(Fault::SnapshotMissesRecall)) {
+            self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.stamp());
+        }
         applied.result.map(drop).map_err(Box::new)
     }
 
@@ -238,12 +242,17 @@ impl Cluster {
         self.refusing_since.is_some()
     }
 
+    /// The time of the last entry in the event log, from which a restarted node measures an outage.
+    pub fn last_logged_at(&self) -> Timestamp {
+        self.refusing_since.unwrap_or(self.now)
+    }
+
     pub fn change_leader(&mut self) {
         self.controller.outage = std::mem::take(&mut self.controller).outage;
     }
 
     /// Starts a new epoch from a backup, with the default precautions of `cluster restore`.
-    pub fn restore(&mut self, state: &State, health: &Health, taken_at: Timestamp) {
+    pub fn restore(&mut self, state: &State, health: &Health, last_logged_at: Timestamp) {
         let new = NewEpoch {
             epoch: self.state.epoch() + 1,
             origin: Origin::Restored,
@@ -257,7 +266,7 @@ impl Cluster {
         self.state = tidegate_machine::begin_epoch(state, &new).expect("the epoch is higher").0;
         (self.health, self.snapshot) = (health.clone(), Snapshot::of(self.state.catalog(), self.stamp()));
         self.change_leader();
-        self.controller.outage = Outage::ending(self.now, self.now.since(taken_at));
+        self.controller.outage = Outage::ending(self.now, self.now.since(last_logged_at));
     }
 
     fn stamp(&self) -> Stamp {

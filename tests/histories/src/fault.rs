@@ -9,6 +9,8 @@ pub enum Fault {
     RebootCountsAsSuccess,
     /// An edge that is cut off keeps answering from its snapshot
     EdgeNeverExpires,
+    /// A recall does not reach the snapshot that answers checks
+    SnapshotMissesRecall,
     /// Nodes keep offering while they refuse reports
     OffersWhileBlind,
     /// One caller may resume a rollout under review

@@ -62,6 +62,7 @@ pub enum Wait {
     Pin,
     /// A stage or domain has no device that could prove the release.
     Devices,
+    FailedGate,
 }
 
 #[derive(Clone, Default)]
@@ -74,6 +75,8 @@ pub struct Oracle {
     appeared: BTreeMap<usize, Tick>,
     /// The version of each device at its last check that the cluster could record.
     checked_with: BTreeMap<usize, Version>,
+    /// The installations whose outcome is missing from the restored backup.
+    lost_outcomes: BTreeSet<(usize, Version)>,
 }
 
 #[derive(Clone, Default)]
@@ -91,6 +94,12 @@ impl Oracle {
 
     pub fn note_check(&mut self, device: &Device) {
         self.checked_with.insert(device.index, device.runs);
+    }
+
+    pub fn note_backup(&mut self, device: &Device) {
+        if let Life::Installing(offer) = &device.life {
+            self.lost_outcomes.insert((device.index, offer.version));
+        }
     }
 
     pub fn note_running(&mut self, device: &Device, now: Tick) {
@@ -216,6 +225,11 @@ impl Oracle {
             Wait::Recalled => journal.recalled.contains(&release.version),
             Wait::Freeze => cohort().any(|device| journal.freeze_on(device, release.version, Tick::MAX).is_some()),
             Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
+            // A device that has moved on can never confirm that the release worked.
+            Wait::FailedGate => fleet.iter().any(|device| {
+                let has_left = device.runs != release.version || !device.is_online();
+                has_left && self.lost_outcomes.contains(&(device.index, release.version))
+            }),
             Wait::Devices if release.ring == Ring::Racks => {
                 cohort().filter(can_prove).map(|device| device.site).collect::<BTreeSet<_>>().len() < 3
             }

@@ -92,6 +92,7 @@ fn wait_for(cause: Cause) -> Option<Wait> {
         Cause::Superseded => Some(Wait::Superseded),
         Cause::Recalled => Some(Wait::Recalled),
         Cause::Frozen | Cause::Suspended | Cause::DevicesHeld => Some(Wait::Freeze),
+        Cause::GateFailed => Some(Wait::FailedGate),
         Cause::Pinned => Some(Wait::Pin),
         Cause::NoDevices | Cause::NoOffers => Some(Wait::Devices),
         _ => None, // Nothing else may keep a good release from a device for ever.

@@ -16,11 +16,22 @@ fn no_history_violates_a_property() {
     }
 }
 
+/// In order: a reverted device that moves to another cohort, a window that opens on a settled stage, and a widening to all devices
+/// just before a window opens. Others restore a backup that was taken during an installation.
+#[test]
+fn rare_histories_violate_no_property() {
+    for first in [43_562, 65_378, 68_019, 4_125, 44_508, 65_703] {
+        let (_, failures) = Sweep { histories: 1, first, failures: 1, fault: None }.run();
+        assert!(failures.is_empty(), "{}", failures[0]);
+    }
+}
+
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
     for (fault, property) in [
         (Fault::RebootCountsAsSuccess, Property::Pacing),
         (Fault::EdgeNeverExpires, Property::Agreement),
+        (Fault::SnapshotMissesRecall, Property::Stops),
         (Fault::OffersWhileBlind, Property::FailsClosed),
         (Fault::ResumeSkipsReview, Property::Permissions),
         (Fault::SlotsNeverExpire, Property::Progress),

@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tidegate_controller::{EventKind, Health};
 use tidegate_machine::State;
+use tidegate_model::Timestamp;
 
 use crate::cluster::{Cluster, time_of};
 use crate::device::{self, Device, Life, Offer, Response, Version};
@@ -30,7 +31,7 @@ pub struct World<'h> {
     last_step_at: Tick,
     edge_cut_until: Tick,
     refusing_until: Tick,
-    backup: Option<(State, Health, Oracle, Tick)>,
+    backup: Option<(State, Health, Oracle, Timestamp)>,
 }
 
 /// What happened in a history.
@@ -95,7 +96,10 @@ impl World<'_> {
             Step::Move(group, ring) => return self.register(group, Some(ring)),
             Step::Apply => return self.apply(),
             Step::Backup => {
-                self.backup = Some((self.cluster.state.clone(), self.cluster.health.clone(), self.oracle.clone(), self.now));
+                let mut oracle = self.oracle.clone();
+                self.fleet.iter().for_each(|device| oracle.note_backup(device));
+                self.backup =
+                    Some((self.cluster.state.clone(), self.cluster.health.clone(), oracle, self.cluster.last_logged_at()));
                 self.done("backup", "");
             }
             Step::Restore => self.restore(),
@@ -126,8 +130,8 @@ impl World<'_> {
 
     /// The operator knowingly gives up all requests since the backup, and the cluster has to learn about its devices again.
     fn restore(&mut self) {
-        let Some((state, health, oracle, taken_at)) = &self.backup else { return };
-        self.cluster.restore(state, health, time_of(*taken_at));
+        let Some((state, health, oracle, last_logged_at)) = &self.backup else { return };
+        self.cluster.restore(state, health, *last_logged_at);
         self.oracle = oracle.clone();
         self.oracle.journal.is_restored = true;
         self.fleet.iter().for_each(|device| self.oracle.note_appearance(device, self.now + 1));

@@ -8,7 +8,10 @@ use tidegate_check::CheckRequest;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
 use tidegate_controller::{KnownDevice, known_device};
 use tidegate_eligibility::{Snapshot, compile};
-use tidegate_model::{Command, DeviceKey, Digest, ObjectRef, Operation, OperationStatus, ProductId, RequestId, Timestamp};
+use tidegate_model::{
+    Command, DeviceKey, Digest, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp,
+};
+use tidegate_planning::audience::Audience;
 use tidegate_planning::comparison::FleetComparison;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{DryRun, RequestError, Result};
@@ -57,7 +60,11 @@ impl Admin {
         let (health, run) = (node.events.evidence(), run.clone());
         let rows = products.iter().map(|product| health.usage(product).devices).sum();
         let key = format!("impact {}", Digest::of("command", &types::Command::from(command).encode_to_vec()));
-        node.scans.get(key, (demand, rows), async move { Ok(ImpactScan(Cursor::new(products), Impact::of(&run))) }).await
+        node.scans
+            .get(key, (demand, rows), async move {
+                Ok(ImpactScan(Cursor::new(products), Impact::of(&run), Audience::of(&run.after, &run.changes, run.at)))
+            })
+            .await
     }
 
     /// Like [`Self::impact`], for a command that concerns only these devices.
@@ -73,7 +80,7 @@ impl Admin {
         for (product, key) in devices {
             caller.require(Some(product.as_str()))?;
             let device = catalog.products().get(product).and_then(|stored| known_device(catalog, &health, &stored.body, key));
-            device.into_iter().for_each(|device| impact.add(product, device, now));
+            device.into_iter().for_each(|device| impact.add(product, None, device, now));
         }
         Ok(Scanned { value: Arc::new(impact.counts), percent: None, as_of: now })
     }
@@ -141,20 +148,21 @@ impl Impact {
         Self { before: run.before.clone(), after, applied_at: run.at, counts: FleetComparison::default() }
     }
 
-    fn add(&mut self, product: &ProductId, device: KnownDevice, now: Timestamp) {
+    fn add(&mut self, product: &ProductId, target_of: Option<&ReleaseId>, device: KnownDevice, now: Timestamp) {
         if let Ok(check) = CheckRequest::try_from(last_check(self.before.catalog(), product, device, None)) {
-            self.counts.add(&self.before, &self.after, &check, now.max(self.applied_at));
+            self.counts.add(&self.before, &self.after, &check, target_of, now.max(self.applied_at));
         }
     }
 }
 
-struct ImpactScan(Cursor, Impact);
+struct ImpactScan(Cursor, Impact, Audience);
 
 impl Scan for ImpactScan {
     type Output = FleetComparison;
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
-        self.0.next_devices(inputs, |product, device| self.1.add(product, device, inputs.now))
+        let release_of = self.2.finder();
+        self.0.next_devices(inputs, |product, device| self.1.add(product, release_of(product, &device), device, inputs.now))
     }
 
     fn output(&self) -> FleetComparison {

@@ -143,9 +143,8 @@ fn publishes(run: &DryRun) -> bool {
 }
 
 fn reach(counts: &FleetComparison) -> Vec<String> {
-    let waits = |code: &str| ["SCHEDULED", "NOT_IN_STAGE", "NOT_IN_PHASE"].contains(&code);
-    let waiting: u64 = counts.moves.iter().filter(|((_, after), _)| waits(after.1)).map(|(_, devices)| devices).sum();
-    let later = if waiting > 0 { format!("; {waiting} more may follow as the rollout advances") } else { String::new() };
+    let later =
+        if counts.later > 0 { format!("; {} more may follow as the rollout advances", counts.later) } else { String::new() };
     let total =
         format!("the offer changes at once for {} of {}{later}", counts.changed(), plural(counts.devices, "known device"));
     let moves = counts.moves.iter().filter(|((before, after), _)| before != after).map(|((before, after), devices)| {

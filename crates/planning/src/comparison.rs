@@ -6,7 +6,7 @@ use tidegate_check::{BorrowedRequest, CheckRequest};
 use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
-use tidegate_model::{Catalog, CatalogChange, Command, Entry, Object, Principal, RequestId, Seed, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, Command, Entry, Object, Principal, ReleaseId, RequestId, Seed, Timestamp};
 use tidegate_proto::admin::v1::KnownDevice;
 use tidegate_proto::device::v1 as device;
 
@@ -18,17 +18,28 @@ pub type Decision = (Option<String>, &'static str);
 pub struct FleetComparison {
     /// Number of devices compared.
     pub devices: u64,
+    /// Targets of the change's rollouts that are not offered them yet.
+    pub later: u64,
     /// Number of devices for each pair of decisions before and after.
     pub moves: BTreeMap<(Decision, Decision), u64>,
 }
 
 impl FleetComparison {
-    /// Evaluates one device against both snapshots.
-    pub fn add(&mut self, before: &Snapshot, after: &Snapshot, device: &CheckRequest, now: Timestamp) {
+    /// Evaluates one device against both snapshots. `target_of` is its release in the change's [`Audience`](crate::audience::Audience).
+    pub fn add(
+        &mut self,
+        before: &Snapshot,
+        after: &Snapshot,
+        device: &CheckRequest,
+        target_of: Option<&ReleaseId>,
+        now: Timestamp,
+    ) {
         let borrowed = BorrowedRequest::from(device);
         let request = borrowed.as_request();
         self.devices += 1;
-        *self.moves.entry((decision(before, &request, now), decision(after, &request, now))).or_default() += 1;
+        let (before, after) = (decision(before, &request, now), decision(after, &request, now));
+        self.later += u64::from(target_of.is_some_and(|release| after.0.as_deref() != Some(release.as_str())));
+        *self.moves.entry((before, after)).or_default() += 1;
     }
 
     /// Device counts before and after for each decision, offers first.
@@ -135,6 +146,7 @@ mod tests {
         let none = (None, "UP_TO_DATE");
         let comparison = FleetComparison {
             devices: 10,
+            later: 0,
             moves: BTreeMap::from([
                 ((none.clone(), offer("r1")), 7),
                 ((none.clone(), none.clone()), 2),
@@ -150,7 +162,7 @@ mod tests {
     fn a_snapshot_compared_with_itself_changes_nobody() {
         let mut comparison = FleetComparison::default();
         let device = CheckRequest { product: "os".to_owned(), ..CheckRequest::default() };
-        comparison.add(&Snapshot::empty(), &Snapshot::empty(), &device, Timestamp::from_secs(0));
+        comparison.add(&Snapshot::empty(), &Snapshot::empty(), &device, None, Timestamp::from_secs(0));
         assert_eq!((comparison.devices, comparison.changed()), (1, 0));
         assert_eq!(comparison.rows(), [(&(None, "UNKNOWN_PRODUCT"), 1, 1)]);
     }

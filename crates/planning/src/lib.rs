@@ -3,6 +3,7 @@
 //! The crate is pure and knows no client. Callers fetch the inputs, pass the time, and present the results, so every front
 //! end applies the same rules. Start with [`deployment::plan`].
 
+pub mod audience;
 pub mod build_output;
 pub mod comparison;
 pub mod deployment;

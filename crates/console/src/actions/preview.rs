@@ -6,7 +6,7 @@ use askama::Template;
 use http::StatusCode;
 use tidegate_admin::Scanned;
 use tidegate_eligibility::Reason;
-use tidegate_model::{CatalogChange, Command, Object, RolloutState, pacing};
+use tidegate_model::{CatalogChange, Command, Object, RolloutState};
 use tidegate_planning::RolloutView;
 use tidegate_planning::comparison::{Decision, FleetComparison};
 use tidegate_planning::reach::Reach;
@@ -110,16 +110,12 @@ impl Preview {
     }
 }
 
-/// Whom a running rollout admits. The controller fills rosters and opens domains afterwards, so no comparison shows their devices.
+/// Whom a running rollout admits.
 fn reach(view: &RolloutView<'_>) -> Option<String> {
-    let (release, policy) = (view.release, view.policy());
+    let release = view.release;
     let reach = Reach::of(view)
         .filter(|_| release.rollout.state == RolloutState::Active && release.next.is_none() && !release.disabled)?;
-    let stage = policy.stages.get(view.stage_index())?;
-    let is_partial = pacing::current_exposure(release, &policy)?.needs_roster() || stage.domains.is_some();
-    let later =
-        if is_partial { " The count below leaves out the devices that the stage goes on to admit automatically." } else { "" };
-    Some(format!("In stage {}, {} will be {}.{later}", reach.stage, release.id, reach.audience()))
+    Some(format!("In stage {}, {} will be {}.", reach.stage, release.id, reach.audience()))
 }
 
 /// The device counts of a preview whose scan was still running.
@@ -150,8 +146,10 @@ fn impact(cx: &Context<'_>, scanned: Result<Scanned<FleetComparison>>) -> Html {
     }
     moves.mention_rest(rows.len());
     let suffix = if scanned.percent.is_some() { " counted so far" } else { "" };
+    let later = (counts.later > 0).then(|| format!(" {} more may follow as the rollout advances.", text::number(counts.later)));
+    let later = later.unwrap_or_default();
     let summary = format!(
-        "The offer changes for {} of {}{suffix}.",
+        "The offer changes for {} of {}{suffix}.{later}",
         text::number(counts.changed()),
         text::count(counts.devices, "known device")
     );

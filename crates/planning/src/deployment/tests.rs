@@ -1,10 +1,12 @@
 //! Plans that are applied to a state machine, and judged by what devices are offered.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use tidegate_model::{Artifact, Ppm, Protocol, Span, Transition, Verb};
+use tidegate_controller::KnownDevice;
+use tidegate_model::{Artifact, CatalogChange, DeviceKey, ObjectRef, Ppm, Protocol, Span, Transition, Verb};
 use tidegate_proto::types::v1 as types;
 
 use super::*;
+use crate::audience::Audience;
 use crate::fixtures::{Cluster, NOW, withdraw};
 use crate::graph;
 use crate::publication::{Publications, Warning};
@@ -313,5 +315,26 @@ fn advancing_warns_if_it_ends_the_pacing() {
         let mut cluster = Cluster::with_versions(&["1.0.0"]);
         let ended = Warning::PacingEnded(cluster.deploy(wanted).release);
         assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), Vec::from_iter(is_paced.then_some(ended)));
+    }
+}
+
+#[test]
+fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let id = cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "prod") }).release;
+    let change = CatalogChange::Put(cluster.catalog().get(&ObjectRef::Release(id.clone())).unwrap());
+    let audience = Audience::of(cluster.catalog(), &[change], NOW);
+    for (env, runs, is_counted) in [("prod", "web-1.0.0", true), ("test", "web-1.0.0", false), ("prod", "web-2.0.0", false)] {
+        let device = KnownDevice {
+            key: DeviceKey::new("m1").unwrap(),
+            is_registered: false,
+            cohort: None,
+            reported_cohort: None,
+            runs: ReleaseId::new(runs).ok(),
+            seen_at: None,
+            attributes: [("env".to_owned(), env.to_owned())].into(),
+            tags: [].into(),
+        };
+        assert_eq!(audience.finder()(&cluster.target().product, &device), is_counted.then_some(&id), "{env} {runs}");
     }
 }

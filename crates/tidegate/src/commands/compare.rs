@@ -43,7 +43,7 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
 
     let mut comparison = FleetComparison::default();
     let mut each = |device: CheckRequest| {
-        comparison.add(&before, &after, &device, now);
+        comparison.add(&before, &after, &device, None, now);
         if comparison.devices.is_multiple_of(PROGRESS_DEVICES) {
             note(format!("{} devices", comparison.devices));
         }

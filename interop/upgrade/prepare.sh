@@ -1,5 +1,5 @@
 # Builds the previous release from git history, unless INTEROP_OLD_BINARY names a build of it.
-commit=411c1084cfebcc6e4a003742212860b0879239e7
+commit=c6ae0b768192297481b1a7a06cd0750dc684ea56
 old=${INTEROP_OLD_BINARY:-$INTEROP_CACHE/$commit/target/release/tidegate}
 if [ -z "${INTEROP_OLD_BINARY:-}" ] && [ ! -x "$old" ]; then
   git -C ../.. archive --prefix="$commit/" --output="$INTEROP_CACHE/source.tar" $commit ||

@@ -101,9 +101,6 @@ stop agent
 start_agent "$new"
 exercise "the new CLI, and a new edge and agent on their old data"
 
-change cluster settings cluster_version=6
-exercise "cluster version 6"
-
 change cluster settings cluster_version=8
 change cluster token create edge --role edge --expires 1d --secret-file edge.token
 stop edge

@@ -2,9 +2,10 @@
 """Starts a staged, gated rollout with one gRPC call, as `tidegate deploy --no-wait` does.
 
     pip install grpcio grpcio-reflection
-    python3 deploy.py PRODUCT VERSION FILE URL [--dry-run]
+    python3 deploy.py PRODUCT VERSION FILE URL [--bake SECONDS] [--dry-run]
 
 Devices download FILE from URL. The message types come from the node by reflection, so no code is generated.
+It reads TIDEGATE_ADMIN, TIDEGATE_TOKEN and, for a private CA, TIDEGATE_CA.
 """
 
 import argparse
@@ -24,6 +25,7 @@ from grpc_reflection.v1alpha.reflection_pb2_grpc import ServerReflectionStub
 
 ADMIN = urlsplit(os.environ.get("TIDEGATE_ADMIN", "http://127.0.0.1:7501"))
 TOKEN = os.environ.get("TIDEGATE_TOKEN", "")
+CA = os.environ.get("TIDEGATE_CA")
 OPTIONS: dict[str, Any] = {"metadata": [("authorization", f"Bearer {TOKEN}")] if TOKEN else [], "timeout": 30}
 
 
@@ -43,7 +45,7 @@ def load(channel: grpc.Channel, pool: DescriptorPool, name: str) -> None:
 def deploy(**fields: Any) -> Any:
     """Calls DeployService.Deploy with the fields of a DeployRequest."""
     if ADMIN.scheme == "https":
-        channel = grpc.secure_channel(ADMIN.netloc, grpc.ssl_channel_credentials())
+        channel = grpc.secure_channel(ADMIN.netloc, grpc.ssl_channel_credentials(Path(CA).read_bytes() if CA else None))
     else:
         channel = grpc.insecure_channel(ADMIN.netloc)
     pool = DescriptorPool()
@@ -58,12 +60,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Start a staged rollout.")
     for name in ("product", "version", "file", "url"):
         parser.add_argument(name)
+    parser.add_argument("--bake", type=int, metavar="SECONDS")
     parser.add_argument("--dry-run", action="store_true")
     args = parser.parse_args()
 
     content = Path(args.file).read_bytes()
     file = {"name": Path(args.file).name, "size": len(content), "sha256": hashlib.sha256(content).hexdigest(), "url": args.url}
-    result = deploy(release={"product": args.product, "version": args.version, "artifacts": [file]}, dry_run=args.dry_run)
+    release = {"product": args.product, "version": args.version, "artifacts": [file], "bake_ms": args.bake and args.bake * 1000}
+    result = deploy(release=release, dry_run=args.dry_run)
 
     print(f"release {result.release} in cohort {result.cohort}")
     if result.HasField("preview"):

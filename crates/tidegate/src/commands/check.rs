@@ -4,7 +4,7 @@ use tidegate_client::{Client, Consistency};
 use tidegate_controller::HoldOrigin;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
-use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Timestamp};
+use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Release, ReleaseId, Timestamp};
 use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
@@ -116,6 +116,12 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     let last = comparison::last_check(product.as_str(), known.clone());
     (request.release, request.version, request.attributes, request.tags) =
         (last.release, last.version, last.attributes, last.tags);
+    // After a move to another cohort, only these locate the device.
+    if let Ok(id) = ReleaseId::new(&known.runs)
+        && let Ok(release) = lookup::get::<Release>(client, &ObjectRef::Release(id)).await
+    {
+        (request.bundle, request.version) = (Some(release.bundle.to_string()), release.version.map(|text| text.to_string()));
+    }
     let runs = match (known.runs.as_str(), &request.version) {
         ("", None) => "unknown release (set the installed version with --version)",
         ("", Some(version)) => version,

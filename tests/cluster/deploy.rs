@@ -359,13 +359,33 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn promote_names_its_draft_and_the_way_around_a_taken_id() {
+async fn promote_names_its_draft_and_avoids_the_id_of_another_product() {
     let site = Site::start("").await;
     site.run("release create 1.0.0 --product db --new-product --file FILE --id prod-1.0.0", 0).await;
     site.cluster.apply("{kind: cohort, id: prod, product: app}").await;
-    let line = "rollout promote app-1.0.0 --to prod --keep-version";
-    assert_has(&site.run(line, 1).await.1, &["prod-1.0.0 already exists", "--as"]);
-    assert_has(&site.run(&format!("{line} --as app-prod-1.0.0"), 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
+    let line = "rollout promote app-1.0.0 --to prod";
+    assert_has(&site.run(line, 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
+    assert_has(&site.run(line, 1).await.1, &["app-prod-1.0.0 already exists"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hotfix_does_not_pass_its_gates_while_most_targets_are_stranded() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
+    wait::until("most devices are known to run 3.0.0", TIMEOUT, || async {
+        for number in 0..60 {
+            let check = json!({"product": "app", "device": format!("ahead-{number}"), "release": "app-3.0.0"});
+            site.cluster.device(0).check(&check, TIMEOUT).await.ok()?;
+        }
+        (site.run("device list --known --product app", 0).await.0.matches("ahead-").count() == 60).then_some(())
+    })
+    .await;
+    site.run("rollout undo app-3.0.0", 0).await;
+    let (_, err, _) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "succeeded").await;
+    assert_has(&err, &["cannot finish", "stage 1 of 2", "tidegate rollout undo app-3.0.0 --revert"]);
+    site.run("rollout undo app-3.0.0 --revert", 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ACTIVE"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

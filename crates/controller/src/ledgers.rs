@@ -165,7 +165,11 @@ impl Ledgers {
 
 /// The products in which a release that devices run has changed in a way that decides what they can update to.
 fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, health: &Health) -> BTreeSet<&'a ProductId> {
-    let changed = changed_keys(old.releases(), new.releases()).filter(|id| Installed::of(old, id) != Installed::of(new, id));
+    let bundles: BTreeSet<_> = changed_keys(old.bundles(), new.bundles()).collect();
+    let of_bundles =
+        new.releases().iter().take_while(|_| !bundles.is_empty()).filter(|(_, it)| bundles.contains(&it.body.bundle));
+    let changed = changed_keys(old.releases(), new.releases()).chain(of_bundles.map(|(id, _)| id));
+    let changed = changed.filter(|id| Installed::of(old, id) != Installed::of(new, id));
     let changed: BTreeSet<_> = changed.collect();
     let runs_one =
         |product: &&ProductId| health.current_versions(product).any(|(runs, _)| runs.is_some_and(|runs| changed.contains(runs)));

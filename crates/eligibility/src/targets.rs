@@ -7,8 +7,8 @@ mod restriction;
 
 use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, BundleId, Catalog, Device, DeviceFacts, Release, ReleaseId, Requirement, Timestamp, Urgency, Version,
-    VersionRequirement, VersionScheme, VersionText,
+    Artifact, BundleId, BundleState, Catalog, CohortId, Device, DeviceFacts, Release, ReleaseId, Requirement, RolloutState,
+    Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText,
 };
 
 pub use self::restriction::Restriction;
@@ -25,7 +25,7 @@ use crate::{Reason, Request};
 pub enum Targeting {
     /// A target that is offered the release once a stage admits it.
     Ready,
-    /// A target that a hold, a closed window or an override keeps from the release for now.
+    /// A target that a hold, a closed window, an override or a missing revert keeps from the release for now.
     Blocked(Reason),
     /// Not a target.
     Excluded(Mismatch),
@@ -47,6 +47,7 @@ pub enum Mismatch {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Targets {
     release: ReleaseId,
+    cohort: CohortId,
     bundle: BundleId,
     /// The files of the bundle, if any is for a platform.
     files: Vec<Artifact>,
@@ -68,6 +69,8 @@ pub struct Installed<'c> {
     version: Option<&'c VersionText>,
     is_dead_end: bool,
     is_reverted: bool,
+    /// Its cohort, if it is withdrawn or recalled.
+    stopped_in: Option<&'c CohortId>,
 }
 
 impl Targets {
@@ -94,6 +97,7 @@ impl Targets {
         let selectors: Vec<_> = restrictions.iter().map(Restriction::selector).collect();
         Self {
             release: release.id.clone(),
+            cohort: release.cohort.clone(),
             bundle: release.bundle.clone(),
             files: files.cloned().unwrap_or_default(),
             required_names: requirements.iter().flatten().flat_map(names_in).collect(),
@@ -139,13 +143,20 @@ impl Targets {
         if !self.meets_requirements(facts) {
             return Targeting::Excluded(Mismatch::Requirement);
         }
+        if record.is_some_and(|record| record.security_epoch > self.security_epoch) {
+            return Targeting::Excluded(Mismatch::Version);
+        }
         let installed = runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !installed.is_reverted);
         let version = installed.and_then(|installed| self.parse(installed.version?));
         if installed.is_some_and(|installed| installed.is_dead_end)
             || version.as_ref().is_some_and(|version| !self.is_reachable_from(version))
-            || record.is_some_and(|record| record.security_epoch > self.security_epoch)
         {
-            return Targeting::Excluded(Mismatch::Version);
+            let is_stranded = runs.is_some_and(|runs| self.is_stranded_on(catalog, runs));
+            return if is_stranded {
+                Targeting::Blocked(Reason::DowngradeBlocked)
+            } else {
+                Targeting::Excluded(Mismatch::Version)
+            };
         }
         let has_consent =
             || facts.key().zip(catalog.releases().get(&self.release)).is_some_and(|(key, it)| it.body.consents.contains(key));
@@ -156,6 +167,13 @@ impl Targets {
         };
         let shared = || self.index.first(facts, |at| blocks(&self.restrictions[*at])).map(|at| &self.restrictions[at]);
         own.iter().find(|it| blocks(it)).or_else(shared).map_or(Targeting::Ready, |it| Targeting::Blocked(it.reason()))
+    }
+
+    /// Whether `runs` has a higher version, and is withdrawn or recalled. One revert would give the release to all its devices.
+    #[must_use]
+    pub fn is_stranded_on(&self, catalog: &Catalog, runs: &ReleaseId) -> bool {
+        let stopped = Installed::of(catalog, runs).filter(|it| it.stopped_in == Some(&self.cohort) && !it.is_reverted);
+        stopped.and_then(|it| self.parse(it.version?)).zip(self.version.as_ref()).is_some_and(|(runs, own)| own.is_below(&runs))
     }
 
     fn meets_requirements(&self, facts: &impl DeviceFacts) -> bool {
@@ -195,7 +213,9 @@ impl<'c> Installed<'c> {
     pub fn of(catalog: &'c Catalog, release: &ReleaseId) -> Option<Self> {
         let release = &catalog.releases().get(release)?.body;
         let (is_dead_end, is_reverted) = (release.dead_end, release.rollout.revert_to.is_some());
-        Some(Self { version: release.version.as_ref(), is_dead_end, is_reverted })
+        let is_recalled = || catalog.bundles().get(&release.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
+        let stopped_in = (release.rollout.state == RolloutState::RolledBack || is_recalled()).then_some(&release.cohort);
+        Some(Self { version: release.version.as_ref(), is_dead_end, is_reverted, stopped_in })
     }
 }
 

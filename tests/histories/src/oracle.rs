@@ -63,6 +63,8 @@ pub enum Wait {
     /// A stage or domain has no device that could prove the release.
     Devices,
     FailedGate,
+    /// Devices run a higher version, and nobody has sent them back.
+    Revert,
 }
 
 #[derive(Clone, Default)]
@@ -71,7 +73,7 @@ pub struct Oracle {
     rollouts: BTreeMap<String, Exposure>,
     /// The devices that have run each version for a bake, with the ring in which they did.
     proven: BTreeMap<Version, BTreeSet<(&'static str, usize)>>,
-    /// When each device last came into the cluster's view: it was shipped, reconnected, moved or reverted.
+    /// When each device last came into the cluster's view: it was shipped, reconnected or moved.
     appeared: BTreeMap<usize, Tick>,
     /// The version of each device at its last check that the cluster could record.
     checked_with: BTreeMap<usize, Version>,
@@ -224,6 +226,7 @@ impl Oracle {
             }
             Wait::Recalled => journal.recalled.contains(&release.version),
             Wait::Freeze => cohort().any(|device| journal.freeze_on(device, release.version, Tick::MAX).is_some()),
+            Wait::Revert => fleet.iter().any(|device| device.runs > release.version),
             Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
             // A device that has moved on can never confirm that the release worked.
             Wait::FailedGate => fleet.iter().any(|device| {

@@ -93,6 +93,7 @@ fn wait_for(cause: Cause) -> Option<Wait> {
         Cause::Recalled => Some(Wait::Recalled),
         Cause::Frozen | Cause::Suspended | Cause::DevicesHeld => Some(Wait::Freeze),
         Cause::GateFailed => Some(Wait::FailedGate),
+        Cause::TargetsStranded => Some(Wait::Revert),
         Cause::Pinned => Some(Wait::Pin),
         Cause::NoDevices | Cause::NoOffers => Some(Wait::Devices),
         _ => None, // Nothing else may keep a good release from a device for ever.

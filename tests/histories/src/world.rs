@@ -197,9 +197,6 @@ impl World<'_> {
         device.life = Life::Idle;
         match (self.builds[&offer.version], index) {
             (Quality::Good, _) | (Quality::WorksOnBench, 0) => {
-                if offer.version < device.runs {
-                    self.oracle.note_appearance(device, self.now + 1);
-                }
                 (device.runs, device.runs_since) = (offer.version, self.now);
                 self.cluster.report(device, offer, EventKind::Succeeded);
             }

@@ -76,6 +76,7 @@ impl Status<'_> {
             Cause::GateFailed | Cause::Recalled => {
                 (self.release.linked && self.state() != State::Withdrawn).then_some(Action::Undo)
             }
+            Cause::TargetsStranded => Some(Action::Undo),
             Cause::AwaitingApproval => Some(Action::Approve),
             Cause::AwaitingAdvance | Cause::UnauthenticatedReports => Some(Action::Advance),
             // Completing a rollout to some devices would offer it to all others, without a gate.
@@ -130,6 +131,9 @@ impl Status<'_> {
             Action::RepairBundle if self.cause() == Cause::FilesMissing => "explain files-missing".to_owned(),
             Action::RepairBundle => format!("get bundle {}", self.release.bundle),
             Action::CheckCluster => "doctor".to_owned(),
+            Action::CheckHolds if self.has(Cause::Pinned) && !self.has(Cause::DevicesHeld) && !self.has(Cause::Window) => {
+                format!("get override --product {}", self.release.product)
+            }
             Action::CheckHolds => format!("get hold --product {}", self.release.product),
             Action::CheckDevices => format!("device list --known --product {}", self.release.product),
             Action::CheckOutcomes => format!("rollout outcomes {id}"),

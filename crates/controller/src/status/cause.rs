@@ -92,6 +92,8 @@ named_enum! {
         AwaitingAdvance = "AWAITING_ADVANCE",
         /// Its last stage has passed, and it does not complete automatically.
         AwaitingCompletion = "AWAITING_COMPLETION",
+        /// Its stage waits for targets on a higher version that was withdrawn or recalled, but not reverted.
+        TargetsStranded = "TARGETS_STRANDED",
         /// The bake is over, but too few devices have reported.
         Inconclusive = "INCONCLUSIVE",
         /// Devices get time to resend their reports after an outage.
@@ -168,6 +170,7 @@ impl Cause {
             | Self::UnauthenticatedReports
             | Self::AwaitingAdvance
             | Self::AwaitingCompletion
+            | Self::TargetsStranded
             | Self::Inconclusive => State::Waiting,
             Self::ReportsRefused
             | Self::Suspended

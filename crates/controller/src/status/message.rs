@@ -7,6 +7,8 @@ use tidegate_model::{CellState, RolloutState, Stage, Timestamp};
 
 use super::{Cause, Condition, Status};
 
+const RECALLED: &str = "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.";
+
 /// Formats a time with its preposition, such as "in 5 min" or "at 12:00".
 type When<'w> = &'w dyn Fn(Timestamp) -> String;
 
@@ -36,9 +38,7 @@ impl Status<'_> {
         let held = |problem: &str| format!("Held in {place} until this is resolved: {problem}.");
         match condition.cause {
             Cause::Superseded | Cause::Withdrawn | Cause::GateFailed | Cause::Paused => self.stop(when),
-            Cause::Recalled => {
-                "Recalled; it is never offered again, and its devices keep it until you withdraw and revert it.".into()
-            }
+            Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
             Cause::DeadEnd => blocked("it is a dead end"),
             Cause::PublishFailed => {
@@ -60,6 +60,7 @@ impl Status<'_> {
             Cause::Suspended => format!("Suspended in {place} by a hold on its targets; it continues when the hold ends."),
             Cause::AwaitingResends => format!("Waiting in {place} for devices to resend reports; it continues {}.", at("soon")),
             Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
+            Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::NoDevices => held("no known device matches it"),
             Cause::NoOffers => held("no admitted device has been offered the release"),
             Cause::NoReports => held("admitted devices report no outcome"),

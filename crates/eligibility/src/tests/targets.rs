@@ -43,7 +43,9 @@ fn targets_agree_with_decisions() {
                     Reason::IncompatibleHardware | Reason::IncompatibleOs | Reason::IncompatibleFramework => {
                         ("unfit", matches!(targeting, Targeting::Excluded(Mismatch::Platform | Mismatch::Requirement)))
                     }
-                    Reason::DowngradeBlocked => ("ahead", matches!(targeting, Targeting::Excluded(_))),
+                    Reason::DowngradeBlocked => {
+                        ("ahead", matches!(targeting, Targeting::Excluded(_) | Targeting::Blocked(Reason::DowngradeBlocked)))
+                    }
                     _ => continue, // The release is offered to nobody, or the device is not served.
                 };
                 assert!(agrees, "seed {seed}: {targeting:?} for {}, but {:?} for {request:?}", release.id, decision.reason);

@@ -81,7 +81,7 @@ impl Planned {
         };
         let details = [
             (matching.saturating_sub(*targets), "cannot take this release"),
-            (*blocked, "must wait for a hold, window or override"),
+            (*blocked, "must wait for a hold, window, override or revert"),
         ];
         let details = details.into_iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("; {count} {state}"));
         let suffix = if *is_partial { " counted so far" } else { "" };

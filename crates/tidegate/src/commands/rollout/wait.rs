@@ -69,6 +69,9 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                     }
                     return Err(Failure::Refused(format!("{release} {ending}{}", reason(&summary.reason))));
                 }
+                if Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
+                    return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
+                }
                 observe(&summary, progress)
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),

@@ -60,11 +60,11 @@ impl Admin {
         let (health, run) = (node.events.evidence(), run.clone());
         let rows = products.iter().map(|product| health.usage(product).devices).sum();
         let key = format!("impact {}", Digest::of("command", &types::Command::from(command).encode_to_vec()));
-        node.scans
-            .get(key, (demand, rows), async move {
-                Ok(ImpactScan(Cursor::new(products), Impact::of(&run), Audience::of(&run.after, &run.changes, run.at)))
-            })
-            .await
+        let scan = async move {
+            let audience = Audience::of(&run.after, &run.changes, &products);
+            Ok(ImpactScan(Cursor::new(products), Impact::of(&run), audience))
+        };
+        node.scans.get(key, (demand, rows), scan).await
     }
 
     /// Like [`Self::impact`], for a command that concerns only these devices.

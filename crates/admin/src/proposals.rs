@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use tidegate_machine::State;
 use tidegate_model::{
-    Catalog, Command, Object, ObjectRef, Permit, ProductChange, ProductId, Proposal, ProposalState, ReleaseId, Role, Timestamp,
-    TokenGrant, TokenTerms, TrustChange,
+    Catalog, Command, Exposure, Object, ObjectRef, Permit, ProductChange, ProductId, Proposal, ProposalState, ReleaseId, Role,
+    Timestamp, TokenGrant, TokenTerms, TrustChange, Verb,
 };
 use tidegate_planning::comparison::FleetComparison;
 use tidegate_planning::plural;
@@ -54,7 +54,7 @@ impl Admin {
                 response.objects = objects(&run);
                 response.effects.extend(run.outcome.warnings.iter().map(|warning| warning.message.clone()));
                 let counted = self.impact(caller, command, &run, Demand::Refresh).await;
-                if publishes(&run) {
+                if draws_a_share(&run) {
                     let caveat =
                         "the numbers for a percentage stage are an estimate, because its devices are drawn at the approval";
                     response.effects.push(caveat.to_owned());
@@ -136,10 +136,14 @@ fn objects(run: &DryRun) -> Vec<admin::ObjectDiff> {
     changed.union(&unreviewed).map(diff).filter(|diff| diff.before.is_some() || diff.after.is_some()).collect()
 }
 
-fn publishes(run: &DryRun) -> bool {
+fn draws_a_share(run: &DryRun) -> bool {
     let is_published = |catalog: &Catalog, id: &ReleaseId| catalog.releases().get(id).is_some_and(|release| release.body.linked);
     let is_new = |id: &ReleaseId| is_published(&run.after, id) && !is_published(run.before.catalog(), id);
-    run.changes.iter().any(|change| matches!(&change.reference(), ObjectRef::Release(id) if is_new(id)))
+    let has_share = |id: &ReleaseId| {
+        let first = run.after.policies().get(id).and_then(|policy| policy.body.stages.first());
+        first.is_some_and(|stage| matches!(stage.exposure, Exposure::Percent { .. } | Exposure::Ramp(_)))
+    };
+    run.changes.iter().any(|change| matches!(&change.reference(), ObjectRef::Release(id) if is_new(id) && has_share(id)))
 }
 
 fn reach(counts: &FleetComparison) -> Vec<String> {
@@ -170,7 +174,9 @@ fn caveats(state: &State, command: &Command, role: Role) -> Vec<String> {
     };
     match (command, command.as_trust()) {
         (Command::Transition(transition), _) => {
-            Vec::from_iter(transition.reason.as_ref().map(|reason| format!("reason: {reason}")))
+            let revert_to = if let Verb::Withdraw { revert_to, .. } = &transition.verb { revert_to.as_ref() } else { None };
+            let revert = revert_to.map(|to| format!("it reverts the devices of {} to {to}", transition.release));
+            revert.into_iter().chain(transition.reason.as_ref().map(|reason| format!("reason: {reason}"))).collect()
         }
         _ if role != Role::Admin => Vec::new(),
         (Command::Token(change), _) => {

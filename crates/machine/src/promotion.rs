@@ -1,7 +1,7 @@
 //! The number, ID and policy of a promoted release. Planners use the same rules to predict them.
 
 use tidegate_model::{
-    CohortId, DefaultPolicy, Gate, Policy, Release, Selector, Stage, Timestamp, Version, VersionScheme, VersionText,
+    Catalog, CohortId, DefaultPolicy, Gate, Policy, Release, Selector, Stage, Timestamp, Version, VersionScheme, VersionText,
 };
 
 /// One more than the greatest whole number among `versions`; `None` if there is no such number.
@@ -19,10 +19,27 @@ pub fn default_id(source: &Release, to: &CohortId, version: Option<&VersionText>
     format!("{to}-{}", version.map_or(source.bundle.as_str(), VersionText::as_str))
 }
 
+/// The gated policy of the release that `source` is a copy of, directly or not. It stands in if the source has no gate of its own.
+fn origin_policy<'c>(catalog: &'c Catalog, source: &'c Release) -> Option<&'c Policy> {
+    let origin = |copy: &&Release| {
+        let mut releases = catalog.releases().values().map(|stored| &stored.body);
+        releases
+            .find(|other| other.bundle == copy.bundle && crate::follows::copy_name(&other.id, &copy.cohort) == copy.id.as_str())
+    };
+    let policies = std::iter::successors(origin(&source), origin).filter_map(|release| catalog.policies().get(&release.id));
+    policies.map(|stored| &stored.body).find(|policy| first_gate(&policy.stages).is_some())
+}
+
 /// The policy that keeps the copy of a gated release gated. `None` if the source has no gate, or the `default` policy of the new
 /// cohort has its own.
 #[must_use]
-pub fn gated_policy(source: &Policy, default: Option<&DefaultPolicy>) -> Option<DefaultPolicy> {
+pub fn gated_policy(
+    catalog: &Catalog,
+    release: &Release,
+    own: &Policy,
+    default: Option<&DefaultPolicy>,
+) -> Option<DefaultPolicy> {
+    let source = if first_gate(&own.stages).is_some() { own } else { origin_policy(catalog, release)? };
     let gate = first_gate(&source.stages)?;
     if default.is_some_and(|default| first_gate(&default.stages).is_some()) {
         return None;

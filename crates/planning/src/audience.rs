@@ -1,28 +1,32 @@
 //! The devices that the rollouts of a change can reach in any of their stages.
 
+use std::collections::BTreeSet;
+
 use tidegate_controller::KnownDevice;
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Targeting, Targets};
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState};
 
 use crate::graph;
 
-/// The targets of the running rollouts that a change writes.
+/// The targets of the running rollouts that a change writes, or may unblock.
 pub struct Audience {
     after: Catalog,
     rollouts: Vec<(Release, Policy, Targets)>,
 }
 
 impl Audience {
-    /// For the `changes` that led to the catalog `after`.
-    pub fn of(after: &Catalog, changes: &[CatalogChange], now: Timestamp) -> Self {
-        let written = changes.iter().filter_map(|change| match change.reference() {
-            ObjectRef::Release(id) | ObjectRef::Policy(id) => after.releases().get(&id).map(|stored| &stored.body),
-            _ => None, // No other kind starts or widens a rollout.
-        });
-        let running = written.filter(|it| it.rollout.state == RolloutState::Active && it.next.is_none() && !it.disabled);
-        let rollouts =
-            running.map(|release| (release.clone(), graph::policy(after, &release.id), Targets::of(after, release, now)));
+    /// For the `changes` to `products` that led to the catalog `after`.
+    pub fn of(after: &Catalog, changes: &[CatalogChange], products: &BTreeSet<ProductId>) -> Self {
+        let unblocks = changes.iter().any(|it| matches!(it, CatalogChange::Remove(ObjectRef::Hold(_) | ObjectRef::Override(_))));
+        let written: BTreeSet<_> = changes.iter().map(CatalogChange::reference).collect();
+        let is_written =
+            |id: &ReleaseId| [ObjectRef::Release, ObjectRef::Policy].iter().any(|name| written.contains(&name(id.clone())));
+        let releases = after.releases().values().map(|stored| &stored.body);
+        let rollouts = releases
+            .filter(|it| it.rollout.state == RolloutState::Active && it.next.is_none() && !it.disabled)
+            .filter(|it| products.contains(&it.product) && (unblocks || is_written(&it.id)))
+            .map(|it| (it.clone(), graph::policy(after, &it.id), Targets::under(after, it, std::iter::empty())));
         Self { after: after.clone(), rollouts: rollouts.collect() }
     }
 

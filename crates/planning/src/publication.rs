@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
     BundleId, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState,
-    Spec, Trigger, Verb, pacing,
+    Spec, Trigger, Verb, environment, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -38,7 +38,7 @@ pub enum Warning {
     #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
     FollowerNotGated(ReleaseId, CohortId),
     #[error(
-        "the devices of cohort {1} stay on {0}: that cohort has no copy of the revert target. Send them back with an override"
+        "devices of cohort {1} that run {0} stay on it: that cohort lacks a copy of it or of the revert target. Send them back with an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
@@ -105,11 +105,7 @@ impl Publications {
                     |release: &Release| release.rollout.was_completed || release.rollout.state == RolloutState::RolledBack;
                 of_release(after, find(id).filter(|release| release.linked && !(has_ended(release) && has_gate(after, release)))?)
             }
-            Subject::Reverted(id) => {
-                let copies = tidegate_eligibility::copies(after, id);
-                let stranded = copies.iter().filter_map(find).filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
-                Some(stranded.map(|copy| Warning::CopyNotReverted(copy.id.clone(), copy.cohort.clone())).collect())
-            }
+            Subject::Reverted(id) => of_revert(after, id),
             Subject::Advanced(id) => {
                 let (passed, stage) = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages).next_back()?;
                 (pacing::is_paced(stage) && passed.exposure == Exposure::All).then(|| vec![Warning::PacingEnded(id.clone())])
@@ -150,6 +146,26 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     Some(warnings)
+}
+
+/// The cohorts whose copy has no revert target, and those that were split off during the rollout and may have taken its canaries along.
+fn of_revert(catalog: &Catalog, id: &ReleaseId) -> Option<Vec<Warning>> {
+    let (stored, policy) = (catalog.releases().get(id)?, graph::policy(catalog, id));
+    let (release, copies) = (&stored.body, tidegate_eligibility::copies(catalog, id));
+    let copies: Vec<_> = copies.iter().filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body).collect();
+    let was_selected = |cohort: &Cohort| {
+        let mut reached = policy.stages.iter().take(release.rollout.stage_index as usize + 1);
+        reached
+            .any(|stage| stage.selector.attributes.get(environment::ATTRIBUTE).is_none_or(|all| all.contains(cohort.id.as_str())))
+    };
+    let later = catalog.cohorts().values().filter(|cohort| cohort.created > stored.created).map(|stored| &stored.body);
+    let without_copy =
+        later.filter(|cohort| cohort.product == release.product && copies.iter().all(|copy| copy.cohort != cohort.id)).filter(
+            |cohort| was_selected(cohort) && environment::parent(catalog, &cohort.product, &cohort.id) == Some(&release.cohort),
+        );
+    let without_target = copies.iter().filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
+    let missed = without_target.map(|copy| (&copy.id, &copy.cohort)).chain(without_copy.map(|cohort| (id, &cohort.id)));
+    Some(missed.map(|(release, cohort)| Warning::CopyNotReverted(release.clone(), cohort.clone())).collect())
 }
 
 fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, environment};
 
 use super::{Intent, Names, Notice, Plan};
 
@@ -85,13 +85,15 @@ impl Counter {
     /// The result so far.
     pub fn preview(&self) -> Preview {
         let is_empty = self.counts.matching == 0;
-        // Without a selector, it is normal that other cohorts have devices.
+        // Without a selector, it is normal that other cohorts have devices, unless a deployment has split them off.
         let expects_others = !is_empty && self.requested.as_ref().is_none_or(Selector::is_everybody);
+        let is_split_off = |cohort: &CohortId| environment::parent(&self.after, &self.product, cohort) == Some(&self.cohort);
+        let missed = self.other_cohorts.iter().filter(|cohort| !expects_others || is_split_off(cohort));
         let notices = [
             Names::from_iter(&self.unseen).non_empty().map(Notice::UnknownDevices),
             self.unfit.clone().non_empty().map(Notice::NoFileFits),
             is_empty.then(|| Notice::NoMatch(self.product.clone(), self.cohort.clone())),
-            Names::from_iter(&self.other_cohorts).non_empty().filter(|_| !expects_others).map(Notice::OtherCohorts),
+            Names::from_iter(missed).non_empty().map(Notice::OtherCohorts),
         ];
         Preview { notices: notices.into_iter().flatten().collect(), ..self.counts.clone() }
     }

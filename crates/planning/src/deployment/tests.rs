@@ -323,7 +323,8 @@ fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let id = cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "prod") }).release;
     let change = CatalogChange::Put(cluster.catalog().get(&ObjectRef::Release(id.clone())).unwrap());
-    let audience = Audience::of(cluster.catalog(), &[change], NOW);
+    let thaw = CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("freeze").unwrap()));
+    let audiences = [change, thaw].map(|change| Audience::of(cluster.catalog(), &[change], &[cluster.target().product].into()));
     for (env, runs, is_counted) in [("prod", "web-1.0.0", true), ("test", "web-1.0.0", false), ("prod", "web-2.0.0", false)] {
         let device = KnownDevice {
             key: DeviceKey::new("m1").unwrap(),
@@ -335,6 +336,34 @@ fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
             attributes: [("env".to_owned(), env.to_owned())].into(),
             tags: [].into(),
         };
-        assert_eq!(audience.finder()(&cluster.target().product, &device), is_counted.then_some(&id), "{env} {runs}");
+        for audience in &audiences {
+            assert_eq!(audience.finder()(&cluster.target().product, &device), is_counted.then_some(&id), "{env} {runs}");
+        }
+    }
+}
+
+#[test]
+fn promoting_the_copy_of_a_gated_release_keeps_it_gated() {
+    for is_planned in [true, false] {
+        let mut cluster = Cluster::with_split();
+        cluster.apply(BETA);
+        let verb = Verb::Promote { to: CohortId::new("beta").unwrap(), new_id: None, keep_version: true };
+        if is_planned {
+            cluster.deploy(step("web-2.0.0@prod", verb));
+        } else {
+            cluster.transition("web-2.0.0@prod", verb);
+        }
+        assert!(cluster.stages("beta-2.0.0")[0].gate.is_some(), "{is_planned}");
+    }
+}
+
+#[test]
+fn a_revert_warns_about_canaries_that_left_with_their_environment() {
+    for (wanted, may_have_canaries) in [(new("2.0.0"), true), (to("2.0.0", "test"), false)] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        let missed = Warning::CopyNotReverted(cluster.deploy(wanted).release, cluster.deploy(to("3.0.0", "prod")).cohort);
+        let verb =
+            Verb::Withdraw { revert_to: ReleaseId::new("web-1.0.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
+        assert_eq!(cluster.warnings_of("web-2.0.0", verb), Vec::from_iter(may_have_canaries.then_some(missed)));
     }
 }

@@ -82,7 +82,7 @@ pub(super) fn prepare_draft(
 /// cohort, it gains the canary of the built-in policy.
 fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &CohortId) -> Option<DefaultPolicy> {
     let cohort = cx.catalog.cohorts().get(&(source.product.clone(), to.clone()))?;
-    let mut gated = promotion::gated_policy(policy, environment::default_policy(cx.catalog, cohort))?;
+    let mut gated = promotion::gated_policy(cx.catalog, source, policy, environment::default_policy(cx.catalog, cohort))?;
     if cx.cluster_version >= ADAPTIVE_GATES && gated.stages.first().is_some_and(admits_all_at_once) {
         let bake = promotion::first_gate(&gated.stages).map(|gate| gate.bake).filter(|bake| *bake > Span::ZERO);
         let mut canary = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages.swap_remove(0);

@@ -53,7 +53,7 @@ pub(super) fn promote(
     default_policy::assign(edit, &id);
     if edit.settings.cluster_version >= EXPOSURE_RULES {
         let default = edit.policy(&id).map(|assigned| assigned.body.clone().into());
-        if let Some(gated) = promotion::gated_policy(&edit.policy_of(source).body, default.as_ref()) {
+        if let Some(gated) = promotion::gated_policy(edit.before(), source, &edit.policy_of(source).body, default.as_ref()) {
             edit.put(gated.of(id.clone()), BumpRevision::Yes);
             edit.name(ObjectRef::Policy(id));
         }

@@ -159,7 +159,7 @@ async fn a_preview_counts_the_stage_or_domain_that_opens_because_of_it() {
     let stages = "[{name: one, exposure: {tags: [tag-a, tag-b]}, domains: {key: model, values: [a, b, x]}}, {name: two, exposure: {tags: [tag-a]}, gate: {approvals: 1, bake: 1h}}, {name: all}]";
     apply(&mut browser, &format!("{{kind: policy, release: r1, stages: {stages}}}")).await;
     cluster.clients[0].publish("r1").await;
-    for (domain, shown) in [("a", "for 2 of 4 known devices"), ("b", "leaves out"), ("x", "In stage two")] {
+    for (domain, shown) in [("a", "for 2 of 4 known devices"), ("b", "1 more may follow"), ("x", "In stage two")] {
         browser.wait_for("/rollouts/r1", &format!("when you advance domain {domain}")).await;
         browser.act(&format!("/actions/advance?release=r1&domain={domain}"), &[shown]).await;
     }

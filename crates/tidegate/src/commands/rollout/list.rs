@@ -2,6 +2,7 @@
 
 use tidegate_client::admin::v1::RolloutSummary;
 use tidegate_client::{Client, Consistency};
+use tidegate_controller::status::State;
 use tidegate_manifest::print::Value;
 use tidegate_model::{ProductId, RolloutState};
 
@@ -61,7 +62,8 @@ fn is_in_progress(rollout: &RolloutSummary) -> bool {
 
 fn row(output: Output, rollout: &RolloutSummary) -> Value {
     let live = Some(rollout).filter(|rollout| is_in_progress(rollout));
-    let label = render::obstacle(rollout).filter(|_| output == Output::Table);
+    let awaited = || (State::parse(&rollout.state) == Some(State::Waiting)).then(|| rollout.cause.clone());
+    let label = render::obstacle(rollout).or_else(awaited).filter(|_| output == Output::Table);
     let sub_status = live.map(|live| if live.sub_status.is_empty() { live.reason.clone() } else { live.sub_status.clone() });
     let stage = live.map(|live| format!("{}/{} {}", live.stage_number, live.stage_count, live.stage));
     let counts = live.and_then(|live| live.stage_counts);

@@ -12,7 +12,9 @@ use crate::time::instant;
 pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
     match (State::parse(&rollout.state), Cause::parse(&rollout.cause)) {
         (Some(State::Held | State::Blocked) | None, _) => Some(format!("{}: {}", rollout.state, rollout.cause)),
-        (Some(State::Waiting), _) | (_, Some(Cause::AwaitingResends | Cause::TargetsBlocked)) => Some(rollout.cause.clone()),
+        (_, Some(Cause::UnauthenticatedReports | Cause::AwaitingResends | Cause::TargetsBlocked | Cause::TargetsStranded)) => {
+            Some(rollout.cause.clone())
+        }
         (Some(_), _) => None,
     }
 }

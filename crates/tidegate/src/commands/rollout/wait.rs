@@ -69,7 +69,9 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                     }
                     return Err(Failure::Refused(format!("{release} {ending}{}", reason(&summary.reason))));
                 }
-                if Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
+                // With fewer, the other targets may still pass the gate.
+                let is_majority = 2 * summary.blocked() > summary.targets();
+                if is_majority && Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
                     return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
                 }
                 observe(&summary, progress)

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Command, ObjectRef, Principal, ProductId, ProposalState, Role, Timestamp, TokenTerms};
+use crate::{Command, ObjectRef, Permit, Principal, ProductId, ProposalState, Role, Timestamp, TokenTerms, TrustChange};
 
 /// A command that was held back for review.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +41,12 @@ impl Proposal {
     #[must_use]
     pub fn state_at(&self, now: Timestamp) -> ProposalState {
         if self.state == ProposalState::Open && self.expires_at <= now { ProposalState::Lapsed } else { self.state }
+    }
+
+    /// The operation that it permits, if its approval executes nothing.
+    #[must_use]
+    pub fn permit(&self) -> Option<&Permit> {
+        if let TrustChange::Permit(permit) = self.command.as_ref()?.as_trust()? { Some(permit) } else { None }
     }
 
     /// Whether a token's scope has everything that it changes.

@@ -143,20 +143,21 @@ fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> (Result<Outc
 /// Commits the stops in `whole`, and proposes the rest. The stops stay even if the rest cannot be proposed.
 fn stop_and_propose(state: &mut State, whole: &Edit, entry: &Entry, role: Role) -> (Rejection, Changes) {
     let mut stops = Edit::new(state, whole.config_version, entry);
-    if permissions::go_by_impact(state) {
-        split::copy_stops(whole, &mut stops);
-    }
-    let Some(first) = stops.changed().next().map(|(name, ..)| name.clone()) else {
+    let interim = if permissions::go_by_impact(state) { split::copy_stops(whole, &mut stops) } else { Vec::new() };
+    let first = stops.changed().next().map(|(name, ..)| name.clone());
+    if first.is_none() && interim.is_empty() {
         let cause = review::propose(state, whole, entry, role);
         return (refusal(state, cause), Changes::default());
-    };
-    let (_, changes) = commit(state, stops);
-    let rest = split::remainder(entry, &changes.0);
+    }
+    let changes = if first.is_some() { commit(state, stops).1 } else { Changes::default() };
+    let rest = split::remainder(entry, &changes.0, interim);
     let (edit, result) = attempt(state, state.applied_index, &rest);
     let cause = result.err().unwrap_or_else(|| review::propose(state, &edit, &rest, role));
     let mut rejection = refusal(state, cause);
-    rejection.message = with_stops(&rejection.message, &changes.0);
-    rejection.subject.get_or_insert(first);
+    if let Some(first) = first {
+        rejection.message = with_stops(&rejection.message, &changes.0);
+        rejection.subject.get_or_insert(first);
+    }
     (rejection, changes)
 }
 

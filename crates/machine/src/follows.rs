@@ -7,7 +7,8 @@ use tidegate_model::{CohortId, GraphPlacement, ProductId, Release, ReleaseId, Ro
 use crate::edit::{BumpRevision, Edit};
 
 /// The id of a copy as text: it may be too long for an id.
-pub(crate) fn copy_name(release: &ReleaseId, cohort: &CohortId) -> String {
+#[must_use]
+pub fn copy_name(release: &ReleaseId, cohort: &CohortId) -> String {
     format!("{release}@{cohort}")
 }
 

@@ -22,6 +22,8 @@ use crate::state::{Genesis, State};
 pub struct Impact {
     /// Whether it ends or prevents offers.
     pub stops: bool,
+    /// Whether it sends more devices back from a withdrawn release. That widens too.
+    pub(crate) reverts: bool,
     /// The releases that it offers to their entire cohort at once.
     pub opens_to_all: Vec<ReleaseId>,
     /// The products in which it can cause a new offer. `None` stands for the cluster.
@@ -39,6 +41,7 @@ impl Impact {
         impact.widened.extend(after.cleared.iter().cloned().map(Some));
         for (name, old, new) in after.changed() {
             impact.stops |= stops(old, new, after.now);
+            impact.reverts |= objects::reverts(old, new);
             if widens(after, name, old, new) {
                 impact.widened.extend(after.products_of(name));
             }

@@ -47,6 +47,7 @@ pub use audit::{AuditHead, AuditRecord, AuditResult};
 pub use changes::{ChangeTable, Compacted};
 pub use epoch::{EpochError, NewEpoch, Origin, begin_epoch};
 pub use fleet_limits::FleetLimitTable;
+pub use follows::copy_name;
 pub use impact::Impact;
 pub use outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};
 pub use precautions::Precautions;

@@ -78,3 +78,5 @@ pub const PERMIT_RETRY_TIME: Span = Span::from_secs(600);
 pub const PROPOSALS_PER_OWNER_MAX: usize = 64;
 /// Stored proposals. The oldest closed one makes room.
 pub const PROPOSALS_MAX: usize = 512;
+/// Interim holds for unapproved edits of one hold. A further edit that also frees devices waits for its review as a whole.
+pub const INTERIM_HOLDS_MAX: u32 = 16;

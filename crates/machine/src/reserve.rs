@@ -1,24 +1,28 @@
-//! Which entries may use what is set aside for stops: request table entries, disk space, and a commit without delay.
+//! Which entries may use what is set aside for stops and reverts: request table entries, disk space, and a commit without delay.
 
-use tidegate_model::{BundleState, Command, Entry, HoldKind, Spec, StepAction};
+use tidegate_model::{BundleState, Command, Entry, HoldKind, Spec, StepAction, TrustChange};
 
 use crate::impact::Impact;
 use crate::limits::REPEATED_STOP_OBJECTS_MAX;
 use crate::state::State;
 
-/// Whether the entry stops offers, whatever else it does.
+/// Whether the entry stops offers or reverts devices, whatever else it does, or approves a proposal that does.
 ///
 /// A small entry that might have been a stop and widens nothing qualifies too. So the caller of a repeated stop learns that it is
 /// in effect, instead of being told that there is no space.
 #[must_use]
 pub fn may_use_reserve(state: &State, entry: &Entry) -> bool {
-    let parts = entry.command.parts();
+    let proposed = match entry.command.as_trust() {
+        Some(TrustChange::Approve(id)) => state.trust().proposals.get(id).and_then(|proposal| proposal.command.as_ref()),
+        _ => None, // Any other command stands for itself.
+    };
+    let parts = proposed.unwrap_or(&entry.command).parts();
     if !parts.iter().any(is_worth_trying) {
         return false;
     }
     let objects: usize = parts.iter().map(|part| if let Command::Apply(documents) = part { documents.len() } else { 1 }).sum();
     let impact = Impact::of_entry(state, entry);
-    impact.stops || !impact.widens() && objects <= REPEATED_STOP_OBJECTS_MAX
+    impact.stops || impact.reverts || !impact.widens() && objects <= REPEATED_STOP_OBJECTS_MAX
 }
 
 /// Spares frequent writes the trial run.

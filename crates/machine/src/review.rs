@@ -64,7 +64,7 @@ fn is_repetition(first: &Command, second: &Command) -> bool {
 
 fn awaits_approval(proposal: &Proposal) -> Cause {
     let (id, who) = (proposal.id, if proposal.approvals.is_empty() { "two people" } else { "a second person" });
-    let then = if permit_of(proposal).is_some() { ", then repeat this command" } else { "" };
+    let then = if proposal.permit().is_some() { ", then repeat this command" } else { "" };
     let message = format!("change {id} awaits review: ask {who} to run `tidegate change approve {id}`{then}");
     Cause::AwaitsReview { id, message }
 }
@@ -107,7 +107,7 @@ pub(crate) fn approve(edit: &mut Edit, id: u64, execute: fn(&mut Edit, &Command)
     let is_approved = proposal.approvals.len() >= Proposal::APPROVALS;
     proposal.state = if is_approved { ProposalState::Approved } else { ProposalState::Open };
     edit.trust_mut().proposals.insert(id, Arc::new(proposal.clone()));
-    let Some(command) = proposal.command.as_ref().filter(|_| is_approved && permit_of(&proposal).is_none()) else {
+    let Some(command) = proposal.command.as_ref().filter(|_| is_approved && proposal.permit().is_none()) else {
         return Ok(());
     };
     edit.trust_mut().close_proposal(id, ProposalState::Approved, String::new());
@@ -156,15 +156,11 @@ fn require_open(edit: &Edit, Proposal { id, note, expires_at, state, .. }: &Prop
     Err(Cause::Trust(Code::Conflict, message))
 }
 
-fn permit_of(proposal: &Proposal) -> Option<&Permit> {
-    if let TrustChange::Permit(permit) = proposal.command.as_ref()?.as_trust()? { Some(permit) } else { None }
-}
-
 pub(crate) fn approved_permit(edit: &Edit, permit: &Permit) -> Option<u64> {
     let owner = edit.trust.owner_of(&edit.principal).name;
     let mut approved =
         edit.trust.proposals.values().filter(|other| other.state == ProposalState::Approved && edit.now < other.expires_at);
-    approved.find(|other| other.owner == owner && permit_of(other) == Some(permit)).map(|other| other.id)
+    approved.find(|other| other.owner == owner && other.permit() == Some(permit)).map(|other| other.id)
 }
 
 /// Starts the time in which an approved operation can be retried.

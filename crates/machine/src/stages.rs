@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
     Basis, Cell, CellState, Created, Exposure, Lack, Policy, Position, Ppm, Release, ReleaseId, Rollout, RolloutState, Selector,
-    Stage, StageState, Stored, Timestamp, named_enum,
+    Stage, StageState, Stored, Timestamp, Urgency, named_enum,
 };
 
 use crate::reason_code::ReasonCode;
@@ -100,6 +100,13 @@ pub fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> b
         RolloutState::Draft | RolloutState::Paused => false,
         RolloutState::Active => !rollout.waits_for_trigger(now) && some_reached_stage_admits_everybody(release, policy, now),
     }
+}
+
+/// True if the release is critical for all devices, and no domain of its current stage holds them back.
+#[must_use]
+pub fn is_opened_by_urgency(release: &Release, policy: &Policy) -> bool {
+    release.urgency == Urgency::Critical
+        && (policy.critical_ignores_domains || current_stage(release, policy).is_none_or(|stage| stage.domains.is_none()))
 }
 
 fn some_reached_stage_admits_everybody(release: &Release, policy: &Policy, now: Timestamp) -> bool {

@@ -3,9 +3,11 @@
 use proptest::prelude::*;
 use tidegate_machine::settings::TRUST;
 use tidegate_machine::{Code, Impact, State, apply, may_use_reserve, preview};
+use tidegate_model::HoldKind::{Freeze, OptOut};
 use tidegate_model::{
     Bundle, BundleState, Cohort, Command, Delete, DeviceKey, Document, Entry, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef,
-    Policy, Ppm, ReleaseId, ReleaseSpec, Rollout, RolloutState, SaltOrigin, Spec, Timestamp, Transition, TrustChange, Verb,
+    Policy, Ppm, ReleaseId, ReleaseSpec, Rollout, RolloutState, SaltOrigin, Selector, Spec, Timestamp, Transition, TrustChange,
+    Verb,
 };
 
 use crate::review::{escalations, put};
@@ -35,11 +37,16 @@ fn rollout(team: &Team, number: u8) -> &Rollout {
 
 fn hold(id: &str, hours: i64) -> HoldSpec {
     let until = Some(Timestamp::from_secs(START + hours * 3_600));
-    HoldSpec { until, ..HoldSpec::new(HoldId::new(id).unwrap(), os(), HoldScope::Product, HoldKind::Freeze) }
+    HoldSpec { until, ..HoldSpec::new(HoldId::new(id).unwrap(), os(), HoldScope::Product, Freeze) }
 }
 
 fn freeze(hours: i64) -> Command {
     put(Spec::Hold(hold("h", hours)))
+}
+
+fn of_sites(sites: &[&str], kind: HoldKind) -> Command {
+    let attributes = [("site".to_owned(), sites.iter().map(|site| (*site).to_owned()).collect())].into();
+    put(Spec::Hold(HoldSpec { scope: HoldScope::Selector(Selector { attributes, ..Selector::default() }), kind, ..hold("h", 1) }))
 }
 
 fn recall() -> Spec {
@@ -75,6 +82,11 @@ fn the_impact_follows_from_the_state_and_not_from_the_verb() {
         (vec![on(revert(50))], on(revert(90)), widens),
         (vec![freeze(2)], freeze(3), stops),
         (vec![freeze(2)], freeze(1), widens),
+        (vec![of_sites(&["a"], Freeze)], of_sites(&["a", "b"], Freeze), stops),
+        (vec![of_sites(&["a", "b"], Freeze)], of_sites(&["a"], Freeze), widens),
+        (vec![of_sites(&["a"], Freeze)], of_sites(&["b"], Freeze), both),
+        (vec![of_sites(&["a"], OptOut)], of_sites(&["a"], Freeze), stops),
+        (vec![of_sites(&["a"], Freeze)], of_sites(&["a"], OptOut), widens),
         (vec![published("r2@beta"), on(Verb::Pause)], on(WITHDRAW), stops),
         (vec![published("r2@os.beta"), on(Verb::Pause)], on(WITHDRAW), both),
         (vec![follower, put_release(copy("r2@beta"))], discard_copy, widens),
@@ -165,6 +177,41 @@ fn the_stops_of_a_batch_do_not_wait_for_its_other_changes() {
     team.send("bob", TrustChange::Approve(team.state.applied_index())).unwrap();
     assert_eq!([2, 3].map(|number| rollout(&team, number).state), [RolloutState::Paused, RolloutState::Active]);
     assert_eq!(team.state.catalog().holds().len(), 2);
+}
+
+#[test]
+fn a_hold_that_moves_blocks_its_old_and_new_devices_until_the_approval() {
+    let holds = |team: &Team| -> Vec<String> {
+        let sites = |scope: &HoldScope| match scope {
+            HoldScope::Selector(selector) => selector.attributes["site"].iter().cloned().collect::<String>(),
+            _ => unreachable!("the test sets only selectors"),
+        };
+        team.state.catalog().holds().iter().map(|(id, hold)| format!("{id}={}", sites(&hold.body.scope))).collect()
+    };
+    let mut team = rolling_out([of_sites(&["a"], Freeze)]);
+    let mistyped = team.propose("alice", of_sites(&["x"], Freeze));
+    assert_eq!(team.propose("alice", of_sites(&["x"], Freeze)), mistyped, "a repetition finds its proposal");
+    assert_eq!(holds(&team), ["h=a", "h.pending-1=x"]);
+    let corrected = team.propose("alice", of_sites(&["b"], Freeze));
+    assert_eq!(holds(&team), ["h=a", "h.pending-1=x", "h.pending-2=b"]);
+    team.send("bob", corrected).unwrap();
+    assert_eq!(holds(&team), ["h=b"]);
+}
+
+#[test]
+fn a_revert_and_its_approvals_may_use_the_reserve() {
+    let mut team = rolling_out([transition(2, WITHDRAW)]);
+    let may_use = |team: &Team, who, command: Command| {
+        may_use_reserve(&team.state, &entry(team.state.applied_index() + 1, team.secs, who, "next", command))
+    };
+    assert!(may_use(&team, "ci", transition(2, revert(100))));
+    let approval = team.propose("ci", transition(2, revert(100)));
+    for person in ["alice", "bob"] {
+        assert!(may_use(&team, person, approval.clone().into()), "{person}");
+        team.send(person, approval.clone()).unwrap();
+    }
+    let publication = team.propose("alice", transition(3, PUBLISH));
+    assert!(!may_use(&team, "bob", publication.into()));
 }
 
 #[test]

@@ -352,7 +352,7 @@ impl From<RequestError> for AttemptError {
     }
 }
 
-/// When disk space is low, only entries that stop offers or free space are accepted. Other nodes learn of their commit at once.
+/// When disk space is low, only entries that stop offers, revert devices or free space are accepted. Other nodes learn of their commit at once.
 fn priority(state: &State, entry @ Entry { command, .. }: &Entry) -> Priority {
     let frees_space = matches!(command, Command::Delete(_));
     // A person may have to log in before pausing.

@@ -25,6 +25,12 @@ pub(crate) fn stops(before: Option<&Object>, after: Option<&Object>, now: Timest
     }
 }
 
+/// Whether the change sends more devices back from a withdrawn release.
+pub(super) fn reverts(before: Option<&Object>, after: Option<&Object>) -> bool {
+    let (Some(Object::Release(old)), Some(Object::Release(new))) = (before, after) else { return false };
+    reverts_more(&old.body.rollout, &new.body.rollout)
+}
+
 /// Whether the change can cause an offer that was not allowed before. `edit` has the other objects as they will be.
 pub(crate) fn widens(edit: &Edit, name: &ObjectRef, before: Option<&Object>, after: Option<&Object>) -> bool {
     match (name, before, after) {
@@ -46,7 +52,10 @@ pub(super) fn opened_to_all(edit: &Edit, name: &ObjectRef) -> Option<ReleaseId> 
     let is_open = |release: &Release, policy: &Policy| {
         // A scheduled release counts as it will open.
         let at = release.rollout.stage_opened_at.map_or(edit.now, |at| at.max(edit.now));
-        is_on_offer(release) && (release.next.is_some() || stages::is_unconstrained(release, policy, at))
+        is_on_offer(release)
+            && (release.next.is_some()
+                || stages::is_unconstrained(release, policy, at)
+                || stages::is_opened_by_urgency(release, policy))
     };
     let (catalog, new) = (edit.before(), edit.release(id)?);
     let old_policy = catalog.policies().get(id).cloned().unwrap_or_else(|| stages::implicit_policy(id));
@@ -85,12 +94,23 @@ fn reverts_more(old: &Rollout, new: &Rollout) -> bool {
 /// Whether `wide` blocks everything that `narrow` blocks from now on.
 fn covers(wide: &Hold, narrow: &Hold, now: Timestamp) -> bool {
     let Hold { id: _, reason: _, author: _, product, scope, kind, release, bundle, from, until, window, critical_pierces } = wide;
+    let is_as_strict =
+        kind.is_hard() || (kind, window) == (&narrow.kind, &narrow.window) && (!critical_pierces || narrow.critical_pierces);
     has_ended(narrow, now)
-        || (product, kind, window, critical_pierces) == (&narrow.product, &narrow.kind, &narrow.window, &narrow.critical_pierces)
-            && (*scope == HoldScope::Product || *scope == narrow.scope)
+        || *product == narrow.product
+            && is_as_strict
+            && includes(scope, &narrow.scope)
             && (!wide.is_limited() || (release, bundle) == (&narrow.release, &narrow.bundle))
             && *from <= narrow.from.max(now)
             && until.is_none_or(|until| narrow.until.is_some_and(|end| end <= until))
+}
+
+fn includes(wide: &HoldScope, narrow: &HoldScope) -> bool {
+    match (wide, narrow) {
+        (HoldScope::Product, _) => true,
+        (HoldScope::Selector(wide), HoldScope::Selector(narrow)) => wide.covers(narrow),
+        _ => wide == narrow, // Other scopes cannot be compared without the devices.
+    }
 }
 
 fn has_ended(hold: &Hold, now: Timestamp) -> bool {

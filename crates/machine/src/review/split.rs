@@ -4,17 +4,21 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Bundle, BundleState, CatalogChange, Command, Entry, Object, ObjectRef, Ppm, Release, Rollout, RolloutState, Stored, Verb,
+    Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, Object, ObjectRef, Ppm, Release, Rollout,
+    RolloutState, Stored, Verb,
 };
 
 use crate::commands::{halt, roll_back};
 use crate::edit::{BumpRevision, Edit};
 use crate::impact::{stops, widens};
-use crate::limits::AUDIT_NAMES_MAX;
+use crate::limits::{AUDIT_NAMES_MAX, INTERIM_HOLDS_MAX};
 
 /// Writes the stops among the changes of `whole` to `part`, an empty edit of the same state. The result widens nothing.
-pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) {
+///
+/// Returns the interim holds, which the approval deletes.
+pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) -> Vec<HoldId> {
     let changes: Vec<_> = whole.changed().filter(|(_, before, after)| stops(*before, *after, whole.now)).collect();
+    let mut interim = Vec::new();
     // A copy sorts after its origin, whose withdrawal is safe only once the copy is stopped.
     for (name, before, after) in changes.into_iter().rev() {
         match (before, after) {
@@ -23,14 +27,35 @@ pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) {
                 part.put(Bundle { state: BundleState::Recalled, ..old.body.clone() }, BumpRevision::Yes);
             }
             // A hold on something that the command creates has nothing to stop yet.
-            (_, Some(object @ Object::Hold(hold)))
-                if !widens(part, name, before, after) && object.uses().iter().all(|used| part.get(used).is_some()) =>
-            {
-                part.put(hold.body.clone(), BumpRevision::Yes);
+            (_, Some(object @ Object::Hold(hold))) if object.uses().iter().all(|used| part.get(used).is_some()) => {
+                if widens(part, name, before, after) {
+                    interim.extend(add_interim_hold(part, hold));
+                } else {
+                    part.put(hold.body.clone(), BumpRevision::Yes);
+                }
             }
             _ => {} // No other change is a stop.
         }
     }
+    interim
+}
+
+/// An edit of a hold that also frees devices must wait, so a second hold blocks what it adds. Returns that one, and those of earlier
+/// edits of the same hold.
+fn add_interim_hold(part: &mut Edit, wanted: &Arc<Stored<Hold>>) -> Vec<HoldId> {
+    let mut ids = Vec::new();
+    for id in (1..=INTERIM_HOLDS_MAX).map_while(|number| HoldId::new(&format!("{}.pending-{number}", wanted.body.id)).ok()) {
+        let Some(stored) = part.stored::<Hold>(&ObjectRef::Hold(id.clone())) else {
+            part.put(Hold { id: id.clone(), ..wanted.body.clone() }, BumpRevision::Yes);
+            ids.push(id);
+            break;
+        };
+        ids.extend((stored.body.product == wanted.body.product).then_some(id));
+        if !stops(Some(&Object::Hold(stored)), Some(&Object::Hold(Arc::clone(wanted))), part.now) {
+            break;
+        }
+    }
+    ids
 }
 
 fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release) {
@@ -67,7 +92,7 @@ fn reduce_revert(rollout: &mut Rollout, wanted: &Rollout) {
 
 /// The entry as it can be executed after its stops. Stops can be repeated, except for a pause. The stopped objects lose their
 /// preconditions, which have been checked: the proposal lapses if they change again.
-pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange]) -> Entry {
+pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange], interim: Vec<HoldId>) -> Entry {
     let stopped: BTreeSet<ObjectRef> = stops.iter().map(CatalogChange::reference).collect();
     let adjust = |part: &mut Command| match part {
         Command::Transition(transition) if stopped.contains(&ObjectRef::Release(transition.release.clone())) => {
@@ -86,6 +111,14 @@ pub(crate) fn remainder(entry: &Entry, stops: &[CatalogChange]) -> Entry {
     match &mut rest.command {
         Command::Batch(parts) => parts.retain_mut(adjust),
         single => _ = adjust(single),
+    }
+    // `apply --prune` deletes them anyway.
+    let is_deleted =
+        |name: &ObjectRef| rest.command.parts().iter().any(|part| matches!(part, Command::Delete(it) if it.object == *name));
+    let interim = interim.into_iter().map(ObjectRef::Hold).filter(|name| !is_deleted(name));
+    let deletes: Vec<_> = interim.map(|object| Command::Delete(Delete { object, expected_version: None })).collect();
+    if !deletes.is_empty() {
+        rest.command = Command::Batch([rest.command.parts(), &deletes].concat());
     }
     rest
 }

@@ -26,6 +26,7 @@ use tidegate_model::{DeviceKey, Product, ProductId, Timestamp};
 
 pub(crate) use self::check::incompatibility;
 pub(crate) use self::holds::is_hold_bypassed;
+pub(crate) use self::revert::revert_admits;
 use crate::compiled::{ProductView, ReleaseView};
 use crate::decide::candidate_search::Search;
 use crate::decide::context::{Context, DeviceKind};
@@ -82,7 +83,7 @@ pub fn decide_traced<'s>(
 }
 
 /// As [`decide_query`], but a candidate that [needs monitoring](crate::needs_monitoring) fails with `SNAPSHOT_STALE`. Earlier releases,
-/// reverts and overrides are still offered.
+/// reverts to them, and overrides are still offered.
 #[must_use]
 pub fn decide_unmonitored<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
     answer(snapshot, request, &query, Monitoring::Lost, now, &mut Tracer(None))
@@ -245,6 +246,7 @@ fn one_release<'s>(context: &Context<'s, '_>, active: &Active, id: &str) -> Answ
 fn in_graph<'s>(context: &Context<'s, '_>, active: &Active, tracer: &mut Tracer<'_, 's>) -> Answer<'s> {
     let path = match path::find(context, tracer) {
         Ok(path) => path,
+        Err(reason @ Reason::PositionUnknown) => return revert::decide(context, active, tracer).unwrap_or(reason.into()),
         Err(reason) => return reason.into(),
     };
     let search = match path.start {

@@ -119,6 +119,9 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
         return Err(Reason::NoReleases.into());
     }
     // 7, 8
+    if device.position().is_none() {
+        return device.revert().unwrap_or(Err(Reason::PositionUnknown.into()));
+    }
     let (current, path) = device.walk()?;
     // 9, 11
     let verdicts: Vec<_> = path.iter().rev().map(|release| (*release, device.check(release))).collect();
@@ -141,7 +144,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
         return Err(denial);
     }
     // 10
-    if let Some(outcome) = device.position().and_then(|(placed, _)| device.revert(placed?)) {
+    if let Some(outcome) = device.revert() {
         return outcome;
     }
     let needs_user = verdicts.iter().find(|(_, verdict)| *verdict == Err(Reason::NeedsUser.into()));
@@ -250,12 +253,7 @@ impl<'c> Device<'c> {
         if let Some(current) = self.request.release.and_then(find) {
             return Some((Some(current), None));
         }
-        let mut users: Vec<_> =
-            linked.iter().copied().filter(|r| Some(r.body.bundle.as_str()) == self.bundle.as_deref()).collect();
-        if users.iter().any(|r| self.own_version(&r.body).is_some()) {
-            users.retain(|r| self.own_version(&r.body).is_some());
-        }
-        if let Some(current) = self.lowest(users) {
+        if let Some(current) = self.bundle.as_deref().and_then(|bundle| self.of_bundle(bundle)) {
             return Some((Some(current), None));
         }
         if self.product.version_identifies_release == Some(true) {
@@ -276,6 +274,15 @@ impl<'c> Device<'c> {
         self.lowest(entries).or_else(entry).map(|first| (None, Some(first)))
     }
 
+    /// The release at which a bundle places a device.
+    fn of_bundle(&self, bundle: &str) -> Option<Linked<'c>> {
+        let mut users: Vec<_> = self.linked().into_iter().filter(|r| r.body.bundle.as_str() == bundle).collect();
+        if users.iter().any(|r| self.own_version(&r.body).is_some()) {
+            users.retain(|r| self.own_version(&r.body).is_some());
+        }
+        self.lowest(users)
+    }
+
     /// The lowest version; of equal ones the earliest created.
     fn lowest(&self, mut releases: Vec<Linked<'c>>) -> Option<Linked<'c>> {
         releases.sort_by(|a, b| {
@@ -290,7 +297,18 @@ impl<'c> Device<'c> {
     }
 
     /// Step 10a.
-    fn revert(&self, current: Linked<'c>) -> Option<Result<Outcome, Denial>> {
+    fn revert(&self) -> Option<Result<Outcome, Denial>> {
+        let placed = |device: &Self| device.position()?.0;
+        let Some(current) = placed(self) else {
+            let parent = self.in_parent()?;
+            let own = |release: Linked<'c>| self.of_bundle(release.body.bundle.as_str());
+            let current = placed(&parent).filter(|current| own(current).is_none())?;
+            return self.offer_revert(current, own(parent.revert_target(current)?)?);
+        };
+        self.offer_revert(current, self.revert_target(current)?)
+    }
+
+    fn revert_target(&self, current: Linked<'c>) -> Option<Linked<'c>> {
         let rollout = &current.body.rollout;
         if rollout.state != RolloutState::RolledBack {
             return None;
@@ -302,7 +320,10 @@ impl<'c> Device<'c> {
                 return None;
             }
         }
-        let target = self.linked().into_iter().find(|release| release.body.id == *to)?;
+        self.linked().into_iter().find(|release| release.body.id == *to)
+    }
+
+    fn offer_revert(&self, current: Linked<'c>, target: Linked<'c>) -> Option<Result<Outcome, Denial>> {
         self.check_for_revert(target).ok()?;
         let bundle = self.bundle.clone().unwrap_or_else(|| current.body.bundle.to_string());
         if target.body.bundle.as_str() == bundle {

@@ -33,7 +33,7 @@ pub(crate) struct ProductView {
     pub(crate) names: Names,
 }
 
-/// Reverse references, which only the compiler reads to find what a change affects.
+/// Reverse references, with which the compiler finds what a change affects.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Names {
     pub(crate) cohorts: OrdSet<CohortId>,
@@ -51,6 +51,11 @@ pub(crate) struct Names {
 }
 
 impl ProductView {
+    /// The cohort that this one was split off.
+    pub(crate) fn parent_of(&self, cohort: &CohortView) -> Option<&CohortView> {
+        self.cohorts.get(self.names.parents.get(&cohort.stored.body.id)?.as_str()).map(|parent| &**parent)
+    }
+
     pub(crate) fn is_vacant(&self) -> bool {
         *self == Self::default()
     }

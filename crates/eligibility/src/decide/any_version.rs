@@ -58,7 +58,7 @@ pub(super) fn decide<'s>(
             return revert::from(context, active, node, &mut Tracer(None)).unwrap_or(failure.into());
         }
     }
-    highest.map_or(Reason::UpToDate.into(), Answer::from)
+    revert::decide(context, active, &mut Tracer(None)).unwrap_or_else(|| highest.map_or(Reason::UpToDate.into(), Answer::from))
 }
 
 /// The releases from `start` to the first required one that the device cannot pass, or to the latest.

@@ -29,9 +29,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());
     }
-    if context.monitoring == Monitoring::Lost && is_gated_rollout(view.release(), &view.policy.body) {
-        return Err(Reason::SnapshotStale.into());
-    }
+    monitored(context, view)?;
     // Check 13: nothing but the user is missing.
     if context.needs_user(view) && !context.bypasses(view).allow(Check::NeedsUser) {
         return Err(Reason::NeedsUser.into());
@@ -56,6 +54,13 @@ pub(super) fn before_compatibility(context: &Context<'_, '_>, node: &Node) -> Re
         return Err(Failure { reason: Reason::Scheduled, next_eligible_at: rollout.stage_opened_at });
     }
     Ok(())
+}
+
+/// Fails for a gated rollout whose reports cannot be judged.
+#[inline]
+pub(super) fn monitored(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Failure> {
+    let is_withheld = context.monitoring == Monitoring::Lost && is_gated_rollout(view.release(), &view.policy.body);
+    if is_withheld { Err(Reason::SnapshotStale.into()) } else { Ok(()) }
 }
 
 /// Check 7.

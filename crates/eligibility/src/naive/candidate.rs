@@ -48,14 +48,19 @@ impl Device<'_> {
         Ok(as_critical)
     }
 
-    /// The checks of a revert target: 1 to 6, the epoch, 8 to 10, 12.
+    /// The checks of a revert target: 1 to 6, the epoch, 8 to 10, 12, and 14 to 16 if its rollout has a gate.
     pub(crate) fn check_for_revert(&self, candidate: &Stored<Release>) -> Result<(), Denial> {
         let bundle = self.checks_1_to_6(candidate)?;
         if bundle.security_epoch < self.epoch() {
             return Err(Reason::DowngradeBlocked.into());
         }
         self.fits(bundle, &[&bundle.requires, &candidate.body.requirement])?;
-        self.not_held_by_limited(&candidate.body).map(|_| ())
+        self.not_held_by_limited(&candidate.body)?;
+        let has_gate = self.policy(&candidate.body).stages.iter().any(|stage| stage.gate.is_some());
+        if has_gate && self.next(candidate).is_none() && candidate.body.rollout.state == RolloutState::Active {
+            self.checks_14_to_16(&candidate.body)?;
+        }
+        Ok(())
     }
 
     fn policy(&self, release: &Release) -> Policy {

@@ -56,6 +56,13 @@ impl<'c> Device<'c> {
         by_rule.or_else(by_name).or_else(|| by_id(self.product.default_cohort.as_ref()?.as_str()))
     }
 
+    /// The same device, in the cohort that its own was split off.
+    pub(crate) fn in_parent(&self) -> Option<Self> {
+        let parent = tidegate_model::environment::parent(self.catalog, &self.product.id, &self.cohort?.body.id)?;
+        let cohort = self.catalog.cohorts().get(&(self.product.id.clone(), parent.clone())).map(|stored| &**stored);
+        Some(Self { cohort, bundle: self.bundle.clone(), ..*self })
+    }
+
     /// The device key.
     pub(crate) fn key(&self) -> Option<&str> {
         self.request.device.filter(|key| !key.is_empty())

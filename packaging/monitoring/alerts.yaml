@@ -129,7 +129,9 @@ groups:
           summary: "{{ $value }} more rollouts need attention: {{ $labels.attention }}"
           action: "tidegate rollout list; tidegate explain bad-release"
       - alert: TidegateRolloutWaits
-        expr: max by (product, cohort, release) (tidegate_rollout_status{status=~"INCONCLUSIVE|AWAITING_APPROVAL"}) == 1
+        expr: >
+          max by (product, cohort, release) (tidegate_rollout_status{status=~"INCONCLUSIVE|AWAITING_APPROVAL"}
+            or tidegate_rollout_state{cause="TARGETS_STRANDED"}) == 1
         for: 1d
         labels: {severity: info}
         annotations:

@@ -62,4 +62,11 @@ async fn without_the_event_log_only_the_completed_release_is_offered() {
         std::fs::write(path, bytes).expect("the test's folder can be written");
     }
     expect(&addresses, "2.0.0").await;
+    // Only the leader's controller knows this cause.
+    for node in &cluster.nodes {
+        let cause = "cause=\"AWAITING_RESENDS\"";
+        let metrics =
+            || async { Device::new(&node.addresses.device).get("/metrics", TIMEOUT).await.ok()?.body.as_str()?.find(cause) };
+        wait::until("every node exports the wait for resends", TIMEOUT, metrics).await;
+    }
 }

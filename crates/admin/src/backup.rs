@@ -14,6 +14,9 @@ use crate::caller::Caller;
 use crate::stream::{ResponseStream, spawn_stream};
 
 impl Admin {
+    /// How the action of a backup's audit record begins. The stored format has no field for its kind.
+    pub const BACKUP_PREFIX: &str = "backup ";
+
     /// Streams a backup file with everything that was acknowledged before the call.
     pub async fn backup(&self, caller: &Caller, request: admin::BackupRequest) -> Result<ResponseStream<admin::BackupResponse>> {
         let Backends { replica, events, backups, .. } = self.authorize(caller, Action::Backup)?;
@@ -22,7 +25,8 @@ impl Admin {
         let fleet_state = if request.include_fleet_state { events.freeze_for_backup().await? } else { None };
         replica.read_linearizable().await?;
         let state = replica.published_with_requests().await?.state;
-        let action = format!("backup config version {} from node {}", state.config_version(), replica.config.node);
+        let action =
+            format!("{}config version {} from node {}", Self::BACKUP_PREFIX, state.config_version(), replica.config.node);
         replica.audit(&caller.principal, &action, OperationStatus::Started).await;
         let mut chunks = tidegate_replica::backup::encode_chunks(replica, state, fleet_state);
         let (backups, clock) = (Arc::clone(backups), Arc::clone(&replica.platform.clock));

@@ -100,6 +100,7 @@ fn summary(proposal: &Proposal, now: Timestamp) -> types::Proposal {
     let Proposal { id, action, proposer, owner, role, products, approvals, expires_at, note, .. } = proposal;
     types::Proposal {
         id: *id,
+        command: proposal.command.as_ref().filter(|_| proposal.permit().is_some()).map(Into::into),
         action: action.clone(),
         proposer: proposer.to_string(),
         owner: owner.clone(),

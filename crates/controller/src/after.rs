@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_machine::stages;
+use tidegate_machine::{copy_name, stages};
 use tidegate_model::{Catalog, CohortId, Product, Release, ReleaseId, RolloutState, StepAction, Timestamp, Trigger, Version};
 
 use crate::rollout_view::RolloutView;
@@ -56,7 +56,7 @@ pub(crate) fn followers(catalog: &Catalog, release: &Release) -> Vec<StepAction>
 
 /// True if the release is newer than the follower's latest and has no copy there yet.
 fn lacks(catalog: &Catalog, product: &Product, follower: &CohortId, release: &Release) -> bool {
-    let Ok(copy) = ReleaseId::new(&format!("{}@{follower}", release.id)) else { return false };
+    let Ok(copy) = ReleaseId::new(&copy_name(&release.id, follower)) else { return false };
     if catalog.releases().contains_key(&copy) {
         return false;
     }

@@ -34,6 +34,8 @@ pub(crate) struct GateCounts {
     pub(crate) blocked: u64,
     /// Of these, devices that the stage admits.
     pub(crate) blocked_admitted: u64,
+    /// Of the blocked devices, those that only a revert can free.
+    pub(crate) stranded: u64,
     /// Whether nothing more can be proven until blocked targets are free.
     pub(crate) awaits_blocked: bool,
     /// Admitted devices that still have to report an outcome in this stage.

@@ -168,9 +168,12 @@ fn redefined_products<'a>(old: &'a Catalog, new: &'a Catalog, health: &Health) -
     let bundles: BTreeSet<_> = changed_keys(old.bundles(), new.bundles()).collect();
     let of_bundles =
         new.releases().iter().take_while(|_| !bundles.is_empty()).filter(|(_, it)| bundles.contains(&it.body.bundle));
-    let changed = changed_keys(old.releases(), new.releases()).chain(of_bundles.map(|(id, _)| id));
-    let changed = changed.filter(|id| Installed::of(old, id) != Installed::of(new, id));
-    let changed: BTreeSet<_> = changed.collect();
+    let mut changed: BTreeSet<_> = changed_keys(old.releases(), new.releases()).chain(of_bundles.map(|(id, _)| id)).collect();
+    let reverts_to_one = |release: &Release| release.rollout.revert_to.as_ref().is_some_and(|to| changed.contains(to));
+    let reverted = new.releases().iter().take_while(|_| !changed.is_empty()).filter(|(_, it)| reverts_to_one(&it.body));
+    let reverted: Vec<_> = reverted.map(|(id, _)| id).collect();
+    changed.extend(reverted);
+    changed.retain(|id| Installed::of(old, id) != Installed::of(new, id));
     let runs_one =
         |product: &&ProductId| health.current_versions(product).any(|(runs, _)| runs.is_some_and(|runs| changed.contains(runs)));
     old.products().keys().take_while(|_| !changed.is_empty()).filter(runs_one).collect()

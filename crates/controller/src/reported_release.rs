@@ -1,5 +1,7 @@
 //! Finds the release that a check names.
 
+use std::cmp::Reverse;
+
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, ProductId, Release, ReleaseId, Timestamp, VersionText};
 
@@ -22,7 +24,7 @@ pub struct ReportedRelease<'a> {
 /// The releases that a report may mean.
 pub struct ReleaseMatches<'c> {
     catalog: &'c Catalog,
-    /// The newest first.
+    /// The named one first, then the newest.
     releases: Vec<&'c Release>,
     /// Set if there are several.
     membership: Option<Membership<'c>>,
@@ -39,7 +41,11 @@ impl ReportedRelease<'_> {
         let normalized = || VersionText::new(self.version).ok()?.normalized(stored?.version_scheme);
         let of_product = || catalog.releases().values().filter(|stored| stored.body.product == *product && stored.body.linked);
         let mut found: Vec<_> = match (named, normalized()) {
-            (Some(named), _) => vec![named],
+            // As in a decision, the same bundle places the device in its own cohort.
+            (Some(named), _) => {
+                let is_copy = |other: &Release| other.bundle == named.body.bundle && other.cohort != named.body.cohort;
+                of_product().filter(|stored| is_copy(&stored.body)).chain([named]).collect()
+            }
             _ if !self.bundle.is_empty() => of_product().filter(|stored| stored.body.bundle.as_str() == self.bundle).collect(),
             (None, normalized) => {
                 let spellings = [self.version, normalized.as_ref().map_or(self.version, VersionText::as_str)];
@@ -48,11 +54,11 @@ impl ReportedRelease<'_> {
                     .collect()
             }
         };
-        found.sort_by_key(|stored| std::cmp::Reverse(stored.created));
+        found.sort_by_key(|stored| Reverse((stored.body.id.as_str() == self.release, stored.created)));
         ReleaseMatches {
             catalog,
             membership: stored.filter(|_| found.len() > 1).map(|product| Membership::of(catalog, product)),
-            is_one_bundle: found.len() == 1 || !self.bundle.is_empty(),
+            is_one_bundle: found.len() == 1 || named.is_some() || !self.bundle.is_empty(),
             releases: found.into_iter().map(|stored| &stored.body).collect(),
         }
     }

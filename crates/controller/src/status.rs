@@ -1,7 +1,7 @@
 //! The status of a rollout: its state, the causes of that state, device counts and the suggested action.
 //!
 //! [`Statuses::of`] is the only place that decides these. The CLI, the console, webhooks, metrics and rollout tests render its result.
-//! It reads no device. Without the fleet state or the leader it lacks counts, and two causes of the state [`State::Running`].
+//! It reads no device. Without the fleet state or the leader it lacks counts, and the causes in [`Waits`].
 
 mod action;
 mod cause;
@@ -12,14 +12,15 @@ mod progress;
 mod restrictions;
 
 use std::borrow::Cow;
-use std::sync::OnceLock;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use tidegate_machine::{SubStatus, Trust, sub_status};
-use tidegate_model::{Catalog, Held, ObjectRef, Outcomes, Policy, Release, RolloutState, Stage, Timestamp};
+use tidegate_model::{Catalog, Held, ObjectRef, Outcomes, Policy, Release, ReleaseId, RolloutState, Stage, Timestamp};
 
 pub use self::action::Action;
 pub use self::cause::{Cause, Condition, State};
-pub use self::counters::Counters;
+pub use self::counters::{AwaitedTargets, Counters, Waits};
 use self::restrictions::Restrictions;
 use crate::health::Health;
 use crate::health::totals::add_totals;
@@ -30,9 +31,13 @@ pub struct Statuses {
     trust: Trust,
     health: Option<Health>,
     is_withheld: fn(&Catalog, &Release) -> bool,
+    recent_waits: RecentWaits,
     now: Timestamp,
     restrictions: OnceLock<Restrictions>,
 }
+
+/// What the leader last reported for each rollout that waits, with the index of the stage that it was in.
+pub type RecentWaits = Arc<BTreeMap<ReleaseId, (u32, Waits)>>;
 
 /// The status of one rollout.
 #[derive(Clone, Debug)]
@@ -78,7 +83,8 @@ impl Statuses {
     /// For the rollouts of a catalog, which may be limited to some products.
     #[must_use]
     pub fn of_catalog(catalog: Catalog, trust: Trust, now: Timestamp) -> Self {
-        Self { catalog, trust, health: None, is_withheld: |_, _| false, now, restrictions: OnceLock::new() }
+        let (recent_waits, restrictions) = Default::default();
+        Self { catalog, trust, health: None, is_withheld: |_, _| false, recent_waits, now, restrictions }
     }
 
     /// Adds the device reports, which must be complete.
@@ -91,6 +97,12 @@ impl Statuses {
     #[must_use]
     pub fn withholding(self, is_withheld: fn(&Catalog, &Release) -> bool) -> Self {
         Self { is_withheld, ..self }
+    }
+
+    /// Adds the waits for statuses that are computed without the leader's current counters.
+    #[must_use]
+    pub fn with_recent_waits(self, recent_waits: RecentWaits) -> Self {
+        Self { recent_waits, ..self }
     }
 
     /// The status of a release's rollout. `counters` are the leader's, if it has any.
@@ -111,7 +123,9 @@ impl Statuses {
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
         if is_active {
-            conditions.extend(progress::conditions(self, &status, counters));
+            let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);
+            let waits = counters.map(|counters| counters.waits).or_else(|| recent().map(|(_, waits)| *waits));
+            conditions.extend(progress::conditions(self, &status, waits.unwrap_or_default()));
         }
         conditions.sort_by_key(|condition| condition.cause);
         conditions.dedup_by_key(|condition| condition.cause);

@@ -5,9 +5,11 @@ use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{
     Attribution, DeviceFilter, Event, EventKind, Finished, Health, ReportedRelease, Sighting, count_versions, known_devices,
 };
-use tidegate_model::{Gate, Outcomes, ReleaseId, Span, Spec, Timestamp};
+use tidegate_model::{Cohort, Gate, Outcomes, ReleaseId, ReleaseSpec, Span, Spec, Timestamp};
 
-use crate::support::{Runner, Store, WITHDRAW, after, canary, device, event, key, os, product, release_id};
+use crate::support::{
+    Runner, Store, WITHDRAW, after, canary, cohort, device, event, key, of_env, os, product, release, release_id,
+};
 
 fn rows(health: &Health) -> Vec<HealthRow> {
     health.rows().collect()
@@ -202,4 +204,18 @@ fn a_reported_release_resolves_by_id_bundle_or_version() {
     assert_eq!(found("gone", "b1", ""), Some(release_id("r1")));
     assert_eq!(found("", "", "1.0.0"), Some(release_id("r1")));
     assert_eq!([found("", "", ""), found("", "", "7.0.0"), found("", "b7", "1.0.0")], [None, None, None]);
+}
+
+#[test]
+fn a_device_that_names_a_release_of_another_cohort_runs_that_bundle_in_its_own() {
+    let mut runner = Runner::new();
+    let prod = Cohort { rules: vec![of_env("prod")], ..cohort("prod") };
+    let copy = ReleaseSpec { id: release_id("copy"), cohort: prod.id.clone(), ..release(0) };
+    runner.apply(vec![Spec::Cohort(prod), Spec::Release(Box::new(ReleaseSpec { adopt: true, ..copy }))]);
+    for (env, named, runs) in [("prod", "r0", "copy"), ("test", "r0", "r0"), ("test", "copy", "r0")] {
+        let (attributes, device) = ([("env".to_owned(), env.to_owned())].into(), key("d1"));
+        let sighting = Sighting { product: os(), device, attributes, tags: Default::default(), runs: None, offered: None };
+        let reported = ReportedRelease { release: named, ..ReportedRelease::default() };
+        assert_eq!(reported.matches(runner.state.catalog(), &os()).of(&sighting), Some(release_id(runs)), "{env} {named}");
+    }
 }

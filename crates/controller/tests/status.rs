@@ -4,12 +4,13 @@ use tidegate_controller::Controller;
 use tidegate_controller::EventKind::{Failed, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{
-    Bundle, BundleState, Exposure, Gate, HoldKind, HoldScope, HoldSpec, Policy, Product, ReleaseSpec, Span, Spec, Trigger, Verb,
+    Basis, Bundle, BundleState, Exposure, Gate, HoldKind, HoldScope, HoldSpec, Policy, Product, ReleaseSpec, Span, Spec, Stage,
+    Trigger, Urgency, Verb,
 };
 
 use crate::support::{
-    ADVANCE, HOUR, PUBLISH, Runner, SUPERSEDE, WITHDRAW, after, bundle, cohort, cohort_id, hold, key, of_env, product, release,
-    release_id, stage, staged, texts,
+    ADVANCE, HOUR, PUBLISH, Runner, SUPERSEDE, WITHDRAW, after, bundle, cohort, cohort_id, hold, key, of_env, percent, product,
+    release, release_id, stage, staged, texts,
 };
 
 type Change = fn(&mut Runner) -> &mut Runner;
@@ -94,6 +95,27 @@ fn a_good_release_names_each_wait_and_the_command_that_ends_it() {
     assert_eq!(status(runner.act("r1", Verb::Complete), "r1"), "COMPLETED COMPLETED");
     with_hold(&mut runner, HoldKind::Freeze, HoldScope::Product);
     assert_eq!(status(&runner, "r1"), "BLOCKED FROZEN,COMPLETED tidegate delete hold freeze");
+}
+
+#[test]
+fn a_finished_rollout_to_some_devices_says_how_to_reach_the_others() {
+    let (half, test) = (stage("some", percent(50, Basis::Hash), None), stage("some", Exposure::All, None));
+    for (stage, step) in
+        [(half, "add a stage for the other devices."), (Stage { selector: of_env("test"), ..test }, "deploy it to more devices.")]
+    {
+        let runner = Runner::with(staged("r1", vec![stage]));
+        let statuses = Statuses::new(&runner.state, runner.now);
+        let message = statuses.of(runner.release("r1"), None).message(&|at| at.to_string());
+        assert!(message.ends_with(step), "{message}");
+    }
+}
+
+#[test]
+fn a_critical_release_says_that_devices_skip_its_stages() {
+    let mut runner =
+        Runner::with(staged("r1", vec![stage("nobody", percent(0, Basis::Hash), None), stage("all", Exposure::All, None)]));
+    runner.apply(vec![Spec::Release(ReleaseSpec { urgency: Urgency::Critical, ..release(1) }.into())]);
+    assert_eq!(status(&runner, "r1"), "WAITING AWAITING_ADVANCE,CRITICAL tidegate rollout advance r1");
 }
 
 #[test]

@@ -1,6 +1,10 @@
 //! Pacing covers all targets of a rollout: registered or not, blocked or not, and known at its start or not.
 
+use std::sync::Arc;
+
+use tidegate_controller::Controller;
 use tidegate_controller::EventKind::{Rebooting, Succeeded};
+use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Selector, Spec, Stage};
 
 use crate::adaptive::{built_in, gate, play, policy, with_fleet};
@@ -72,6 +76,19 @@ fn a_held_majority_is_paced_when_its_hold_ends() {
     assert_eq!(runner.offered(60, "r1").len(), 10 + 3 * 3);
     assert_eq!(play(&mut runner, 3..60, 6, |_| &[Succeeded]).len(), 57);
     runner.expect("r1", "Completed all -");
+}
+
+#[test]
+fn a_cached_wait_for_held_targets_applies_to_its_stage_only() {
+    let (mut runner, _) = with_held_devices(built_in(), 3);
+    play(&mut runner, 0..60, 12, |_| &[Succeeded]);
+    let id = release_id("r1");
+    let waits = Controller::default().counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now)[&id].waits;
+    for (stage, is_named) in [(0, true), (1, false)] {
+        let statuses =
+            Statuses::new(&runner.state, runner.now).with_recent_waits(Arc::new([(id.clone(), (stage, waits))].into()));
+        assert_eq!(statuses.of(runner.release("r1"), None).has(Cause::TargetsBlocked), is_named);
+    }
 }
 
 #[test]

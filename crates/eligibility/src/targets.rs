@@ -7,12 +7,12 @@ mod restriction;
 
 use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, BundleId, BundleState, Catalog, CohortId, Device, DeviceFacts, Release, ReleaseId, Requirement, RolloutState,
-    Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText,
+    Artifact, BundleId, BundleState, Catalog, CohortId, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement, RolloutState,
+    Salt, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
 };
 
 pub use self::restriction::Restriction;
-use crate::decide::incompatibility;
+use crate::decide::{incompatibility, revert_admits};
 use crate::facts::{FRAMEWORK_PREFIX, Facts};
 use crate::membership::RuleIndex;
 use crate::spelling::Tidy as _;
@@ -48,6 +48,8 @@ pub enum Mismatch {
 pub struct Targets {
     release: ReleaseId,
     cohort: CohortId,
+    /// The cohort that it was split off.
+    parent: Option<CohortId>,
     bundle: BundleId,
     /// The files of the bundle, if any is for a platform.
     files: Vec<Artifact>,
@@ -68,9 +70,10 @@ pub struct Targets {
 pub struct Installed<'c> {
     version: Option<&'c VersionText>,
     is_dead_end: bool,
-    is_reverted: bool,
-    /// Its cohort, if it is withdrawn or recalled.
-    stopped_in: Option<&'c CohortId>,
+    /// The share and salt of its revert, if the target of that can be offered.
+    revert: Option<(Ppm, Option<Salt>)>,
+    is_stopped: bool,
+    cohort: &'c CohortId,
 }
 
 impl Targets {
@@ -98,6 +101,7 @@ impl Targets {
         Self {
             release: release.id.clone(),
             cohort: release.cohort.clone(),
+            parent: environment::parent(catalog, &release.product, &release.cohort).cloned(),
             bundle: release.bundle.clone(),
             files: files.cloned().unwrap_or_default(),
             required_names: requirements.iter().flatten().flat_map(names_in).collect(),
@@ -146,13 +150,12 @@ impl Targets {
         if record.is_some_and(|record| record.security_epoch > self.security_epoch) {
             return Targeting::Excluded(Mismatch::Version);
         }
-        let installed = runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !installed.is_reverted);
+        let installed = runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !installed.reverts(facts.key()));
         let version = installed.and_then(|installed| self.parse(installed.version?));
         if installed.is_some_and(|installed| installed.is_dead_end)
             || version.as_ref().is_some_and(|version| !self.is_reachable_from(version))
         {
-            let is_stranded = runs.is_some_and(|runs| self.is_stranded_on(catalog, runs));
-            return if is_stranded {
+            return if installed.is_some_and(|installed| self.is_stranded_on(installed)) {
                 Targeting::Blocked(Reason::DowngradeBlocked)
             } else {
                 Targeting::Excluded(Mismatch::Version)
@@ -169,11 +172,21 @@ impl Targets {
         own.iter().find(|it| blocks(it)).or_else(shared).map_or(Targeting::Ready, |it| Targeting::Blocked(it.reason()))
     }
 
-    /// Whether `runs` has a higher version, and is withdrawn or recalled. One revert would give the release to all its devices.
+    /// Whether the installed release has a higher version.
     #[must_use]
-    pub fn is_stranded_on(&self, catalog: &Catalog, runs: &ReleaseId) -> bool {
-        let stopped = Installed::of(catalog, runs).filter(|it| it.stopped_in == Some(&self.cohort) && !it.is_reverted);
-        stopped.and_then(|it| self.parse(it.version?)).zip(self.version.as_ref()).is_some_and(|(runs, own)| own.is_below(&runs))
+    pub fn is_below(&self, installed: Installed<'_>) -> bool {
+        let runs = installed.version.and_then(|version| self.parse(version));
+        runs.zip(self.version.as_ref()).is_some_and(|(runs, own)| own.is_below(&runs))
+    }
+
+    /// Whether a full revert would give the release to more devices of a higher one: that is withdrawn or recalled, or the devices got
+    /// it before their environment was split off.
+    #[must_use]
+    pub fn is_stranded_on(&self, installed: Installed<'_>) -> bool {
+        let is_stopped_here = installed.is_stopped && *installed.cohort == self.cohort;
+        (is_stopped_here || self.parent.as_ref() == Some(installed.cohort))
+            && !installed.reverts(None)
+            && self.is_below(installed)
     }
 
     fn meets_requirements(&self, facts: &impl DeviceFacts) -> bool {
@@ -212,10 +225,31 @@ impl<'c> Installed<'c> {
     #[must_use]
     pub fn of(catalog: &'c Catalog, release: &ReleaseId) -> Option<Self> {
         let release = &catalog.releases().get(release)?.body;
-        let (is_dead_end, is_reverted) = (release.dead_end, release.rollout.revert_to.is_some());
-        let is_recalled = || catalog.bundles().get(&release.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
-        let stopped_in = (release.rollout.state == RolloutState::RolledBack || is_recalled()).then_some(&release.cohort);
-        Some(Self { version: release.version.as_ref(), is_dead_end, is_reverted, stopped_in })
+        let (bundle, rollout) = (|release: &Release| catalog.bundles().get(&release.bundle), &release.rollout);
+        let is_recalled = |release: &Release| bundle(release).is_some_and(|bundle| bundle.body.state == BundleState::Recalled);
+        let is_offered = |target: &Release| {
+            matches!(target.rollout.state, RolloutState::Active | RolloutState::Completed)
+                && !(target.disabled || target.dead_end || is_recalled(target))
+        };
+        let target = rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id));
+        Some(Self {
+            version: release.version.as_ref().or_else(|| bundle(release)?.body.version.as_ref()),
+            is_dead_end: release.dead_end,
+            revert: target.filter(|target| is_offered(&target.body)).map(|_| (rollout.revert_share, rollout.salt)),
+            is_stopped: rollout.state == RolloutState::RolledBack || is_recalled(release),
+            cohort: &release.cohort,
+        })
+    }
+
+    /// Whether its revert sends this device back; without a key, whether it sends back all.
+    fn reverts(self, key: Option<&str>) -> bool {
+        self.revert.is_some_and(|(share, salt)| revert_admits(share, salt, key))
+    }
+
+    /// Whether it is withdrawn or recalled.
+    #[must_use]
+    pub const fn is_stopped(self) -> bool {
+        self.is_stopped
     }
 }
 

@@ -1,10 +1,11 @@
 //! The handle of the events service.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use prometheus_client::registry::Registry;
 use tidegate_consensus::Handle;
 use tidegate_controller::limits::SCAN_ROWS_MAX;
+use tidegate_controller::status::RecentWaits;
 use tidegate_controller::{Controller, Health};
 use tidegate_gateway::Sightings;
 use tidegate_machine::State;
@@ -48,6 +49,7 @@ pub struct Events {
     pub(crate) monitor: Monitor,
     pub(crate) outages: Outages,
     pub(crate) controller: SharedController,
+    pub(crate) recent_waits: Mutex<RecentWaits>,
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,
     /// On the leader: waits to be proposed.

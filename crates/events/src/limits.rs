@@ -176,3 +176,9 @@ pub const KEEP_ALIVE_IDLE_MIN: Span = Span::from_secs(25);
 pub const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between checks for a changed quota or a full disk.
 pub const CAPACITY_INTERVAL: Duration = Duration::from_secs(1);
+/// Each node asks the leader what rollouts wait for at most this often.
+pub const WAITS_INTERVAL_MIN: Duration = Duration::from_secs(3);
+/// It sleeps this multiple of the last request's duration, because the request delays the controller.
+pub const WAITS_IDLE_FACTOR: u32 = 100;
+/// It asks at least this often.
+pub const WAITS_INTERVAL_MAX: Duration = Duration::from_secs(30);

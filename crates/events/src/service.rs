@@ -23,7 +23,7 @@ use crate::outage_record::Outages;
 use crate::records::Records;
 use crate::{
     admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
-    outages, peer_requests, propose, retention, scrub, usage,
+    outages, peer_requests, propose, retention, scrub, status, usage,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -106,6 +106,7 @@ impl EventsBuilder {
             discards,
             shed: Default::default(),
             controller,
+            recent_waits: Default::default(),
             outgoing,
             incoming,
         });
@@ -125,6 +126,7 @@ impl EventsBuilder {
         tasks.spawn("event scrub", scrub::run(handle(), erasure_delay));
         tasks.spawn("fleet capacity", usage::watch_capacity(handle()));
         tasks.spawn("monitoring", monitoring::run(handle()));
+        tasks.spawn("rollout waits", status::refresh_waits(handle()));
         tasks.spawn("event log keep-alive", outages::keep_alive(handle()));
         tasks.spawn("fleet expiry", expiry::run(handle()));
         tasks.spawn("sightings", admission::deliver_sightings(handle()));

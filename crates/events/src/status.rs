@@ -1,24 +1,39 @@
 //! The inputs of rollout statuses that come from device reports.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 use tidegate_consensus::Target;
-use tidegate_controller::status::{Counters, Statuses};
+use tidegate_controller::status::{AwaitedTargets, Counters, Statuses, Waits};
+use tidegate_controller::{RolloutView, has_counters};
 use tidegate_machine::State;
-use tidegate_model::{ReleaseId, Timestamp};
+use tidegate_model::{ReleaseId, RolloutState, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::events::Events;
+use crate::limits::{WAITS_IDLE_FACTOR, WAITS_INTERVAL_MAX, WAITS_INTERVAL_MIN};
+
+/// Caches what rollouts wait for, so that metrics, webhooks and lists need no request to the leader.
+pub(crate) async fn refresh_waits(service: Arc<Events>) {
+    loop {
+        let (began, stages) = (Instant::now(), service.counted_stages());
+        let counters = service.counters(stages.keys().cloned().collect()).await;
+        let waiting = counters.into_iter().filter(|(_, counters)| counters.waits != Waits::default());
+        let waits = waiting.filter_map(|(id, counters)| stages.get(&id).map(|stage| (id, (*stage, counters.waits))));
+        *service.recent_waits.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(waits.collect());
+        sleep((began.elapsed() * WAITS_IDLE_FACTOR).clamp(WAITS_INTERVAL_MIN, WAITS_INTERVAL_MAX)).await;
+    }
+}
 
 impl Events {
     /// The statuses of all rollouts, as this node sees them. It never waits for the fleet state.
     #[must_use]
     pub fn statuses(&self, state: &State, now: Timestamp) -> Statuses {
-        let mut statuses = Statuses::new(state, now);
+        let waits = Arc::clone(&self.recent_waits.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut statuses = Statuses::new(state, now).with_recent_waits(waits);
         if self.unavailable_reason().is_none() {
             statuses = statuses.with_health(&self.evidence());
         }
@@ -38,6 +53,15 @@ impl Events {
         let response = peer::request(&self.replica.consensus, Target::Leader, request, deadline).await;
         let Some(wire::answer::Kind::Counters(response)) = response else { return BTreeMap::new() };
         response.counters.iter().filter_map(|(id, counters)| Some((ReleaseId::new(id).ok()?, decode(counters)))).collect()
+    }
+
+    /// The current stage of each ACTIVE rollout for which the leader keeps counters.
+    fn counted_stages(&self) -> BTreeMap<ReleaseId, u32> {
+        let published = self.replica.snapshots.load();
+        let catalog = published.state.catalog();
+        let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
+        let counted = active.filter(|stored| has_counters(&RolloutView::of(catalog, stored)));
+        counted.map(|stored| (stored.body.id.clone(), stored.body.rollout.stage_index)).collect()
     }
 
     /// Serves [`Self::counters`] of another node.
@@ -63,19 +87,23 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         stage: Some(counters.stage.into()),
         targets: counters.targets,
         blocked: counters.blocked,
-        awaits_blocked: counters.awaits_blocked,
+        awaits_blocked: counters.waits.targets.is_some(),
+        awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
         held: counters.held.as_ref().map(Into::into),
-        resends_until_ms: counters.resends_until.map(Timestamp::as_millis),
+        resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
     }
 }
 
 fn decode(counters: &wire::RolloutCounters) -> Counters {
+    let awaited = if counters.awaits_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held };
     Counters {
         stage: counters.stage.unwrap_or_default().into(),
         targets: counters.targets,
         blocked: counters.blocked,
-        awaits_blocked: counters.awaits_blocked,
         held: counters.held.as_ref().and_then(|held| held.to_model()),
-        resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
+        waits: Waits {
+            targets: counters.awaits_blocked.then_some(awaited),
+            resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
+        },
     }
 }

@@ -160,7 +160,7 @@ impl<'a> Record<'a> {
     fn of(row: &'a AuditRow) -> Self {
         match row.action.strip_prefix(Confirmation::REASON_PREFIX) {
             Some(reason) => Self::Reason(reason),
-            None if row.action.starts_with("backup ") => Self::Backup,
+            None if row.action.starts_with(Admin::BACKUP_PREFIX) => Self::Backup,
             None => Self::Other,
         }
     }

@@ -36,7 +36,7 @@ pub(super) enum Entry {
         site_hour: Option<(Label, u64)>,
     },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
-    Blocked { group: Group, is_admitted: bool },
+    Blocked { group: Group, is_admitted: bool, is_stranded: bool },
     /// It is a target without an offer that is not blocked, and has checked since the stage opened.
     Present,
     /// It has checked since the stage opened, but not while it had a slot.

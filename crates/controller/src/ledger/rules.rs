@@ -7,6 +7,7 @@ mod adaptive;
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
@@ -152,7 +153,8 @@ impl Rules {
         if self.is_member(row) && !self.has_started(row) {
             let while_active = Period::until(self.inactive_at(&row.known));
             if row.is_blocked() {
-                emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row) }, while_active);
+                let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
+                emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row), is_stranded }, while_active);
             } else if pacing::is_paced(&self.stage) && self.is_present(row) {
                 emit(Entry::Present, while_active);
             }

@@ -60,8 +60,9 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             }
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
-            Entry::Blocked { group, is_admitted } => sums.each_target(group, |counts| {
+            Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
                 counts.blocked += devices;
+                counts.stranded += devices * u64::from(is_stranded);
                 counts.blocked_admitted += devices * u64::from(is_admitted);
             }),
             Entry::Present => sums.summary.present = devices,

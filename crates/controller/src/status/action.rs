@@ -107,7 +107,8 @@ impl Status<'_> {
             | Cause::DevicesHeld
             | Cause::Window
             | Cause::Pinned
-            | Cause::NeedsUser => None,
+            | Cause::NeedsUser
+            | Cause::Critical => None,
         }
     }
 

@@ -92,7 +92,7 @@ named_enum! {
         AwaitingAdvance = "AWAITING_ADVANCE",
         /// Its last stage has passed, and it does not complete automatically.
         AwaitingCompletion = "AWAITING_COMPLETION",
-        /// Its stage waits for targets on a higher version that was withdrawn or recalled, but not reverted.
+        /// Its stage waits for targets on a higher version, which only a revert can free.
         TargetsStranded = "TARGETS_STRANDED",
         /// The bake is over, but too few devices have reported.
         Inconclusive = "INCONCLUSIVE",
@@ -122,6 +122,8 @@ named_enum! {
         Pinned = "PINNED",
         /// Users decide whether to install it.
         NeedsUser = "NEEDS_USER",
+        /// The devices for which it is critical skip its stages.
+        Critical = "CRITICAL",
     }
 }
 
@@ -146,7 +148,12 @@ impl Cause {
     /// Whether it keeps the release from some or all of the devices that the stages admit.
     #[must_use]
     pub fn limits_offers(self) -> bool {
-        self.stops_offers() || self > Self::Completed
+        self.stops_offers() || self.is_exception() && self != Self::Critical
+    }
+
+    /// Whether it affects only some devices.
+    pub(super) fn is_exception(self) -> bool {
+        self > Self::Completed
     }
 
     /// The state of a rollout whose main cause this is.
@@ -165,7 +172,8 @@ impl Cause {
             | Self::DevicesHeld
             | Self::Window
             | Self::Pinned
-            | Self::NeedsUser => State::Running,
+            | Self::NeedsUser
+            | Self::Critical => State::Running,
             Self::AwaitingApproval
             | Self::UnauthenticatedReports
             | Self::AwaitingAdvance

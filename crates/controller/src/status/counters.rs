@@ -16,23 +16,44 @@ pub struct Counters {
     pub targets: u64,
     /// Targets that a hold or a closed window keeps from the release.
     pub blocked: u64,
-    /// Whether it cannot pass until some of those are free.
-    pub awaits_blocked: bool,
     /// Why it cannot progress.
     pub held: Option<Held>,
+    /// What it waits for.
+    pub waits: Waits,
+}
+
+/// What a stage waits for besides outcomes and time. It changes rarely, so nodes can cache it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Waits {
+    /// The targets without which it cannot pass.
+    pub targets: Option<AwaitedTargets>,
     /// The end of the time in which devices may resend their reports.
     pub resends_until: Option<Timestamp>,
 }
 
+/// What keeps most of a stage's blocked targets from the release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AwaitedTargets {
+    /// A hold, a closed window or an override.
+    Held,
+    /// A higher version that has not been reverted.
+    Stranded,
+}
+
 impl Counters {
     pub(crate) fn of(round: &Round<'_>, view: &RolloutView<'_>, counted: &StageCounts) -> Self {
+        let StageCounts { stage, cells, .. } = counted;
+        let awaits_blocked = stage.awaits_blocked || cells.values().any(|cell| cell.awaits_blocked);
+        let is_stranded = stage.stranded > 0 && 2 * stage.stranded >= stage.blocked;
         Self {
-            stage: counted.stage.all,
-            targets: counted.stage.known,
-            blocked: counted.stage.blocked,
-            awaits_blocked: counted.stage.awaits_blocked || counted.cells.values().any(|cell| cell.awaits_blocked),
+            stage: stage.all,
+            targets: stage.known,
+            blocked: stage.blocked,
             held: held::held(round.reports, view, counted, round.is_suspended(view)),
-            resends_until: round.reports.grace(view).map(|grace| grace.until),
+            waits: Waits {
+                targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
+                resends_until: round.reports.grace(view).map(|grace| grace.until),
+            },
         }
     }
 }

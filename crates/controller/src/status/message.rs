@@ -19,11 +19,11 @@ impl fmt::Display for Status<'_> {
 }
 
 impl Status<'_> {
-    /// A sentence for the main condition, and one for each other that limits offers. `when` formats a time, as in "in 5 min".
+    /// A sentence for the main condition, and one for each other that changes who is offered it. `when` formats a time, as in "in 5 min".
     #[must_use]
     pub fn message(&self, when: When<'_>) -> String {
         // While no device is offered it, exceptions for some devices do not matter.
-        let matters = |cause: Cause| if self.is_offered() { cause.limits_offers() } else { cause.stops_offers() };
+        let matters = |cause: Cause| if self.is_offered() { cause.is_exception() } else { cause.stops_offers() };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
         conditions.map(|condition| self.sentence(condition, when)).chain(review).collect::<Vec<_>>().join(" ")
@@ -96,13 +96,18 @@ impl Status<'_> {
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),
             Cause::Pinned => format!("It is not offered to devices under override {id}{ends}."),
+            Cause::Critical => "The devices for which it is critical skip its stages.".into(),
             Cause::NeedsUser => "Its install mode can leave the decision to a device's user.".into(),
         }
     }
 
     /// The sentence for a rollout whose last stage has passed.
     fn finished(&self) -> String {
-        let step = if self.action().is_some() { "complete it" } else { "deploy it to more devices" };
+        let step = match self.action() {
+            Some(_) => "complete it",
+            None if self.stage().is_some_and(|stage| stage.selector.is_everybody()) => "add a stage for the other devices",
+            None => "deploy it to more devices",
+        };
         format!("Offered to the devices of {}; it stays there until you {step}.", self.place())
     }
 

@@ -1,42 +1,45 @@
 //! What an ACTIVE rollout waits for.
 
-use tidegate_eligibility::targets::Targets;
+use tidegate_eligibility::targets::{Installed, Targets};
 use tidegate_machine::SubStatus;
-use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Gate, ObjectRef, Release, Stage, Timestamp};
+use tidegate_machine::stages::{is_unconstrained, last_stage_has_passed, last_stage_is_for_everybody};
+use tidegate_model::{Gate, ObjectRef, Release, Stage, Timestamp, Urgency};
 
 use super::cause::{Cause, Condition};
-use super::{Counters, Status, Statuses};
+use super::{AwaitedTargets, Status, Statuses, Waits};
 
 /// At least one condition.
-pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, counters: Option<&Counters>) -> Vec<Condition> {
+pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -> Vec<Condition> {
     let release = status.release;
     let has_passed = last_stage_has_passed(release, &status.policy, status.as_of);
     let has_open_gate = !has_passed && status.stage().and_then(Stage::automatic_gate).is_some();
     let flags = [
+        (Cause::Critical, release.urgency != Urgency::Normal && !is_unconstrained(release, &status.policy, status.as_of)),
         (Cause::Suspended, release.rollout.frozen_since.is_some()),
         (Cause::UnauthenticatedReports, has_open_gate && inputs.trust.distrusts_gates(&release.product)),
     ];
     let mut conditions = vec![if has_passed { completion(status).into() } else { open_stage(status) }];
     conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| Condition::from(cause)));
-    let blocked = counters.filter(|counters| !has_passed && counters.awaits_blocked).map(|counters| counters.blocked);
-    conditions.extend(blocked.map(|blocked| stranded(inputs, release, blocked).unwrap_or(Cause::TargetsBlocked.into())));
+    conditions.extend(waits.targets.filter(|_| !has_passed).map(|targets| match targets {
+        AwaitedTargets::Held => Cause::TargetsBlocked.into(),
+        AwaitedTargets::Stranded => stranded(inputs, release).unwrap_or(Cause::TargetsBlocked.into()),
+    }));
     // Only a hold stops offers. The recorded cause outlasts it by one controller round.
     conditions.extend(
         status.held.iter().map(|held| Cause::from(held.cause)).filter(|cause| !cause.stops_offers()).map(Condition::from),
     );
     conditions
-        .extend(counters.and_then(|counters| counters.resends_until).map(|until| Cause::AwaitingResends.until(Some(until))));
+        .extend(waits.resends_until.filter(|until| status.as_of < *until).map(|until| Cause::AwaitingResends.until(Some(until))));
     conditions
 }
 
-/// Names the release with the most stranded devices, if they are at least half of the `blocked` targets.
-fn stranded(inputs: &Statuses, release: &Release, blocked: u64) -> Option<Condition> {
+/// Names the release with the most stranded devices.
+fn stranded(inputs: &Statuses, release: &Release) -> Option<Condition> {
     let targets = Targets::under(&inputs.catalog, release, std::iter::empty());
+    let is_stranded = |runs| Installed::of(&inputs.catalog, runs).is_some_and(|installed| targets.is_stranded_on(installed));
     let running = inputs.health.as_ref()?.current_versions(&release.product).filter_map(|(runs, devices)| Some((devices, runs?)));
-    let stranded: Vec<_> = running.filter(|(_, runs)| targets.is_stranded_on(&inputs.catalog, runs)).collect();
-    let (_, most) = stranded.iter().max().filter(|_| 2 * stranded.iter().map(|(devices, _)| devices).sum::<u64>() >= blocked)?;
-    Some(Cause::TargetsStranded.by(ObjectRef::Release((*most).clone())))
+    let (_, most) = running.filter(|(_, runs)| is_stranded(*runs)).max()?;
+    Some(Cause::TargetsStranded.by(ObjectRef::Release(most.clone())))
 }
 
 fn completion(status: &Status<'_>) -> Cause {

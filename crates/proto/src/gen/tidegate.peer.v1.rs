@@ -278,6 +278,9 @@ pub struct RolloutCounters {
     pub held: ::core::option::Option<super::super::admin::v1::RolloutHeld>,
     #[prost(int64, optional, tag = "6")]
     pub resends_until_ms: ::core::option::Option<i64>,
+    /// Most of the awaited targets need a revert.
+    #[prost(bool, tag = "7")]
+    pub awaits_stranded: bool,
 }
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -2295,7 +2295,7 @@ pub struct Grant {
 pub struct Proposal {
     #[prost(uint64, tag = "1")]
     pub id: u64,
-    /// Absent once it is closed, and in responses.
+    /// Absent once it is closed. Responses have it only for a permit, which its owner must repeat after the approval.
     #[prost(message, optional, tag = "2")]
     pub command: ::core::option::Option<Command>,
     #[prost(string, tag = "3")]

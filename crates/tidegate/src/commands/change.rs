@@ -44,7 +44,8 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
             // The change may have replaced the caller's token.
             note(match find(client, id).await {
                 Ok(now) if now.state == OPEN => format!("recorded your approval; change {id} needs one more person"),
-                Ok(now) if now.action.starts_with("permit: ") => {
+                // Only a permit keeps its command.
+                Ok(now) if now.command.is_some() => {
                     format!("approved change {id}; {} can now repeat the command", now.owner)
                 }
                 Ok(_) | Err(_) => format!("approved and executed change {id}"),

@@ -251,6 +251,11 @@ async fn a_targeted_deploy_exits_with_its_result_and_can_be_repeated() {
     }
     site.run("rollout undo app-2.0.0 --revert", 0).await;
     assert_has(&site.run("rollout undo app-2.0.0", 0).await.1, &["are offered app-1.0.0"]);
+    // Without a way back, the stop still takes effect.
+    for _ in 0..2 {
+        let (out, err) = site.run("rollout undo app-1.0.0 --revert", 1).await;
+        assert_has(&(out + &err), &["ROLLED_BACK", "app-1.0.0 is withdrawn, but its devices keep it"]);
+    }
     assert_has(&site.run(&line, 1).await.1, &["was withdrawn"]);
 }
 

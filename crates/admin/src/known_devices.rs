@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidegate_controller::{
     DeviceFilter, KnownDevice, OutcomeCounts, Scanned, count_outcomes, count_versions, known_device, known_devices,
 };
-use tidegate_model::{Catalog, CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp, VersionScheme};
+use tidegate_model::{Catalog, CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::CheckRequest;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
@@ -165,25 +165,12 @@ fn device_out(device: KnownDevice) -> admin::KnownDevice {
     }
 }
 
-/// The check that a device would send, according to what it last reported.
-///
-/// A version that is no release is not stored. Such a device is taken to run `version`, or else one below all releases, as fleets do
-/// before their first release.
+/// The check that a device would send. `version` applies if it runs no known release.
 pub(crate) fn last_check(catalog: &Catalog, product: &ProductId, mut device: KnownDevice, version: Option<&str>) -> CheckRequest {
-    let release = device.runs.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
     let cohort = std::mem::replace(&mut device.cohort, device.reported_cohort.take());
-    let mut check = tidegate_planning::comparison::last_check(product.as_str(), device_out(device));
-    if let Some(release) = release {
-        (check.bundle, check.version) = (Some(release.bundle.to_string()), release.version.as_ref().map(ToString::to_string));
-        return check;
-    }
-    let has_entry = cohort
-        .and_then(|id| catalog.cohorts().get(&(product.clone(), id)))
-        .is_some_and(|stored| stored.body.entry_release.is_some());
-    let is_semver = catalog.products().get(product).is_some_and(|stored| stored.body.version_scheme == VersionScheme::SemVer);
-    let lowest = (!has_entry).then_some(if is_semver { "0.0.0" } else { "0" });
-    check.version = version.or(check.version.as_deref()).or(lowest).map(str::to_owned);
-    check
+    let check = tidegate_planning::comparison::likely_check(catalog, product, cohort.as_ref(), device_out(device));
+    let version = version.filter(|_| check.bundle.is_none()).map(str::to_owned);
+    CheckRequest { version: version.or(check.version), ..check }
 }
 
 fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {

@@ -6,7 +6,10 @@ use tidegate_check::{BorrowedRequest, CheckRequest};
 use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
-use tidegate_model::{Catalog, CatalogChange, Command, Entry, Object, Principal, ReleaseId, RequestId, Seed, Timestamp};
+use tidegate_model::{
+    Catalog, CatalogChange, CohortId, Command, Entry, Object, Principal, ProductId, Release, ReleaseId, RequestId, Seed,
+    Timestamp, VersionScheme,
+};
 use tidegate_proto::admin::v1::KnownDevice;
 use tidegate_proto::device::v1 as device;
 
@@ -60,13 +63,16 @@ impl FleetComparison {
     }
 }
 
-/// The check that a device would send, according to what it last reported.
-pub fn last_check(product: &str, device: KnownDevice) -> device::CheckRequest {
+/// The check that a device would send, according to what it last reported. `runs` is the release that it named.
+pub fn last_check(product: &str, device: KnownDevice, runs: Option<&Release>) -> device::CheckRequest {
+    // hawkBit devices report their version as an attribute.
+    let attribute = || device.attributes.get("version").filter(|_| device.runs.is_empty()).cloned();
     device::CheckRequest {
         product: product.to_owned(),
+        // After a move to another cohort, only the bundle and the version locate the device.
+        bundle: runs.map(|release| release.bundle.to_string()),
+        version: runs.and_then(|release| release.version.as_ref()).map(ToString::to_string).or_else(attribute),
         device: Some(device.key),
-        // hawkBit devices report their version as an attribute.
-        version: device.attributes.get("version").filter(|_| device.runs.is_empty()).cloned(),
         release: Some(device.runs).filter(|runs| !runs.is_empty()),
         // An unregistered device may have chosen its cohort.
         attributes: device
@@ -77,6 +83,23 @@ pub fn last_check(product: &str, device: KnownDevice) -> device::CheckRequest {
         tags: device.tags,
         ..device::CheckRequest::default()
     }
+}
+
+/// Like [`last_check`], for a device of `cohort`, with a guess at what is not stored: a version that is no release. Such a device
+/// is taken to run one below all releases, as fleets do before their first release.
+pub fn likely_check(
+    catalog: &Catalog,
+    product: &ProductId,
+    cohort: Option<&CohortId>,
+    device: KnownDevice,
+) -> device::CheckRequest {
+    let runs = catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
+    let cohort = cohort.and_then(|id| catalog.cohorts().get(&(product.clone(), id.clone())));
+    let needs_version = runs.is_none() && cohort.is_none_or(|stored| stored.body.entry_release.is_none());
+    let is_semver = catalog.products().get(product).is_some_and(|stored| stored.body.version_scheme == VersionScheme::SemVer);
+    let lowest = needs_version.then(|| if is_semver { "0.0.0" } else { "0" }.to_owned());
+    let check = last_check(product.as_str(), device, runs);
+    device::CheckRequest { version: check.version.or(lowest), ..check }
 }
 
 /// Why a change cannot be previewed.

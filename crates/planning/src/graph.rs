@@ -104,10 +104,11 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
     None
 }
 
-/// Which of `releases` the devices of a withdrawn `release` go back to by default. It is never a recalled one.
+/// Which of `releases` the devices of a withdrawn `release` go back to by default. It is never a recalled or paused one.
 pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Release>, release: &Release) -> Option<ReleaseId> {
-    let releases: Vec<Release> =
-        releases.map(|other| Release { disabled: other.disabled || is_recalled(catalog, other), ..other.clone() }).collect();
+    let is_stopped =
+        |other: &Release| other.disabled || other.rollout.state == RolloutState::Paused || is_recalled(catalog, other);
+    let releases: Vec<Release> = releases.map(|other| Release { disabled: is_stopped(other), ..other.clone() }).collect();
     revert_target(&releases, &release.id).cloned()
 }
 
@@ -154,6 +155,16 @@ mod tests {
         let release = Release { version: None, ..published(cluster.catalog(), &cluster.target())[0].clone() };
         let above = |text| is_above(cluster.catalog(), VersionScheme::SemVer, &release, &version(text));
         assert_eq!(["1.0.1", "2.0.0", "2.0.1"].map(above), [true, false, false]);
+    }
+
+    #[test]
+    fn a_paused_release_is_no_revert_target() {
+        let releases = [
+            release("r1", RolloutState::Completed, Some("r2")),
+            release("r2", RolloutState::Paused, Some("r3")),
+            release("r3", RolloutState::Active, None),
+        ];
+        assert_eq!(revert_to(&Catalog::default(), releases.iter(), &releases[2]).unwrap().as_str(), "r1");
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
     BundleId, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState,
-    Spec, Trigger, Verb, environment, pacing,
+    Spec, Trigger, Urgency, Verb, environment, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -33,12 +33,14 @@ enum Subject {
 pub enum Warning {
     #[error("{0} has no gate, so failures do not stop it")]
     NotGated(ReleaseId),
+    #[error("{0} is critical, so the devices for which it is critical skip its stages")]
+    SkipsStages(ReleaseId),
     #[error("{0} has a lower version than {1}, and keeps devices from getting that release")]
     BelowHigher(ReleaseId, ReleaseId),
     #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
     FollowerNotGated(ReleaseId, CohortId),
     #[error(
-        "devices of cohort {1} that run {0} stay on it: that cohort lacks a copy of it or of the revert target. Send them back with an override"
+        "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Send them back with an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
@@ -127,6 +129,7 @@ impl From<&Warning> for types::Warning {
     fn from(warning: &Warning) -> Self {
         let (code, object) = match warning.clone() {
             Warning::NotGated(id) => ("NOT_GATED", ObjectRef::Release(id)),
+            Warning::SkipsStages(id) => ("SKIPS_STAGES", ObjectRef::Release(id)),
             Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
@@ -142,29 +145,31 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let (id, target) = (&release.id, target(catalog, release)?);
     let mut warnings =
         if is_gated(catalog, release) { ungated_followers(catalog, release) } else { vec![Warning::NotGated(id.clone())] };
+    warnings.extend((release.urgency != Urgency::Normal && is_gated(catalog, release)).then(|| Warning::SkipsStages(id.clone())));
     let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     Some(warnings)
 }
 
-/// The cohorts whose copy has no revert target, and those that were split off during the rollout and may have taken its canaries along.
+/// The cohorts that have devices on the release, but no copy of its revert target.
 fn of_revert(catalog: &Catalog, id: &ReleaseId) -> Option<Vec<Warning>> {
-    let (stored, policy) = (catalog.releases().get(id)?, graph::policy(catalog, id));
-    let (release, copies) = (&stored.body, tidegate_eligibility::copies(catalog, id));
-    let copies: Vec<_> = copies.iter().filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body).collect();
-    let was_selected = |cohort: &Cohort| {
-        let mut reached = policy.stages.iter().take(release.rollout.stage_index as usize + 1);
-        reached
-            .any(|stage| stage.selector.attributes.get(environment::ATTRIBUTE).is_none_or(|all| all.contains(cohort.id.as_str())))
+    let find = |id: &ReleaseId| catalog.releases().get(id);
+    let (stored, copies) = (find(id)?, tidegate_eligibility::copies(catalog, id));
+    let (release, target) = (&stored.body, &find(stored.body.rollout.revert_to.as_ref()?)?.body);
+    let copies = copies.iter().filter_map(find).map(|stored| &stored.body);
+    let without_target = copies.filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
+    let has_neither = |cohort: &CohortId| {
+        let mut own = catalog.releases().values().map(|stored| &stored.body).filter(|own| own.linked && own.cohort == *cohort);
+        own.all(|own| own.bundle != release.bundle && own.bundle != target.bundle)
     };
     let later = catalog.cohorts().values().filter(|cohort| cohort.created > stored.created).map(|stored| &stored.body);
-    let without_copy =
-        later.filter(|cohort| cohort.product == release.product && copies.iter().all(|copy| copy.cohort != cohort.id)).filter(
-            |cohort| was_selected(cohort) && environment::parent(catalog, &cohort.product, &cohort.id) == Some(&release.cohort),
-        );
-    let without_target = copies.iter().filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
-    let missed = without_target.map(|copy| (&copy.id, &copy.cohort)).chain(without_copy.map(|cohort| (id, &cohort.id)));
+    let split_off = later.filter(|cohort| {
+        cohort.product == release.product
+            && environment::is_within(catalog, &cohort.product, &cohort.id, &release.cohort)
+            && has_neither(&cohort.id)
+    });
+    let missed = without_target.map(|copy| (&copy.id, &copy.cohort)).chain(split_off.map(|cohort| (id, &cohort.id)));
     Some(missed.map(|(release, cohort)| Warning::CopyNotReverted(release.clone(), cohort.clone())).collect())
 }
 

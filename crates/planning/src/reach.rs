@@ -2,6 +2,7 @@
 
 use tidegate_machine::Impact;
 use tidegate_machine::promotion::admits_all_at_once;
+use tidegate_machine::stages::is_opened_by_urgency;
 use tidegate_model::pacing::current_exposure;
 use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger};
 
@@ -59,6 +60,9 @@ impl Reach {
         let audience = audience(release, stage, index, share);
         reach.summary = match release.rollout.state {
             _ if release.disabled => "not offered: the release is disabled".to_owned(),
+            RolloutState::Active if is_opened_by_urgency(release, &policy) => {
+                format!("{when} to all devices in cohort {}, because it is critical", release.cohort)
+            }
             RolloutState::Active if release.rollout.stage_state == StageState::Passed => {
                 format!("{when} to {audience}; the last stage has passed, waiting for `rollout complete`")
             }

@@ -113,7 +113,7 @@ pub fn narrow(policy: &DefaultPolicy, selector: &Selector) -> Result<DefaultPoli
             let own = &mut stage.selector.devices;
             *own = if own.is_empty() { selector.devices.clone() } else { &*own & &selector.devices };
             if own.is_empty() {
-                let rule = format!("exclude all devices from stage {} of the cohort's default policy", stage.name);
+                let rule = format!("exclude all devices from stage {}", stage.name);
                 return Err(Invalid::new("selector", "the listed devices", rule));
             }
         }
@@ -127,7 +127,7 @@ pub fn narrow(policy: &DefaultPolicy, selector: &Selector) -> Result<DefaultPoli
                 None => continue,
             };
             let pairs: Vec<String> = wanted.iter().map(|value| format!("{key}={value}")).collect();
-            let rule = format!("excludes all devices from {excluded} of the cohort's default policy");
+            let rule = format!("excludes all devices from {excluded}");
             return Err(Invalid::new("selector", pairs.join(","), rule));
         }
     }

@@ -3,6 +3,7 @@
 //! Only the latest release of a cohort can be limited. So two environments can be on different versions, each with its own rollout,
 //! only if each has a cohort.
 
+use tidegate_machine::copy_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
     Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, HoldScope, Policy, Ppm, Release, ReleaseId, ReleaseSpec,
@@ -117,7 +118,7 @@ fn copy_path(newest_first: &[Release], target: &Target, next: &VersionText) -> O
 fn copy(release: &Release, target: &Target, next: &VersionText) -> Option<ReleaseSpec> {
     let version = release.version.as_ref()?;
     let [own, next] = [version, next].map(|text| Version::parse(target.scheme, text.as_str()).ok());
-    let id = ReleaseId::new(&format!("{}@{}", release.id, target.cohort))
+    let id = ReleaseId::new(&copy_name(&release.id, &target.cohort))
         .ok()
         .filter(|_| own.zip(next).is_some_and(|(own, next)| own.is_below(&next)))?;
     Some(ReleaseSpec { id, cohort: target.cohort.clone(), adopt: true, ..ReleaseSpec::of(release) })

@@ -1,10 +1,12 @@
 //! Plans a repeated request: only what is still missing, which may be to publish the release or to add targets.
 
-use tidegate_model::{Command, Document, GraphPlacement, Release, RolloutState, Spec, Stage, Stored, Transition, Verb};
+use tidegate_model::{
+    Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Spec, Stage, Stored, Transition, Verb,
+};
 
 use super::order::Allowed;
 use super::{Action, Count, Notice, Plan, Refusal, Request, bundle, policy, transition};
-use crate::{graph, targeting};
+use crate::{graph, staging, targeting};
 
 pub(super) fn plan(request: &Request<'_>, stored: &Stored<Release>) -> Result<Plan, Refusal> {
     let (Request { wanted, cx, environment, .. }, release @ Release { id, rollout, .. }) = (request, &stored.body);
@@ -51,6 +53,13 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
     let Some(wanted) = wanted else { return Ok(()) };
     let mut policy = match targeting::last_stage_for(&current, &wanted) {
         _ if lacks_policy => wanted.of(id.clone()),
+        // Published stages have admitted devices already. A draft's would admit some that the operator did not name.
+        Some(index) if !release.linked && !plan.selector.covers(&current.stages[index].selector) => {
+            plan.notices.push(Notice::DraftNarrowed(id.clone()));
+            let narrowed = staging::narrow(&current.clone().into(), &plan.selector)
+                .map_err(|invalid| Invalid { rule: format!("{} of the draft {id}", invalid.rule), ..invalid })?;
+            Policy { stages: narrowed.stages, ..current.clone() }
+        }
         Some(index) => {
             plan.last_stage = Some(index).filter(|index| index + 1 < current.stages.len());
             return Ok(());

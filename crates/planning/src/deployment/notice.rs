@@ -23,6 +23,8 @@ pub enum Notice {
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
+    #[error("the draft {0} was for more devices; every stage is narrowed by --to")]
+    DraftNarrowed(ReleaseId),
     #[error("{0} is gated, so its copy is gated too")]
     GatesKept(ReleaseId),
     #[error("ignoring {0}: the default policy sets the gates; to replace that policy, set --stages")]
@@ -69,6 +71,7 @@ impl Notice {
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::StagesAdded(_) => "STAGES_ADDED",
+            Self::DraftNarrowed(_) => "DRAFT_NARROWED",
             Self::GatesKept(_) => "GATES_KEPT",
             Self::OptionsIgnored(_) => "OPTIONS_IGNORED",
             Self::GatesNotAdaptive { .. } => "GATES_NOT_ADAPTIVE",
@@ -94,6 +97,7 @@ impl Notice {
                 | Self::DefaultPolicyUsed { .. }
                 | Self::DefaultPolicyReplaced { .. }
                 | Self::StagesAdded(_)
+                | Self::DraftNarrowed(_)
                 | Self::GatesKept(_)
         )
     }

@@ -61,6 +61,8 @@ fn inherit(request: &Request<'_>, default: &DefaultPolicy, notices: &mut Vec<Not
         wanted.min_sample.map(|_| "--min-sample"),
     ];
     notices.extend(Names::from_iter(ignored.into_iter().flatten()).non_empty().map(Notice::OptionsIgnored));
-    staging::narrow(default, &environment.selector)
-        .map_err(|invalid| Invalid { rule: format!("{}; to replace that policy, set --stages", invalid.rule), ..invalid })
+    staging::narrow(default, &environment.selector).map_err(|invalid| Invalid {
+        rule: format!("{} of the cohort's default policy; to replace that policy, set --stages", invalid.rule),
+        ..invalid
+    })
 }

@@ -2,7 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_controller::KnownDevice;
-use tidegate_model::{Artifact, CatalogChange, DeviceKey, ObjectRef, Ppm, Protocol, Span, Transition, Verb};
+use tidegate_machine::Impact;
+use tidegate_model::{
+    Artifact, CatalogChange, DeviceKey, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
+};
 use tidegate_proto::types::v1 as types;
 
 use super::*;
@@ -28,6 +31,19 @@ fn new(version: &str) -> NewRelease {
 /// One gated stage for all devices of an environment.
 fn to(version: &str, env: &str) -> NewRelease {
     NewRelease { selector: parse_selector(&[format!("env={env}")]).unwrap(), stages: Some("all=100".to_owned()), ..new(version) }
+}
+
+fn known(key: &str, env: &str, runs: Option<ReleaseId>) -> KnownDevice {
+    KnownDevice {
+        key: DeviceKey::new(key).unwrap(),
+        is_registered: false,
+        cohort: None,
+        reported_cohort: None,
+        runs,
+        seen_at: None,
+        attributes: [("env".to_owned(), env.to_owned())].into(),
+        tags: [].into(),
+    }
 }
 
 fn step(release: &str, verb: Verb) -> Intent {
@@ -103,6 +119,64 @@ fn deploying_a_draft_without_a_policy_stages_it() {
     assert!(cluster.catalog().policies().is_empty());
     assert_eq!(cluster.deploy(new("2.0.0")).action, Action::Publish);
     assert_eq!(cluster.stages("web-2.0.0"), built_in(DEFAULT_BAKE).stages);
+}
+
+#[test]
+fn deploying_a_draft_to_some_devices_reaches_no_others() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(NewRelease { draft: true, stages: Some("all=100".to_owned()), ..new("2.0.0") });
+    let plan = cluster.deploy(to("2.0.0", "test"));
+    assert!(plan.notices.contains(&Notice::DraftNarrowed(plan.release.clone())));
+    assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"]);
+    assert_eq!(cluster.plan(to("2.0.0", "test")).unwrap().command, None);
+}
+
+#[test]
+fn a_revert_to_a_gated_rollout_reaches_only_the_devices_that_its_stages_admit() {
+    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+    cluster.transition("web-2.0.0", withdraw());
+    let hotfix = cluster.deploy(new("1.0.1")).release;
+    cluster
+        .transition("web-2.0.0", Verb::Withdraw { revert_to: Some(hotfix), revert_share: Ppm::EVERYBODY, open_barrier: false });
+    assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "-");
+    cluster.transition("web-1.0.1", ADVANCE);
+    assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "1.0.1");
+}
+
+#[test]
+fn devices_that_a_revert_does_not_reach_stay_blocked_targets_of_a_hotfix() {
+    let blocked = |percent: u32, is_target_disabled: bool| {
+        let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0"]);
+        let (revert_to, revert_share) = (ReleaseId::new("web-1.0.0").ok(), Ppm::new(percent * 10_000).unwrap());
+        cluster.transition("web-2.0.0", Verb::Withdraw { revert_to, revert_share, open_barrier: false });
+        if is_target_disabled {
+            cluster.transition("web-1.0.0", Verb::Disable);
+        }
+        let (intent, runs) = (Intent::from(new("1.0.1")), ReleaseId::new("web-2.0.0").ok());
+        let plan = cluster.deploy(intent.clone());
+        let mut counter = Counter::new(&intent, &plan, cluster.catalog(), NOW).unwrap();
+        let keys = (0..100).map(|number| format!("m{number}"));
+        let stuck = keys.clone().filter(|key| cluster.offer(key, "prod", "2.0.0") == "-").count() as u64;
+        for device in keys.map(|key| known(&key, "prod", runs.clone())) {
+            counter.add(&device.key, &device, Some(&plan.cohort), runs.as_ref());
+        }
+        assert_eq!(counter.preview().blocked, stuck);
+        stuck
+    };
+    assert_eq!([blocked(100, false), blocked(100, true)], [0, 100]);
+    assert!((60..100).contains(&blocked(20, false)));
+}
+
+#[test]
+fn publishing_a_critical_release_warns_that_it_skips_its_stages() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let id = cluster.deploy(NewRelease { draft: true, ..new("2.0.0") }).release;
+    let spec = ReleaseSpec { urgency: Urgency::Critical, ..ReleaseSpec::of(&cluster.catalog().releases()[&id].body) };
+    cluster.run(Command::Apply(vec![Document { spec: Spec::Release(Box::new(spec)), expected_version: None }])).unwrap();
+    let publish = Command::Transition(Transition::new(id.clone(), PUBLISH));
+    assert_eq!(Impact::of_command(cluster.catalog(), publish, NOW).opens_to_all, std::slice::from_ref(&id));
+    assert_eq!(cluster.warnings_of("web-2.0.0", PUBLISH), [Warning::SkipsStages(id)]);
+    assert_eq!(cluster.offers(), ["2.0.0"; 3]);
 }
 
 #[test]
@@ -326,16 +400,7 @@ fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
     let thaw = CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("freeze").unwrap()));
     let audiences = [change, thaw].map(|change| Audience::of(cluster.catalog(), &[change], &[cluster.target().product].into()));
     for (env, runs, is_counted) in [("prod", "web-1.0.0", true), ("test", "web-1.0.0", false), ("prod", "web-2.0.0", false)] {
-        let device = KnownDevice {
-            key: DeviceKey::new("m1").unwrap(),
-            is_registered: false,
-            cohort: None,
-            reported_cohort: None,
-            runs: ReleaseId::new(runs).ok(),
-            seen_at: None,
-            attributes: [("env".to_owned(), env.to_owned())].into(),
-            tags: [].into(),
-        };
+        let device = known("m1", env, ReleaseId::new(runs).ok());
         for audience in &audiences {
             assert_eq!(audience.finder()(&cluster.target().product, &device), is_counted.then_some(&id), "{env} {runs}");
         }
@@ -358,12 +423,41 @@ fn promoting_the_copy_of_a_gated_release_keeps_it_gated() {
 }
 
 #[test]
-fn a_revert_warns_about_canaries_that_left_with_their_environment() {
-    for (wanted, may_have_canaries) in [(new("2.0.0"), true), (to("2.0.0", "test"), false)] {
+fn a_revert_reaches_canaries_that_left_with_their_environment() {
+    // The environment's own release is above the canaries' version, or below it.
+    for own in ["3.0.0", "1.5.0"] {
         let mut cluster = Cluster::with_versions(&["1.0.0"]);
-        let missed = Warning::CopyNotReverted(cluster.deploy(wanted).release, cluster.deploy(to("3.0.0", "prod")).cohort);
+        cluster.deploy(new("2.0.0"));
+        let release = cluster.deploy(NewRelease { stages: None, ..to(own, "prod") }).release;
+        assert_eq!(cluster.offer("m1", "prod", "2.0.0"), "-");
         let verb =
             Verb::Withdraw { revert_to: ReleaseId::new("web-1.0.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
-        assert_eq!(cluster.warnings_of("web-2.0.0", verb), Vec::from_iter(may_have_canaries.then_some(missed)));
+        assert_eq!(cluster.warnings_of("web-2.0.0", verb), []);
+        assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0"; 2], "{own}");
+        assert_eq!(cluster.offer("m1", "prod", "1.0.0"), "-", "{release} is still staged");
+        cluster.transition("web-1.0.0@prod", Verb::Disable);
+        assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0", "-"], "{own}");
     }
+}
+
+#[test]
+fn a_revert_warns_if_an_environment_was_split_off_without_its_target() {
+    let mut cluster = Cluster::with_versions(&["1.0.0", "1.1.0"]);
+    cluster.deploy(new("2.0.0"));
+    cluster.transition("web-1.1.0", Verb::Disable);
+    let cohort = cluster.deploy(to("3.0.0", "prod")).cohort;
+    cluster.transition("web-1.1.0", Verb::Enable);
+    let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.1.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
+    assert_eq!(cluster.warnings_of("web-2.0.0", verb), [Warning::CopyNotReverted(ReleaseId::new("web-2.0.0").unwrap(), cohort)]);
+}
+
+#[test]
+fn an_environment_keeps_a_version_that_it_was_deployed_when_another_reverts_it() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(new("2.0.0"));
+    cluster.deploy(to("1.5.0", "prod"));
+    cluster.deploy(NewRelease { supersede: true, ..to("2.0.0", "prod") });
+    let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.0.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
+    cluster.transition("web-2.0.0", verb);
+    assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0", "-"]);
 }

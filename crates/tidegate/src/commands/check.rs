@@ -113,15 +113,13 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     if known.runs.is_empty() && known.attributes.is_empty() {
         return;
     }
-    let last = comparison::last_check(product.as_str(), known.clone());
-    (request.release, request.version, request.attributes, request.tags) =
-        (last.release, last.version, last.attributes, last.tags);
-    // After a move to another cohort, only these locate the device.
-    if let Ok(id) = ReleaseId::new(&known.runs)
-        && let Ok(release) = lookup::get::<Release>(client, &ObjectRef::Release(id)).await
-    {
-        (request.bundle, request.version) = (Some(release.bundle.to_string()), release.version.map(|text| text.to_string()));
-    }
+    let release = match ReleaseId::new(&known.runs) {
+        Ok(id) => lookup::get::<Release>(client, &ObjectRef::Release(id)).await.ok(),
+        Err(_) => None,
+    };
+    let last = comparison::last_check(product.as_str(), known.clone(), release.as_ref());
+    (request.release, request.bundle, request.version) = (last.release, last.bundle, last.version);
+    (request.attributes, request.tags) = (last.attributes, last.tags);
     let runs = match (known.runs.as_str(), &request.version) {
         ("", None) => "unknown release (set the installed version with --version)",
         ("", Some(version)) => version,

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use tidegate_client::{Client, Consistency, Run, Written};
 use tidegate_manifest::appcast;
 use tidegate_manifest::print::{self as manifest_print, Value, view};
-use tidegate_model::{CascadeDelete, CohortId, Command, Object, ObjectKind, ObjectRef, ProductId};
+use tidegate_model::{
+    CascadeDelete, Catalog, CatalogChange, CohortId, Command, Object, ObjectKind, ObjectRef, ProductId, environment,
+};
 use tidegate_proto::types::v1 as types;
 
 use super::apply::{report, warn};
@@ -167,7 +169,21 @@ pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outc
     }
     let output = if output == Output::Table { Output::Yaml } else { output };
     print_documents(output, manifest_print::export(&objects), &[]);
+    warn_about_environments(objects);
     Ok(())
+}
+
+/// A manifest cannot say that a cohort was split off another.
+fn warn_about_environments(objects: Vec<Object>) {
+    let mut catalog = Catalog::default();
+    for object in objects.into_iter().filter(|object| !matches!(object, Object::Device(_))) {
+        catalog.apply(&CatalogChange::Put(object));
+    }
+    for (product, cohort) in catalog.cohorts().keys() {
+        if let Some(parent) = environment::parent(&catalog, product, cohort) {
+            note(format!("warning: in another cluster, holds on cohort {parent} of {product} will not apply to cohort {cohort}"));
+        }
+    }
 }
 
 fn show(output: Output, kind: ObjectKind, mut values: Vec<Value>, is_one: bool) {

@@ -151,30 +151,36 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
 async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool) -> Outcome {
     let (release, moved) = current(client, &id(&on.release)?).await?;
     let rollout = &release.rollout;
-    let is_reverted = rollout.revert_to.is_some() && rollout.revert_share == Ppm::EVERYBODY;
-    let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
-    if rollout.state == RolloutState::RolledBack && (!revert || is_reverted) && is_expected {
-        report_unchanged(output, &release, &moved);
-        return Ok(());
-    }
     let revert_to = match &rollout.revert_to {
-        None if revert => Some(revert_target(client, &release).await?),
+        None if revert => revert_target(client, &release).await?,
         stored => stored.clone(),
     };
-    let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
-    let transition = Transition { release: release.id, expected_version: on.expected_version, reason: on.reason.clone(), verb };
-    let moved = submit(client, &transition, &on.request).await??;
-    announce(client, output, &transition, &moved).await;
+    // The stop does not depend on a way back.
+    let lacks_target = revert && revert_to.is_none();
+    let is_reverted = rollout.revert_to.is_some() && rollout.revert_share == Ppm::EVERYBODY;
+    let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
+    if rollout.state == RolloutState::RolledBack && (!revert || is_reverted || lacks_target) && is_expected {
+        report_unchanged(output, &release, &moved);
+    } else {
+        if rollout.state == RolloutState::RolledBack {
+            note(format!("{} is already withdrawn, so no device is offered it", release.id));
+        }
+        let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
+        let transition =
+            Transition { release: release.id.clone(), expected_version: on.expected_version, reason: on.reason.clone(), verb };
+        let moved = submit(client, &transition, &on.request).await??;
+        if lacks_target { report(output, &release.id, &moved, None) } else { announce(client, output, &transition, &moved).await }
+    }
+    if lacks_target {
+        let problem = "is withdrawn, but its devices keep it: no earlier release can be offered. Deploy a fix";
+        return Err(Failure::Refused(format!("NOT_FOUND: {} {problem}", release.id)));
+    }
     Ok(())
 }
 
-async fn revert_target(client: &Client, withdrawn @ Release { id: release, product, .. }: &Release) -> Outcome<ReleaseId> {
-    let (catalog, _) = lookup::catalog(client, product).await?;
-    graph::revert_to(&catalog, catalog.releases().values().map(|stored| &stored.body), withdrawn).ok_or_else(|| {
-        Failure::Refused(format!(
-            "NOT_FOUND: no release before {release} can still be offered; nothing was changed. Omit --revert to only withdraw it"
-        ))
-    })
+async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Option<ReleaseId>> {
+    let (catalog, _) = lookup::catalog(client, &withdrawn.product).await?;
+    Ok(graph::revert_to(&catalog, catalog.releases().values().map(|stored| &stored.body), withdrawn))
 }
 
 /// Describes which devices a release is offered to now.

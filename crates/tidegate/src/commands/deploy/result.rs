@@ -1,12 +1,12 @@
 //! What has become of the targets of a finished rollout: which do not run it, why, and whether that fails the deployment.
 
 use tidegate_client::admin::v1::KnownDevice;
-use tidegate_client::device::v1::CheckRequest;
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
-use tidegate_model::{ObjectRef, Product, Release, RolloutState, Selector, Timestamp};
+use tidegate_eligibility::targets::{self as eligible, Installed};
+use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector, Timestamp};
 use tidegate_planning::verdict::{Absence, Outcomes, Targets};
-use tidegate_planning::{graph, plural};
+use tidegate_planning::{comparison, plural};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
 use crate::commands::rollout::wait::Reached;
@@ -35,26 +35,22 @@ pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector) 
 }
 
 async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reached, selector: &Selector) -> Outcome<Summary> {
-    let (catalog, _) = lookup::catalog(client, &release.product).await?;
-    let product: Product = lookup::get(client, &ObjectRef::Product(release.product.clone())).await?;
+    let (mut catalog, _) = lookup::catalog(client, &release.product).await?;
+    let product = client.get(&ObjectRef::Product(release.product.clone()), Consistency::Linearizable).await?;
+    catalog.apply(&CatalogChange::Put(product.value));
     let release_of = |device: &KnownDevice| catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
     let matches = targets::matching(client, &release.product, &release.cohort, selector).await?;
     // A device does not install a bundle again that it got from another cohort.
     let runs_it = |device: &KnownDevice| release_of(device).is_some_and(|own| own.bundle == release.bundle);
     let named_elsewhere = matches.elsewhere.into_iter().filter(|_| !selector.devices.is_empty());
     let (running, absent): (Vec<_>, Vec<_>) = matches.devices.into_iter().chain(named_elsewhere).partition(runs_it);
-    let reasons = reasons(client, release, &absent).await?;
+    let reasons = reasons(client, &catalog, release, &absent).await?;
     let total = plural(running.len() + absent.len() + matches.unknown.len(), "target");
     note(format!("{} runs on {} of {}{total}", release.id, running.len(), if matches.is_partial { "the first " } else { "" }));
+    let own = eligible::Targets::under(&catalog, release, std::iter::empty());
     let absence = |device, reason: &str| {
-        let is_higher = |own: &&Release| {
-            graph::version_of(&catalog, release)
-                .is_some_and(|version| graph::is_above(&catalog, product.version_scheme, own, version))
-        };
-        let is_stopped = |own: &Release| own.rollout.state == RolloutState::RolledBack || graph::is_recalled(&catalog, own);
-        let by_version =
-            release_of(device).filter(is_higher).map(|own| if is_stopped(own) { Absence::Stranded } else { Absence::Ahead });
-        Absence::of(Reason::parse(reason), by_version)
+        let higher = release_of(device).and_then(|runs| Installed::of(&catalog, &runs.id)).filter(|runs| own.is_below(*runs));
+        Absence::of(Reason::parse(reason), higher.map(|runs| if runs.is_stopped() { Absence::Stranded } else { Absence::Ahead }))
     };
     let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, absence(device, reason))).collect();
     let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
@@ -102,15 +98,9 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
 }
 
 /// The reason code that each device would get if it checked now.
-async fn reasons(client: &Client, release: &Release, devices: &[KnownDevice]) -> Outcome<Vec<String>> {
-    let request = |device: &KnownDevice| CheckRequest {
-        device: Some(device.key.clone()),
-        release: Some(device.runs.clone()).filter(|runs| !runs.is_empty()),
-        version: device.runs.is_empty().then(|| "0".to_owned()),
-        attributes: device.attributes.clone(),
-        tags: device.tags.clone(),
-        ..CheckRequest::default()
-    };
+async fn reasons(client: &Client, catalog: &Catalog, release: &Release, devices: &[KnownDevice]) -> Outcome<Vec<String>> {
+    let request =
+        |device: &KnownDevice| comparison::likely_check(catalog, &release.product, Some(&release.cohort), device.clone());
     let mut reasons = Vec::new();
     for chunk in devices.chunks(CHECKS_PER_REQUEST) {
         let requests: Vec<_> = chunk.iter().map(request).collect();

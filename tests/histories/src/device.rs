@@ -27,6 +27,8 @@ pub struct Device {
     pub names_bundle: bool,
     pub runs: Version,
     pub runs_since: Tick,
+    /// The release whose offer it installed last.
+    pub installed_from: Option<String>,
     pub life: Life,
 }
 
@@ -73,6 +75,7 @@ pub fn fleet(history: &History) -> Vec<Device> {
             names_bundle: names < 5,
             runs: Version::default(),
             runs_since: 0,
+            installed_from: None,
             life: if history.has(Feature::Latecomers) && index >= shipped { Life::NotShipped } else { Life::Idle },
         }
     };

@@ -61,6 +61,10 @@ impl Dice {
         match step {
             Step::Deploy { ring: Ring::Beta, .. } => Some(Step::Promote { is_low_level: self.percent(50) }),
             Step::Deploy { to: Some(Env::Test), .. } => Some(Step::Widen(Some(Env::Prod))),
+            // A deployment to one environment splits it off the rollout before.
+            Step::Deploy { to: Some(Env::Prod), .. } => {
+                Some(Step::Act(Action::UndoAndRevert { is_approved: true }, Which { ring: Ring::Stable, age: 1 }))
+            }
             Step::Act(Action::Pause, which) => Some(Step::Act(Action::Resume, which)),
             Step::Act(Action::Disable, which) => Some(Step::Act(Action::Enable, which)),
             Step::Act(Action::UndoAndRevert { .. }, _) => Some(Step::Hotfix(self.build())),

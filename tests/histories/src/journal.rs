@@ -12,6 +12,8 @@ pub struct Journal {
     pub freezes: Vec<Freeze>,
     pub pins: Vec<(String, Group)>,
     pub recalled: BTreeSet<Version>,
+    /// Versions that were disabled at some time. An environment that was split off meanwhile has no copy of them.
+    pub once_disabled: BTreeSet<Version>,
     /// Versions whose gate the operator has skipped.
     pub bypassed: BTreeSet<Version>,
     /// The devices with a record, and the ring that it names.
@@ -70,13 +72,18 @@ impl Journal {
 
     pub fn freeze_on(&self, device: &Device, version: Version, now: Tick) -> Option<&Freeze> {
         self.freezes.iter().find(|freeze| {
-            let is_in_scope = match freeze.scope {
-                Scope::Product => true,
-                Scope::Cohort(ring) => self.ring_of(device) == ring,
-                Scope::Devices(group) => device.is_in(group),
-            };
-            is_in_scope && freeze.only.is_none_or(|only| only == version) && freeze.until.is_none_or(|until| now < until)
+            self.covers(freeze, device)
+                && freeze.only.is_none_or(|only| only == version)
+                && freeze.until.is_none_or(|until| now < until)
         })
+    }
+
+    pub fn covers(&self, freeze: &Freeze, device: &Device) -> bool {
+        match freeze.scope {
+            Scope::Product => true,
+            Scope::Cohort(ring) => self.ring_of(device) == ring,
+            Scope::Devices(group) => device.is_in(group),
+        }
     }
 
     pub fn is_pinned(&self, device: &Device) -> bool {

@@ -8,7 +8,7 @@ use tidegate_model::{
 };
 
 use crate::cluster::{bundle_of, release_id, time_of};
-use crate::device::Response;
+use crate::device::{Device, Response};
 use crate::fault::Fault;
 use crate::history::{Action, Feature, Group, Ring, Scope, Tick, Which};
 use crate::journal::Freeze;
@@ -31,6 +31,7 @@ impl World<'_> {
             Command::Transition(Transition { reason: Some("test".to_owned()), ..Transition::new(release_id(&release.id), verb) })
         };
         let undo = |revert_to| verb(Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
+        let revert_to = self.cluster.last_completed_before(&release.id);
         let (name, command) = match action {
             Action::Pause => ("pause", verb(Verb::Pause)),
             Action::Resume => ("resume", verb(Verb::Resume { acknowledge: false })),
@@ -38,7 +39,7 @@ impl World<'_> {
             Action::Enable => ("enable", verb(Verb::Enable)),
             Action::Advance => ("advance", verb(Verb::Advance { domain: None })),
             Action::Undo => ("undo", undo(None)),
-            Action::UndoAndRevert { .. } => ("undo --revert", undo(self.cluster.last_completed_before(&release.id))),
+            Action::UndoAndRevert { .. } => ("undo --revert", undo(revert_to.as_ref().map(|(id, _)| id.clone()))),
             Action::Recall => {
                 let bundle = self.cluster.state.catalog().bundles()[&bundle_of(release.version)].body.clone();
                 let spec = Spec::Bundle(Bundle { state: BundleState::Recalled, ..bundle });
@@ -58,12 +59,19 @@ impl World<'_> {
         match action {
             _ if !is_acknowledged => {}
             Action::Pause | Action::Resume => journal.releases[index].is_paused = action == Action::Pause,
-            Action::Disable | Action::Enable => journal.releases[index].is_disabled = action == Action::Disable,
+            Action::Disable | Action::Enable => {
+                journal.releases[index].is_disabled = action == Action::Disable;
+                journal.once_disabled.insert(release.version);
+            }
             Action::Undo | Action::UndoAndRevert { .. } => journal.releases[index].is_undone = true,
             Action::Recall => journal.recalled.extend([release.version]),
             Action::Advance => journal.bypassed.extend([release.version]),
         }
-        Ok(())
+        let is_reverted = is_acknowledged && action == Action::UndoAndRevert { is_approved: true };
+        let Some((_, to)) = revert_to.filter(|_| is_reverted) else { return Ok(()) };
+        let has_window = |device: &Device| self.history.has(Feature::Windows) && device.is_in(Group::LargeSite);
+        let mut devices = self.fleet.iter().filter(|device| !has_window(device));
+        devices.try_for_each(|device| self.oracle.judge_revert(&release, to, device, &self.cluster.probe(device)))
     }
 
     pub fn freeze(&mut self, scope: Scope, only: Option<Which>, ticks: Option<Tick>) -> Verdict {

@@ -20,6 +20,8 @@ pub enum Property {
     FailsClosed,
     /// What one caller may do under review gives no device a new offer, and a refused request changes no offer.
     Permissions,
+    /// A revert reaches the devices that got the release, also if their environment has its own cohort by now.
+    Reverts,
     /// A good release reaches every active, compatible target, or its status names what it waits for.
     Progress,
     /// Previews and status agree with what devices are offered.
@@ -173,6 +175,25 @@ impl Oracle {
         let is_fallback = before.offer().is_some() && offer.release.as_ref().is_some_and(was_open);
         Property::Permissions
             .require(is_fallback, || format!("without approval, {} goes from {before:?} to {offer:?}", device.key))
+    }
+
+    /// Requires an offer for a device that runs a release which was just reverted to `to`, unless the operator keeps `to` from it.
+    pub fn judge_revert(&self, release: &Released, to: Version, device: &Device, response: &Response) -> Verdict {
+        let (journal, cohort) = (&self.journal, self.journal.cohort_of(device));
+        let origin = device.installed_from.as_deref().and_then(|id| id.split('@').next());
+        let is_split_off = release.cohort == Ring::Stable.name()
+            && cohort == device.env.name()
+            && !journal.releases.iter().any(|own| own.cohort == cohort && own.version == release.version);
+        let can_install = |target: &Released| target.version != to || target.build.has_arm_file || !device.is_arm;
+        let is_kept = journal.freezes.iter().any(|freeze| journal.covers(freeze, device))
+            || journal.is_pinned(device)
+            || journal.recalled.contains(&to)
+            || journal.once_disabled.contains(&to)
+            || !journal.releases.iter().all(can_install);
+        let is_owed = origin == Some(&release.id) && (cohort == release.cohort || is_split_off) && !is_kept;
+        Property::Reverts.require(!is_owed || response.offer().is_some(), || {
+            format!("{} stays on {} after its revert", device.key, release.id)
+        })
     }
 
     /// Compares the devices that a preview has counted with those that would be offered the release without its stages.

@@ -6,6 +6,7 @@ use tidegate_model::{Catalog, CohortId, Exposure, ProductId, Release, ReleaseId,
 use tidegate_planning::deployment::{self, Context, Count, Counter, Intent, Plan, Refusal};
 
 use crate::cluster::{Cluster, product, release_id};
+use crate::device::Version;
 use crate::fault::Fault;
 use crate::history::Env;
 use crate::oracle::{Status, Wait};
@@ -27,12 +28,13 @@ impl Cluster {
         catalog.releases().iter().map(move |(id, stored)| (id.as_str(), Env::ALL.map(|env| is_finished(&stored.body, env))))
     }
 
-    pub fn last_completed_before(&self, id: &str) -> Option<ReleaseId> {
+    pub fn last_completed_before(&self, id: &str) -> Option<(ReleaseId, Version)> {
         let releases = self.state.catalog().releases();
         let own = releases.get(id)?;
         let earlier = releases.values().filter(|other| other.body.cohort == own.body.cohort && other.created < own.created);
         let completed = earlier.filter(|other| other.body.rollout.state == RolloutState::Completed);
-        completed.max_by_key(|other| other.created).map(|other| other.body.id.clone())
+        let last = &completed.max_by_key(|other| other.created)?.body;
+        Some((last.id.clone(), Version::parse(last.version.as_ref()?.as_str())))
     }
 
     pub fn status(&mut self, id: &str) -> Status {

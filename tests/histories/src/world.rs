@@ -197,7 +197,7 @@ impl World<'_> {
         device.life = Life::Idle;
         match (self.builds[&offer.version], index) {
             (Quality::Good, _) | (Quality::WorksOnBench, 0) => {
-                (device.runs, device.runs_since) = (offer.version, self.now);
+                (device.runs, device.runs_since, device.installed_from) = (offer.version, self.now, offer.release.clone());
                 self.cluster.report(device, offer, EventKind::Succeeded);
             }
             (Quality::RollsBack, _) => self.cluster.report(device, offer, EventKind::RolledBackLocally),

@@ -1,12 +1,11 @@
-//! Freezes of an entire product, cohort or stage, which suspend its ramps and bakes. A gated release that is disabled or recalled counts
-//! as frozen too: its gates would otherwise take the devices that cannot get it for absent, and pass.
+//! Freezes of an entire product, cohort or stage, which suspend its ramps and bakes. A gated release that no device can get counts as
+//! frozen too: its gates would otherwise take the devices for absent, and pass.
 
 use std::sync::Arc;
 
+use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::Restriction;
-use tidegate_model::{
-    BundleState, Catalog, Exposure, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Stored, Timestamp,
-};
+use tidegate_model::{Catalog, Exposure, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Stored, Timestamp};
 
 use crate::grace::Outage;
 use crate::hold_origin::HoldOrigin;
@@ -60,16 +59,13 @@ impl<'a> Freezes<'a> {
 
     /// True if one is in force for the release.
     pub(crate) fn stop(&self, release: &Release, now: Timestamp) -> bool {
-        self.concerning(release).any(|hold| hold.is_in_force(now)) || self.unavailable(release).is_some()
+        self.concerning(release).any(|hold| hold.is_in_force(now)) || self.is_unavailable(release)
     }
 
-    /// Why no device can get a release that has gates.
-    pub(crate) fn unavailable(&self, release: &Release) -> Option<&'static str> {
-        let is_recalled =
-            || self.catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled);
-        let cause =
-            if release.disabled { Some("the release is disabled") } else { is_recalled().then_some("its bundle is recalled") };
-        cause.filter(|_| has_gate(self.catalog, release))
+    /// Whether the release has gates, and no device can get it.
+    fn is_unavailable(&self, release: &Release) -> bool {
+        has_gate(self.catalog, release)
+            && (release.disabled || release.dead_end || Reason::of_bundle(self.catalog, &release.bundle).is_some())
     }
 
     /// The step that records the start or end of a freeze.

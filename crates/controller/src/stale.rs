@@ -18,6 +18,7 @@ impl Stale {
         let concerns_many = changed_keys(old.products(), new.products()).next().is_some()
             || changed_keys(old.cohorts(), new.cohorts()).next().is_some()
             || changed_keys(old.bundles(), new.bundles()).next().is_some()
+            || changed_keys(old.attestations(), new.attestations()).next().is_some()
             || changed_keys(old.holds(), new.holds()).next().is_some();
         if concerns_many {
             return Self::All;

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use tidegate_controller::Controller;
 use tidegate_controller::EventKind::{Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
-use tidegate_model::{Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Selector, Spec, Stage};
+use tidegate_model::{
+    Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Product, ReleaseSpec, RolloutState, Selector, Spec, Stage,
+};
 
 use crate::adaptive::{built_in, gate, play, policy, with_fleet};
-use crate::support::{ADVANCE, PUBLISH, Runner, cohort, device, hold, key, percent, release_id};
+use crate::support::{ADVANCE, PUBLISH, Runner, cohort, device, hold, key, percent, product, release, release_id, texts};
 
 fn name(number: usize) -> String {
     format!("d{number}")
@@ -105,6 +107,33 @@ fn a_share_does_not_pass_on_the_few_devices_that_are_not_held() {
     runner.delete(freeze);
     play(&mut runner, 6..60, 3, |_| &[Rebooting]);
     runner.expect("r1", "Paused canary - GATE_FAILED");
+}
+
+#[test]
+fn a_later_share_does_not_pass_on_the_proof_of_the_canary_while_its_devices_are_held() {
+    let mut runner = with_fleet(policy(percent(20, Basis::Roster), &gate()), 300);
+    let canaries = runner.offered(300, "r1");
+    let others = (0..300).filter(|number| !canaries.contains(number));
+    let selector = Selector { devices: others.map(|number| key(&name(number))).collect(), ..Selector::default() };
+    let opt_out = hold("others", HoldKind::OptOut, HoldScope::Selector(selector));
+    runner.apply(vec![Spec::Hold(opt_out.clone())]);
+    assert_eq!(play(&mut runner, 0..300, 12, |_| &[Succeeded]).len(), 60);
+    assert_eq!((runner.release("r1").rollout.state, runner.release("r1").rollout.stage_index), (RolloutState::Active, 1));
+    runner.delete(ObjectRef::Hold(opt_out.id));
+    play(&mut runner, 0..300, 3, |_| &[Rebooting]);
+    runner.expect("r1", "Paused all - GATE_FAILED");
+}
+
+#[test]
+fn a_release_that_no_device_can_get_passes_no_stage() {
+    let dead_end = Spec::Release(ReleaseSpec { dead_end: true, ..release(1) }.into());
+    for change in [dead_end, Spec::Product(Product { trusted_keys: texts(&["k"]), ..product() })] {
+        let mut runner = with_fleet(built_in(), 3);
+        play(&mut runner, 0..3, 1, |_| &[Succeeded]);
+        runner.apply(vec![change]);
+        play(&mut runner, 0..3, 12, |_| &[Succeeded]);
+        assert_eq!(runner.release("r1").rollout.stage_index, 0);
+    }
 }
 
 #[test]

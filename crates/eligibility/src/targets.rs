@@ -7,8 +7,8 @@ mod restriction;
 
 use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, BundleId, BundleState, Catalog, CohortId, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement, RolloutState,
-    Salt, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
+    Artifact, BundleId, BundleState, Catalog, CohortId, Created, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement,
+    RolloutState, Salt, Stored, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
 };
 
 pub use self::restriction::Restriction;
@@ -48,8 +48,8 @@ pub enum Mismatch {
 pub struct Targets {
     release: ReleaseId,
     cohort: CohortId,
-    /// The cohort that it was split off.
-    parent: Option<CohortId>,
+    /// The cohort that it was split off, and when.
+    parent: Option<(CohortId, Created)>,
     bundle: BundleId,
     /// The files of the bundle, if any is for a platform.
     files: Vec<Artifact>,
@@ -74,6 +74,7 @@ pub struct Installed<'c> {
     revert: Option<(Ppm, Option<Salt>)>,
     is_stopped: bool,
     cohort: &'c CohortId,
+    created: Created,
 }
 
 impl Targets {
@@ -101,7 +102,9 @@ impl Targets {
         Self {
             release: release.id.clone(),
             cohort: release.cohort.clone(),
-            parent: environment::parent(catalog, &release.product, &release.cohort).cloned(),
+            parent: environment::parent(catalog, &release.product, &release.cohort).and_then(|parent| {
+                Some((parent.clone(), catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()))?.created))
+            }),
             bundle: release.bundle.clone(),
             files: files.cloned().unwrap_or_default(),
             required_names: requirements.iter().flatten().flat_map(names_in).collect(),
@@ -184,7 +187,8 @@ impl Targets {
     #[must_use]
     pub fn is_stranded_on(&self, installed: Installed<'_>) -> bool {
         let is_stopped_here = installed.is_stopped && *installed.cohort == self.cohort;
-        (is_stopped_here || self.parent.as_ref() == Some(installed.cohort))
+        let precedes_split = |(parent, split): &(CohortId, Created)| parent == installed.cohort && installed.created < *split;
+        (is_stopped_here || self.parent.as_ref().is_some_and(precedes_split))
             && !installed.reverts(None)
             && self.is_below(installed)
     }
@@ -224,20 +228,16 @@ impl<'c> Installed<'c> {
     /// `None` if there is no such release.
     #[must_use]
     pub fn of(catalog: &'c Catalog, release: &ReleaseId) -> Option<Self> {
-        let release = &catalog.releases().get(release)?.body;
-        let (bundle, rollout) = (|release: &Release| catalog.bundles().get(&release.bundle), &release.rollout);
-        let is_recalled = |release: &Release| bundle(release).is_some_and(|bundle| bundle.body.state == BundleState::Recalled);
-        let is_offered = |target: &Release| {
-            matches!(target.rollout.state, RolloutState::Active | RolloutState::Completed)
-                && !(target.disabled || target.dead_end || is_recalled(target))
-        };
+        let Stored { body: release, created, .. } = &**catalog.releases().get(release)?;
+        let rollout = &release.rollout;
         let target = rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id));
         Some(Self {
-            version: release.version.as_ref().or_else(|| bundle(release)?.body.version.as_ref()),
+            version: release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref()),
             is_dead_end: release.dead_end,
-            revert: target.filter(|target| is_offered(&target.body)).map(|_| (rollout.revert_share, rollout.salt)),
-            is_stopped: rollout.state == RolloutState::RolledBack || is_recalled(release),
+            revert: target.filter(|target| can_revert_to(catalog, &target.body)).map(|_| (rollout.revert_share, rollout.salt)),
+            is_stopped: rollout.state == RolloutState::RolledBack || is_recalled(catalog, release),
             cohort: &release.cohort,
+            created: *created,
         })
     }
 
@@ -251,6 +251,17 @@ impl<'c> Installed<'c> {
     pub const fn is_stopped(self) -> bool {
         self.is_stopped
     }
+}
+
+/// Whether the release is on offer, and so can be the target of a revert.
+#[must_use]
+pub fn can_revert_to(catalog: &Catalog, release: &Release) -> bool {
+    matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
+        && !(release.disabled || release.dead_end || is_recalled(catalog, release))
+}
+
+fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
+    catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
 }
 
 fn names_in(requirement: &Requirement) -> impl Iterator<Item = String> {

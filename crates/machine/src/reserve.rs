@@ -33,7 +33,7 @@ fn is_worth_trying(command: &Command) -> bool {
             // The controller writes one for each failed device, which would use up the reserve.
             Spec::Hold(hold) => hold.kind != HoldKind::Backoff,
             Spec::Bundle(bundle) => bundle.state == BundleState::Recalled,
-            Spec::Release(release) => release.disabled == Some(true),
+            Spec::Release(release) => release.disabled == Some(true) || release.dead_end,
             _ => false, // No other kind can stop an offer.
         }),
         Command::ControllerStep(command) => {

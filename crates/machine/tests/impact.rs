@@ -87,6 +87,8 @@ fn the_impact_follows_from_the_state_and_not_from_the_verb() {
         (vec![of_sites(&["a"], Freeze)], of_sites(&["b"], Freeze), both),
         (vec![of_sites(&["a"], OptOut)], of_sites(&["a"], Freeze), stops),
         (vec![of_sites(&["a"], Freeze)], of_sites(&["a"], OptOut), widens),
+        (vec![of_sites(&["a"], Freeze)], of_sites(&["a"], HoldKind::Safeguard), widens),
+        (vec![], put_release(ReleaseSpec { dead_end: true, ..release(2, 2) }), stops),
         (vec![published("r2@beta"), on(Verb::Pause)], on(WITHDRAW), stops),
         (vec![published("r2@os.beta"), on(Verb::Pause)], on(WITHDRAW), both),
         (vec![follower, put_release(copy("r2@beta"))], discard_copy, widens),

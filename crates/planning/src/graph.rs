@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
     BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionScheme,
@@ -104,12 +105,13 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
     None
 }
 
-/// Which of `releases` the devices of a withdrawn `release` go back to by default. It is never a recalled or paused one.
+/// Which of `releases` the devices of a withdrawn `release` go back to by default: its revert target, or else the nearest predecessor,
+/// as long as that is on offer.
 pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Release>, release: &Release) -> Option<ReleaseId> {
-    let is_stopped =
-        |other: &Release| other.disabled || other.rollout.state == RolloutState::Paused || is_recalled(catalog, other);
-    let releases: Vec<Release> = releases.map(|other| Release { disabled: is_stopped(other), ..other.clone() }).collect();
-    revert_target(&releases, &release.id).cloned()
+    let releases: Vec<Release> =
+        releases.map(|other| Release { disabled: !can_revert_to(catalog, other), ..other.clone() }).collect();
+    let stored = releases.iter().find(|other| !other.disabled && release.rollout.revert_to.as_ref() == Some(&other.id));
+    stored.map(|stored| &stored.id).or_else(|| revert_target(&releases, &release.id)).cloned()
 }
 
 /// The nearest predecessor of `release` that is neither withdrawn nor disabled. Among equally near ones, the last published wins.
@@ -158,13 +160,19 @@ mod tests {
     }
 
     #[test]
-    fn a_paused_release_is_no_revert_target() {
-        let releases = [
+    fn a_revert_goes_to_a_release_that_is_on_offer() {
+        let mut releases = [
+            release("r0", RolloutState::Completed, Some("r1")),
             release("r1", RolloutState::Completed, Some("r2")),
             release("r2", RolloutState::Paused, Some("r3")),
-            release("r3", RolloutState::Active, None),
+            release("r3", RolloutState::RolledBack, None),
         ];
-        assert_eq!(revert_to(&Catalog::default(), releases.iter(), &releases[2]).unwrap().as_str(), "r1");
+        let target = |releases: &[Release]| revert_to(&Catalog::default(), releases.iter(), &releases[3]).unwrap().to_string();
+        assert_eq!(target(&releases), "r1");
+        releases[3].rollout.revert_to = Some(releases[0].id.clone());
+        assert_eq!(target(&releases), "r0", "an operator's choice stays");
+        (releases[3].rollout.revert_to, releases[1].dead_end) = (Some(releases[1].id.clone()), true);
+        assert_eq!(target(&releases), "r0");
     }
 
     #[test]

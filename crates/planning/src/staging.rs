@@ -107,31 +107,35 @@ impl Staging {
 /// # Errors
 /// A stage or one of its domains would have no device. Dropping it instead would skip its gate.
 pub fn narrow(policy: &DefaultPolicy, selector: &Selector) -> Result<DefaultPolicy, Invalid> {
-    let mut policy = policy.clone();
-    for stage in &mut policy.stages {
-        if !selector.devices.is_empty() {
-            let own = &mut stage.selector.devices;
-            *own = if own.is_empty() { selector.devices.clone() } else { &*own & &selector.devices };
-            if own.is_empty() {
-                let rule = format!("exclude all devices from stage {}", stage.name);
-                return Err(Invalid::new("selector", "the listed devices", rule));
-            }
-        }
-        for (key, wanted) in &selector.attributes {
-            let values = stage.selector.attributes.entry(key.clone()).or_insert_with(|| wanted.clone());
-            values.retain(|value| wanted.contains(value));
-            let mut domains = stage.domains.iter().filter(|domains| domains.key == *key).flat_map(|domains| &domains.values);
-            let excluded = match domains.find(|domain| !wanted.contains(*domain)) {
-                Some(domain) => format!("domain {domain} of stage {}", stage.name),
-                None if values.is_empty() => format!("stage {}", stage.name),
-                None => continue,
-            };
-            let pairs: Vec<String> = wanted.iter().map(|value| format!("{key}={value}")).collect();
-            let rule = format!("excludes all devices from {excluded}");
-            return Err(Invalid::new("selector", pairs.join(","), rule));
+    let stages = policy.stages.iter().map(|stage| narrow_stage(stage, selector)).collect::<Result<_, _>>()?;
+    Ok(DefaultPolicy { stages, ..policy.clone() })
+}
+
+/// As [`narrow`], for one stage.
+pub(crate) fn narrow_stage(stage: &Stage, selector: &Selector) -> Result<Stage, Invalid> {
+    let mut stage = stage.clone();
+    if !selector.devices.is_empty() {
+        let own = &mut stage.selector.devices;
+        *own = if own.is_empty() { selector.devices.clone() } else { &*own & &selector.devices };
+        if own.is_empty() {
+            let rule = format!("exclude all devices from stage {}", stage.name);
+            return Err(Invalid::new("selector", "the listed devices", rule));
         }
     }
-    Ok(policy)
+    for (key, wanted) in &selector.attributes {
+        let values = stage.selector.attributes.entry(key.clone()).or_insert_with(|| wanted.clone());
+        values.retain(|value| wanted.contains(value));
+        let mut domains = stage.domains.iter().filter(|domains| domains.key == *key).flat_map(|domains| &domains.values);
+        let excluded = match domains.find(|domain| !wanted.contains(*domain)) {
+            Some(domain) => format!("domain {domain} of stage {}", stage.name),
+            None if values.is_empty() => format!("stage {}", stage.name),
+            None => continue,
+        };
+        let pairs: Vec<String> = wanted.iter().map(|value| format!("{key}={value}")).collect();
+        let rule = format!("excludes all devices from {excluded}");
+        return Err(Invalid::new("selector", pairs.join(","), rule));
+    }
+    Ok(stage)
 }
 
 /// 5% of the fleet, between 1 and 20. A fixed sample would stall the rollouts of small fleets.

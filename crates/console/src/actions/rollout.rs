@@ -149,11 +149,7 @@ fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let previous = release
-        .rollout
-        .revert_to
-        .clone()
-        .or_else(|| graph::revert_to(&cx.view.catalog, cx.index().of_product(&release.product), release));
+    let previous = graph::revert_to(&cx.view.catalog, cx.index().of_product(&release.product), release);
     let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
     let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
     let to = dialog.form.select("revert_to", "Devices that installed it", &options);

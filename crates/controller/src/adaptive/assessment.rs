@@ -119,9 +119,10 @@ impl Tests {
         census.pending() > 0 && self.looks_worse(census)
     }
 
-    /// Whether the proven devices are too few to conclude anything, while most admitted devices are blocked.
-    pub(super) fn needs_blocked(&self, census: &Census, blocked: u64) -> bool {
-        blocked > census.started() && !self.failures.pass(census.failed, census.proven)
+    /// Whether most admitted devices are blocked, and those that this stage has proven are too few to conclude anything. The proof of
+    /// earlier stages has been spent on opening this one.
+    pub(super) fn needs_blocked(&self, Population { admitted, current, .. }: &Population, blocked: u64) -> bool {
+        blocked > admitted.started() && !self.failures.pass(current.failed, current.proven)
     }
 
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.

@@ -72,7 +72,7 @@ impl<'a> Slots<'a> {
             let leased = admitted.waiting.saturating_sub(counts.blocked_admitted) * u64::from(self.has_lease());
             counts.blocked > 0 && !self.covers_targets(leased) || admitted.started() == 0 && 2 * counts.blocked > counts.known
         } else {
-            self.tests.needs_blocked(admitted, counts.blocked_admitted)
+            self.tests.needs_blocked(population, counts.blocked_admitted)
         };
         let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
         counts.awaits_blocked = needs_blocked && is_idle;

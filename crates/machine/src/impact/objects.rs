@@ -1,8 +1,8 @@
 //! The impact of a change to one object of the catalog.
 
 use tidegate_model::{
-    Bundle, BundleState, Hold, HoldScope, Object, ObjectRef, Policy, Ppm, Release, ReleaseId, Rollout, RolloutState, Timestamp,
-    Trigger,
+    Bundle, BundleState, Hold, HoldKind, HoldScope, Object, ObjectRef, Policy, Ppm, Release, ReleaseId, Rollout, RolloutState,
+    Timestamp, Trigger,
 };
 
 use crate::edit::Edit;
@@ -19,7 +19,8 @@ pub(crate) fn stops(before: Option<&Object>, after: Option<&Object>, now: Timest
         (Some(Object::Release(old)), Some(Object::Release(new))) => {
             let (from, to) = (&old.body.rollout, &new.body.rollout);
             let is_halted = from.state != to.state && matches!(to.state, RolloutState::Paused | RolloutState::RolledBack);
-            old.body.linked && is_halted || !old.body.disabled && new.body.disabled || reverts_more(to, from)
+            let is_marked = !old.body.disabled && new.body.disabled || !old.body.dead_end && new.body.dead_end;
+            old.body.linked && is_halted || is_marked || reverts_more(to, from)
         }
         _ => false, // No other change is a stop.
     }
@@ -63,9 +64,15 @@ pub(super) fn opened_to_all(edit: &Edit, name: &ObjectRef) -> Option<ReleaseId> 
     (!was_open && is_open(&new.body, &edit.policy_of(&new.body).body)).then(|| id.clone())
 }
 
+/// `before` with those marks of `after` that only stop it. An earlier release that becomes a dead end is no longer required.
+pub(crate) fn with_stopping_marks(before: &Release, after: &Release) -> Release {
+    let dead_end = before.dead_end || after.dead_end && before.next.is_none();
+    Release { disabled: before.disabled || after.disabled, dead_end, ..before.clone() }
+}
+
 fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
     let (old, new) = (&before.rollout, &after.rollout);
-    if *after != (Release { rollout: new.clone(), disabled: before.disabled || after.disabled, ..before.clone() }) {
+    if *after != (Release { rollout: new.clone(), ..with_stopping_marks(before, after) }) {
         return true;
     }
     match (old.state, new.state) {
@@ -94,8 +101,11 @@ fn reverts_more(old: &Rollout, new: &Rollout) -> bool {
 /// Whether `wide` blocks everything that `narrow` blocks from now on.
 fn covers(wide: &Hold, narrow: &Hold, now: Timestamp) -> bool {
     let Hold { id: _, reason: _, author: _, product, scope, kind, release, bundle, from, until, window, critical_pierces } = wide;
-    let is_as_strict =
-        kind.is_hard() || (kind, window) == (&narrow.kind, &narrow.window) && (!critical_pierces || narrow.critical_pierces);
+    let is_as_strict = match narrow.kind {
+        // Only a freeze also suspends the ramp of a rollout without gates.
+        HoldKind::Freeze => *kind == HoldKind::Freeze,
+        other => kind.is_hard() || (*kind, window) == (other, &narrow.window) && (!critical_pierces || narrow.critical_pierces),
+    };
     has_ended(narrow, now)
         || *product == narrow.product
             && is_as_strict

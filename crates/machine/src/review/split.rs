@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, Object, ObjectRef, Ppm, Release, Rollout,
+    Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release, Rollout,
     RolloutState, Stored, Verb,
 };
 
 use crate::commands::{halt, roll_back};
 use crate::edit::{BumpRevision, Edit};
-use crate::impact::{stops, widens};
+use crate::impact::{stops, widens, with_stopping_marks};
 use crate::limits::{AUDIT_NAMES_MAX, INTERIM_HOLDS_MAX};
 
 /// Writes the stops among the changes of `whole` to `part`, an empty edit of the same state. The result widens nothing.
@@ -28,10 +28,11 @@ pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) -> Vec<HoldId> {
             }
             // A hold on something that the command creates has nothing to stop yet.
             (_, Some(object @ Object::Hold(hold))) if object.uses().iter().all(|used| part.get(used).is_some()) => {
-                if widens(part, name, before, after) {
-                    interim.extend(add_interim_hold(part, hold));
-                } else {
+                if !widens(part, name, before, after) {
                     part.put(hold.body.clone(), BumpRevision::Yes);
+                } else if hold.body.kind != HoldKind::Window {
+                    // Devices need all their windows open at once, so a second one could leave them none.
+                    interim.extend(add_interim_hold(part, hold));
                 }
             }
             _ => {} // No other change is a stop.
@@ -59,7 +60,7 @@ fn add_interim_hold(part: &mut Edit, wanted: &Arc<Stored<Hold>>) -> Vec<HoldId> 
 }
 
 fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release) {
-    let mut release = Release { disabled: before.body.disabled || wanted.disabled, ..before.body.clone() };
+    let mut release = with_stopping_marks(&before.body, wanted);
     let (state, reason) = (release.rollout.state, wanted.rollout.reason.clone());
     match (state, wanted.rollout.state) {
         (RolloutState::Active, RolloutState::Paused) => halt(part, &mut release, reason),
@@ -76,7 +77,7 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
                 halt(part, &mut release, "its withdrawal was proposed for review".to_owned());
             }
         }
-        _ => {} // It is only disabled.
+        _ => {} // It is only disabled or marked as a dead end.
     }
     part.put(release, BumpRevision::Yes);
 }
@@ -131,6 +132,7 @@ pub fn describe_stops(stops: &[CatalogChange]) -> String {
             CatalogChange::Put(Object::Release(release)) => match release.body.rollout.state {
                 RolloutState::RolledBack => "withdrawn",
                 RolloutState::Paused if !release.body.disabled => "paused",
+                _ if release.body.dead_end && !release.body.disabled => "a dead end",
                 _ => "disabled", // That is the only other stop.
             },
             CatalogChange::Put(Object::Bundle(_)) => "recalled",

@@ -1,7 +1,7 @@
 //! Plans a repeated request: only what is still missing, which may be to publish the release or to add targets.
 
 use tidegate_model::{
-    Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Spec, Stage, Stored, Transition, Verb,
+    Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Selector, Spec, Stage, Stored, Transition, Verb,
 };
 
 use super::order::Allowed;
@@ -54,11 +54,9 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
     let mut policy = match targeting::last_stage_for(&current, &wanted) {
         _ if lacks_policy => wanted.of(id.clone()),
         // Published stages have admitted devices already. A draft's would admit some that the operator did not name.
-        Some(index) if !release.linked && !plan.selector.covers(&current.stages[index].selector) => {
+        Some(_) if !release.linked && current.stages.iter().any(|stage| is_for_more(stage, &plan.selector)) => {
             plan.notices.push(Notice::DraftNarrowed(id.clone()));
-            let narrowed = staging::narrow(&current.clone().into(), &plan.selector)
-                .map_err(|invalid| Invalid { rule: format!("{} of the draft {id}", invalid.rule), ..invalid })?;
-            Policy { stages: narrowed.stages, ..current.clone() }
+            narrow_draft(&current, &plan.selector)?
         }
         Some(index) => {
             plan.last_stage = Some(index).filter(|index| index + 1 < current.stages.len());
@@ -86,6 +84,21 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
     plan.write(Document { spec: Spec::Policy(policy), expected_version: Some(revision) });
     advances.into_iter().for_each(|advance| plan.push(advance));
     Ok(())
+}
+
+fn is_for_more(stage: &Stage, targets: &Selector) -> bool {
+    stage.selector.covers(targets) && !targets.covers(&stage.selector)
+}
+
+/// A stage that was written for other devices only, such as a lab, stays as it is: dropping it would skip its gate.
+fn narrow_draft(policy: &Policy, targets: &Selector) -> Result<Policy, Invalid> {
+    let narrow = |stage: &Stage| match staging::narrow_stage(stage, targets) {
+        Err(_) if !is_for_more(stage, targets) => Ok(stage.clone()),
+        result => {
+            result.map_err(|invalid| Invalid { rule: format!("{} of the draft {}", invalid.rule, policy.release), ..invalid })
+        }
+    };
+    Ok(Policy { stages: policy.stages.iter().map(narrow).collect::<Result<_, _>>()?, ..policy.clone() })
 }
 
 /// Whether a stage selects no known device, as after a mistyped selector. It would block all later stages.

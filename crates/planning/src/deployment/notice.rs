@@ -23,7 +23,7 @@ pub enum Notice {
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
-    #[error("the draft {0} was for more devices; every stage is narrowed by --to")]
+    #[error("the draft {0} was for more devices; its stages are narrowed by --to")]
     DraftNarrowed(ReleaseId),
     #[error("{0} is gated, so its copy is gated too")]
     GatesKept(ReleaseId),

@@ -123,12 +123,16 @@ fn deploying_a_draft_without_a_policy_stages_it() {
 
 #[test]
 fn deploying_a_draft_to_some_devices_reaches_no_others() {
-    let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    cluster.deploy(NewRelease { draft: true, stages: Some("all=100".to_owned()), ..new("2.0.0") });
-    let plan = cluster.deploy(to("2.0.0", "test"));
-    assert!(plan.notices.contains(&Notice::DraftNarrowed(plan.release.clone())));
-    assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"]);
-    assert_eq!(cluster.plan(to("2.0.0", "test")).unwrap().command, None);
+    let for_all = || NewRelease { stages: Some("all=100".to_owned()), ..new("2.0.0") };
+    for drafts in [vec![for_all()], vec![to("2.0.0", "test"), NewRelease { bake: Some(DEFAULT_BAKE), ..for_all() }]] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        drafts.into_iter().for_each(|draft| drop(cluster.deploy(NewRelease { draft: true, ..draft })));
+        let plan = cluster.deploy(to("2.0.0", "test"));
+        assert!(plan.notices.contains(&Notice::DraftNarrowed(plan.release.clone())));
+        assert!(cluster.stages("web-2.0.0").iter().all(|stage| stage.selector == plan.selector));
+        assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"]);
+        assert_eq!(cluster.plan(to("2.0.0", "test")).unwrap().command, None);
+    }
 }
 
 #[test]

@@ -151,18 +151,18 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
 async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool) -> Outcome {
     let (release, moved) = current(client, &id(&on.release)?).await?;
     let rollout = &release.rollout;
-    let revert_to = match &rollout.revert_to {
-        None if revert => revert_target(client, &release).await?,
-        stored => stored.clone(),
-    };
+    let revert_to = if revert { revert_target(client, &release).await? } else { rollout.revert_to.clone() };
     // The stop does not depend on a way back.
     let lacks_target = revert && revert_to.is_none();
-    let is_reverted = rollout.revert_to.is_some() && rollout.revert_share == Ppm::EVERYBODY;
+    let is_reverted = rollout.revert_to == revert_to && rollout.revert_share == Ppm::EVERYBODY;
     let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
-    if rollout.state == RolloutState::RolledBack && (!revert || is_reverted || lacks_target) && is_expected {
+    let is_withdrawn = rollout.state == RolloutState::RolledBack;
+    if is_withdrawn && is_expected && lacks_target {
+        report(output, &release.id, &moved, None);
+    } else if is_withdrawn && is_expected && (!revert || is_reverted) {
         report_unchanged(output, &release, &moved);
     } else {
-        if rollout.state == RolloutState::RolledBack {
+        if is_withdrawn {
             note(format!("{} is already withdrawn, so no device is offered it", release.id));
         }
         let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };

@@ -10,7 +10,7 @@ use tidegate_model::{
 
 use crate::support::{
     ADVANCE, HOUR, PUBLISH, Runner, SUPERSEDE, WITHDRAW, after, bundle, cohort, cohort_id, hold, key, of_env, percent, product,
-    release, release_id, stage, staged, texts,
+    release, release_id, share, stage, staged, texts,
 };
 
 type Change = fn(&mut Runner) -> &mut Runner;
@@ -116,6 +116,26 @@ fn a_critical_release_says_that_devices_skip_its_stages() {
         Runner::with(staged("r1", vec![stage("nobody", percent(0, Basis::Hash), None), stage("all", Exposure::All, None)]));
     runner.apply(vec![Spec::Release(ReleaseSpec { urgency: Urgency::Critical, ..release(1) }.into())]);
     assert_eq!(status(&runner, "r1"), "WAITING AWAITING_ADVANCE,CRITICAL tidegate rollout advance r1");
+}
+
+#[test]
+fn a_withdrawn_release_says_how_far_its_revert_reaches() {
+    let revert =
+        |to, percent| Verb::Withdraw { revert_to: Some(release_id(to)), revert_share: share(percent), open_barrier: false };
+    let message = |runner: &Runner| Statuses::new(&runner.state, runner.now).of(runner.release("r1"), None).to_string();
+    let mut runner = Runner::with(gated());
+    assert!(message(runner.act("r1", revert("r0", 20))).contains("20% of the devices that installed it are offered r0 at"));
+    assert_eq!(
+        status(runner.act("r0", Verb::Disable), "r1"),
+        "WITHDRAWN WITHDRAWN,REVERT_BLOCKED tidegate rollout undo r1 --revert"
+    );
+    assert!(message(&runner).ends_with("its revert target r0 cannot be offered."));
+    let policy = Policy { release: release_id("r2"), ..gated() };
+    runner.apply(vec![Spec::Bundle(bundle("b2")), Spec::Release(release(2).into()), Spec::Policy(policy)]).act("r2", PUBLISH);
+    assert!(
+        message(runner.act("r1", revert("r2", 100)))
+            .ends_with("; devices that installed it are offered r2 as its stages admit them.")
+    );
 }
 
 #[test]

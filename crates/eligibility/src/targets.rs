@@ -5,6 +5,8 @@
 
 mod restriction;
 
+use std::collections::BTreeSet;
+
 use tidegate_model::platform::Platform;
 use tidegate_model::{
     Artifact, BundleId, BundleState, Catalog, CohortId, Created, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement,
@@ -48,8 +50,7 @@ pub enum Mismatch {
 pub struct Targets {
     release: ReleaseId,
     cohort: CohortId,
-    /// The cohort that it was split off, and when.
-    parent: Option<(CohortId, Created)>,
+    split: Option<Split>,
     bundle: BundleId,
     /// The files of the bundle, if any is for a platform.
     files: Vec<Artifact>,
@@ -65,13 +66,22 @@ pub struct Targets {
     index: RuleIndex,
 }
 
+/// How the cohort of an environment relates to the one that it was split off.
+#[derive(Clone, Debug, PartialEq)]
+struct Split {
+    parent: CohortId,
+    at: Created,
+    /// The bundles of its own releases. Only a revert to one of these reaches it.
+    bundles: BTreeSet<BundleId>,
+}
+
 /// What [`Targets`] reads from the release that a device runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Installed<'c> {
     version: Option<&'c VersionText>,
     is_dead_end: bool,
-    /// The share and salt of its revert, if the target of that can be offered.
-    revert: Option<(Ppm, Option<Salt>)>,
+    /// The share, salt and bundle of its revert, if the target of that can be offered.
+    revert: Option<(Ppm, Option<Salt>, &'c BundleId)>,
     is_stopped: bool,
     cohort: &'c CohortId,
     created: Created,
@@ -102,9 +112,7 @@ impl Targets {
         Self {
             release: release.id.clone(),
             cohort: release.cohort.clone(),
-            parent: environment::parent(catalog, &release.product, &release.cohort).and_then(|parent| {
-                Some((parent.clone(), catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()))?.created))
-            }),
+            split: Split::of(catalog, release),
             bundle: release.bundle.clone(),
             files: files.cloned().unwrap_or_default(),
             required_names: requirements.iter().flatten().flat_map(names_in).collect(),
@@ -153,7 +161,8 @@ impl Targets {
         if record.is_some_and(|record| record.security_epoch > self.security_epoch) {
             return Targeting::Excluded(Mismatch::Version);
         }
-        let installed = runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !installed.reverts(facts.key()));
+        let installed =
+            runs.and_then(|runs| Installed::of(catalog, runs)).filter(|installed| !self.is_reverted(*installed, facts.key()));
         let version = installed.and_then(|installed| self.parse(installed.version?));
         if installed.is_some_and(|installed| installed.is_dead_end)
             || version.as_ref().is_some_and(|version| !self.is_reachable_from(version))
@@ -187,10 +196,18 @@ impl Targets {
     #[must_use]
     pub fn is_stranded_on(&self, installed: Installed<'_>) -> bool {
         let is_stopped_here = installed.is_stopped && *installed.cohort == self.cohort;
-        let precedes_split = |(parent, split): &(CohortId, Created)| parent == installed.cohort && installed.created < *split;
-        (is_stopped_here || self.parent.as_ref().is_some_and(precedes_split))
-            && !installed.reverts(None)
+        let precedes_split = |split: &Split| split.parent == *installed.cohort && installed.created < split.at;
+        (is_stopped_here || self.split.as_ref().is_some_and(precedes_split))
+            && !self.is_reverted(installed, None)
             && self.is_below(installed)
+    }
+
+    /// Whether a revert sends this device back; without a key, whether it sends back all.
+    fn is_reverted(&self, installed: Installed<'_>, key: Option<&str>) -> bool {
+        let split = self.split.as_ref().filter(|split| split.parent == *installed.cohort);
+        installed.revert.is_some_and(|(share, salt, to)| {
+            revert_admits(share, salt, key) && split.is_none_or(|split| split.bundles.contains(to))
+        })
     }
 
     fn meets_requirements(&self, facts: &impl DeviceFacts) -> bool {
@@ -224,6 +241,16 @@ impl Targets {
     }
 }
 
+impl Split {
+    fn of(catalog: &Catalog, Release { product, cohort, .. }: &Release) -> Option<Self> {
+        let parent = environment::parent(catalog, product, cohort)?.clone();
+        let releases = catalog.releases().values().map(|stored| &stored.body);
+        let own = releases.filter(|own| own.linked && (&own.product, &own.cohort) == (product, cohort));
+        let at = catalog.cohorts().get(&(product.clone(), cohort.clone()))?.created;
+        Some(Self { parent, at, bundles: own.map(|own| own.bundle.clone()).collect() })
+    }
+}
+
 impl<'c> Installed<'c> {
     /// `None` if there is no such release.
     #[must_use]
@@ -234,16 +261,13 @@ impl<'c> Installed<'c> {
         Some(Self {
             version: release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref()),
             is_dead_end: release.dead_end,
-            revert: target.filter(|target| can_revert_to(catalog, &target.body)).map(|_| (rollout.revert_share, rollout.salt)),
+            revert: target
+                .filter(|target| can_revert_to(catalog, &target.body))
+                .map(|target| (rollout.revert_share, rollout.salt, &target.body.bundle)),
             is_stopped: rollout.state == RolloutState::RolledBack || is_recalled(catalog, release),
             cohort: &release.cohort,
             created: *created,
         })
-    }
-
-    /// Whether its revert sends this device back; without a key, whether it sends back all.
-    fn reverts(self, key: Option<&str>) -> bool {
-        self.revert.is_some_and(|(share, salt)| revert_admits(share, salt, key))
     }
 
     /// Whether it is withdrawn or recalled.

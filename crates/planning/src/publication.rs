@@ -40,7 +40,7 @@ pub enum Warning {
     #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
     FollowerNotGated(ReleaseId, CohortId),
     #[error(
-        "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Send them back with an override"
+        "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Choose a target that it has with `rollout withdraw --revert-to`, or add an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]

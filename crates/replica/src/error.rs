@@ -58,7 +58,7 @@ pub enum RequestError {
     #[error("product {0} is near or over its fleet quota: see `tidegate fleet usage`")]
     QuotaFull(String),
     /// The disk is nearly full.
-    #[error("the disk is nearly full: only pause, withdraw, disable and delete are accepted")]
+    #[error("the disk is nearly full: only stops, reverts and deletions are accepted")]
     DiskLow,
     /// The leader's clock is skewed.
     #[error("the leader's clock is {ahead_ms} ms ahead of a majority, must be within {max_ms} ms")]

@@ -6,7 +6,7 @@ mod stages;
 use askama::Template;
 use tidegate_controller::OutcomeCounts;
 use tidegate_controller::scans::Timeline;
-use tidegate_controller::status::{self, Status};
+use tidegate_controller::status::{self, Counters, Status};
 use tidegate_machine::lifecycle::Action;
 use tidegate_machine::stages::last_stage_has_passed;
 use tidegate_model::{ObjectRef, Policy, Release, RolloutState};
@@ -49,6 +49,7 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     );
     // The layout says why device data is missing.
     let ((progress, counters), scanned) = (progress?.unzip(), scanned.ok());
+    let counters = counters.flatten();
     let (progress, timeline) = (progress.as_ref(), scanned.as_ref().map(|scanned| scanned.value.clone()).unwrap_or_default());
     let view =
         RolloutView { known_devices: progress.map(|progress| progress.known), ..RolloutView::of(&cx.view.catalog, release, now) };
@@ -64,9 +65,9 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     let page = RolloutPage {
         release,
         badge: summary::badge(cx, release),
-        sentence: summary::sentence(cx, release, counters.flatten().as_ref()) + &paused_by(cx, release).await.unwrap_or_default(),
+        sentence: summary::sentence(cx, release, counters.as_ref()) + &paused_by(cx, release).await.unwrap_or_default(),
         buttons: buttons(cx, release, &policy),
-        figures: figures(cx, release, &timeline),
+        figures: figures(cx, release, counters.as_ref(), &timeline),
         stages: stages::stages(cx, release, &policy, progress),
         cells: stages::cells(cx, release, progress),
         findings: progress.map(|progress| findings(&view, &cx.status(release), progress)).unwrap_or_default(),
@@ -122,17 +123,20 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
         .collect()
 }
 
-fn figures(cx: &Context<'_>, release: &Release, timeline: &Timeline) -> Vec<(&'static str, String)> {
+fn figures(cx: &Context<'_>, release: &Release, counters: Option<&Counters>, timeline: &Timeline) -> Vec<(&'static str, String)> {
     let sum =
         |count: fn(&OutcomeCounts) -> u64| timeline.outcomes.iter().flat_map(|outcomes| &outcomes.counts).map(count).sum::<u64>();
     // The totals are always current, while the timeline of a large fleet is not.
-    let failed = cx.status(release).counts.total.unwrap_or_default().failed.max(sum(|counts| counts.failed + counts.rolled_back));
+    let status = cx.view.statuses.of(release, counters);
+    let reported = status.counts.total.unwrap_or_default().failed.max(sum(|counts| counts.failed + counts.rolled_back));
+    // A gate also counts devices that went silent while installing.
+    let failed = reported.max(status.outcomes().unwrap_or_default().failed);
     let figures = [
         ("On this release", cx.running(release)),
         ("Failed", failed),
         ("Installing", sum(|counts| counts.downloading + counts.installing)),
         ("Offered, not started", sum(|counts| counts.offered)),
-        ("Silent", sum(|counts| counts.silent)),
+        ("Silent", sum(|counts| counts.silent).saturating_sub(failed - reported)),
     ];
     figures.map(|(label, count)| (label, text::number(count))).into()
 }

@@ -70,6 +70,7 @@ impl Status<'_> {
     pub fn action(&self) -> Option<Action> {
         match self.cause() {
             cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
+            _ if self.has(Cause::RevertBlocked) => Some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
@@ -108,7 +109,9 @@ impl Status<'_> {
             | Cause::Window
             | Cause::Pinned
             | Cause::NeedsUser
-            | Cause::Critical => None,
+            | Cause::Critical
+            | Cause::RevertBlocked
+            | Cause::RevertStaged => None,
         }
     }
 
@@ -120,6 +123,8 @@ impl Status<'_> {
             Action::Publish => format!("rollout publish {id}"),
             Action::Resume => format!("rollout resume {id}"),
             Action::Enable => format!("rollout enable {id}"),
+            // A superseded release names its successor.
+            Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
             Action::Undo => format!("rollout undo {id} --revert"),
             Action::Review => format!("change approve {}", self.proposal?),
             Action::Approve => format!("rollout approve {id}"),

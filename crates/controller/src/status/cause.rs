@@ -124,6 +124,10 @@ named_enum! {
         NeedsUser = "NEEDS_USER",
         /// The devices for which it is critical skip its stages.
         Critical = "CRITICAL",
+        /// It is withdrawn, and the target of its revert cannot be offered.
+        RevertBlocked = "REVERT_BLOCKED",
+        /// It is withdrawn, and the target of its revert is a gated rollout in progress.
+        RevertStaged = "REVERT_STAGED",
     }
 }
 
@@ -199,7 +203,7 @@ impl Cause {
             | Self::OnHold
             | Self::ReportsUnavailable => State::Blocked,
             Self::GateFailed | Self::Paused => State::Paused,
-            Self::Superseded | Self::Withdrawn => State::Withdrawn,
+            Self::Superseded | Self::Withdrawn | Self::RevertBlocked | Self::RevertStaged => State::Withdrawn,
             Self::Completed => State::Completed,
         }
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{CellState, RolloutState, Stage, Timestamp};
+use tidegate_model::{CellState, Ppm, RolloutState, Stage, Timestamp};
 
 use super::{Cause, Condition, Status};
 
@@ -37,7 +37,12 @@ impl Status<'_> {
         let blocked = |why: &str| format!("Not offered, because {why}.");
         let held = |problem: &str| format!("Held in {place} until this is resolved: {problem}.");
         match condition.cause {
-            Cause::Superseded | Cause::Withdrawn | Cause::GateFailed | Cause::Paused => self.stop(when),
+            Cause::Superseded
+            | Cause::Withdrawn
+            | Cause::RevertBlocked
+            | Cause::RevertStaged
+            | Cause::GateFailed
+            | Cause::Paused => self.stop(when),
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
             Cause::DeadEnd => blocked("it is a dead end"),
@@ -140,8 +145,17 @@ impl Status<'_> {
             return format!("{state}{since}{because}; it stays paused until you withdraw or resume it.");
         }
         match &rollout.revert_to {
+            Some(to) if self.has(Cause::RevertBlocked) => {
+                format!(
+                    "Withdrawn{because}; devices that installed it keep it, because its revert target {to} cannot be offered."
+                )
+            }
             Some(to) => {
-                format!("Withdrawn{because}; devices that installed it are offered {to} at their next check that no hold blocks.")
+                let share = Some(rollout.revert_share).filter(|share| *share != Ppm::EVERYBODY);
+                let devices = share.map_or("devices".to_owned(), |share| format!("{share}% of the devices"));
+                let staged = self.has(Cause::RevertStaged);
+                let when = if staged { "as its stages admit them" } else { "at their next check that no hold blocks" };
+                format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}.")
             }
             None => {
                 format!("Withdrawn{because}; devices that installed it keep it until you revert them or publish a newer release.")

@@ -1,7 +1,9 @@
 //! The conditions that decide whether a release is offered.
 
+use tidegate_eligibility::needs_monitoring;
+use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::ReasonCode;
-use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Trigger};
+use tidegate_model::{Catalog, InstallMode, ObjectRef, Release, RolloutState, Trigger};
 
 use super::cause::{Cause, Condition};
 use super::{Status, Statuses};
@@ -9,7 +11,9 @@ use super::{Status, Statuses};
 pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
     let (release, rollout) = (status.release, &status.release.rollout);
     let lifecycle = match (rollout.state, &status.policy.trigger) {
-        (RolloutState::RolledBack, _) => return vec![withdrawal(release)],
+        (RolloutState::RolledBack, _) => {
+            return [withdrawal(release)].into_iter().chain(revert_limit(&inputs.catalog, release)).collect();
+        }
         (RolloutState::Draft, _) if rollout.flag.is_some() => Some(Cause::PublishFailed.into()),
         (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
         (RolloutState::Draft, _) => Some(Cause::NotPublished.into()),
@@ -30,6 +34,14 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
     conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| cause.into()).chain(lifecycle));
     conditions
+}
+
+/// What keeps the devices of a withdrawn release from its revert target.
+fn revert_limit(catalog: &Catalog, release: &Release) -> Option<Condition> {
+    let target = &catalog.releases().get(release.rollout.revert_to.as_ref()?)?.body;
+    let is_staged = || target.next.is_none() && needs_monitoring(catalog, target);
+    let cause = if can_revert_to(catalog, target) { is_staged().then_some(Cause::RevertStaged)? } else { Cause::RevertBlocked };
+    Some(cause.by(ObjectRef::Release(target.id.clone())))
 }
 
 fn withdrawal(release: &Release) -> Condition {

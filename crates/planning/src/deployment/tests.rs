@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_controller::KnownDevice;
+use tidegate_eligibility::Reason;
+use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_machine::Impact;
 use tidegate_model::{
     Artifact, CatalogChange, DeviceKey, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
@@ -447,12 +449,16 @@ fn a_revert_reaches_canaries_that_left_with_their_environment() {
 #[test]
 fn a_revert_warns_if_an_environment_was_split_off_without_its_target() {
     let mut cluster = Cluster::with_versions(&["1.0.0", "1.1.0"]);
-    cluster.deploy(new("2.0.0"));
+    let withdrawn = cluster.deploy(new("2.0.0")).release;
     cluster.transition("web-1.1.0", Verb::Disable);
-    let cohort = cluster.deploy(to("3.0.0", "prod")).cohort;
+    let Plan { cohort, release, .. } = cluster.deploy(to("1.5.0", "prod"));
     cluster.transition("web-1.1.0", Verb::Enable);
     let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.1.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
-    assert_eq!(cluster.warnings_of("web-2.0.0", verb), [Warning::CopyNotReverted(ReleaseId::new("web-2.0.0").unwrap(), cohort)]);
+    assert_eq!(cluster.warnings_of("web-2.0.0", verb), [Warning::CopyNotReverted(withdrawn.clone(), cohort)]);
+    let (catalog, device) = (cluster.catalog(), known("m1", "prod", None));
+    let targeting =
+        Targets::of(catalog, &catalog.releases()[&release].body, NOW).classify(catalog, &device, None, Some(&withdrawn));
+    assert_eq!((cluster.offer("m1", "prod", "2.0.0").as_str(), targeting), ("-", Targeting::Blocked(Reason::DowngradeBlocked)));
 }
 
 #[test]

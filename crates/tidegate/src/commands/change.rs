@@ -35,7 +35,11 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
             Ok(())
         }
         Change::Show { id } => show(client, output, id).await.map(drop),
-        Change::Reject { id } => commit(client, &TrustChange::Reject(id)).await,
+        Change::Reject { id } => {
+            commit(client, &TrustChange::Reject(id)).await?;
+            note("any pause, withdrawal, recall or hold that it applied at once stays in effect");
+            Ok(())
+        }
         Change::Approve { id, yes } => {
             if show(client, output, id).await?.state == OPEN && !yes {
                 confirm::ask(&format!("Approve change {id}?"))?;

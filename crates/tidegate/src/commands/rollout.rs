@@ -10,7 +10,7 @@ pub mod wait;
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Written};
+use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_machine::Impact;
 use tidegate_manifest::print::Value;
 use tidegate_model::{
@@ -24,6 +24,7 @@ use tidegate_planning::{RolloutView, graph};
 use self::list::list;
 use self::status::{status, watch};
 use self::wait::wait;
+use super::apply;
 use super::outcomes::outcomes;
 use super::release::operation;
 use super::replay::replay;
@@ -67,7 +68,12 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
             if !done.contains(&release.rollout.state) {
                 return Err(error.into());
             }
-            report_unchanged(output, &release, &moved);
+            report_unchanged(client, output, &release, &moved).await;
+        }
+        Err(error) if matches!(command, Rollout::Pause { .. }) && error.code() == "ILLEGAL_TRANSITION" => {
+            let is_completed = current(client, &transition.release).await?.0.rollout.state == RolloutState::Completed;
+            let hint = format!("\n  to stop offering it: tidegate rollout disable {}", transition.release);
+            return Err(if is_completed { Failure::Refused(format!("{}{hint}", Failure::from(error))) } else { error.into() });
         }
         Err(error) if matches!(command, Rollout::Promote { .. }) && error.code() == "ALREADY_EXISTS" => {
             return Err(Failure::Refused(format!("{error}\n  if that is another product's release, choose an ID with --as")));
@@ -97,10 +103,23 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
     Ok((stored.body.clone(), Moved { version: stored.version, state: Some(stored.body.rollout.state), written }))
 }
 
-fn report_unchanged(output: Output, release: &Release, moved: &Moved) {
+async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
     report(output, &release.id, moved, None);
     note(format!("nothing was changed: {} is {}", release.id, release.rollout.state.as_str()));
-    release.rollout.revert_to.iter().for_each(|to| note(format!("devices that run it are offered {to}")));
+    if release.rollout.revert_to.is_some() {
+        describe_revert(client, &release.id).await;
+    }
+}
+
+/// Says which devices of a withdrawn release go back. The status has the details if that is not all of them.
+async fn describe_revert(client: &Client, release: &ReleaseId) {
+    let Ok(Ok((status, detail))) = tokio::time::timeout(REACH_TIMEOUT, fetch::one(client, release)).await else { return };
+    let Ok(RolloutView { release: Release { rollout, .. }, .. }) = view(&detail.value) else { return };
+    let is_plain = status.conditions.len() == 1 && rollout.revert_share == Ppm::EVERYBODY;
+    match &rollout.revert_to {
+        Some(to) if is_plain => note(format!("devices that run it are offered {to}")),
+        Some(_) | None => note(render::advice(&status)),
+    }
 }
 
 /// Publishes and promotes with the release operation, and sends other verbs as they are. The inner error is the cluster's.
@@ -131,7 +150,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
                 transition.release
             ));
         }
-        Verb::Withdraw { revert_to: Some(to), .. } => note(format!("devices that run it are offered {to}")),
+        Verb::Withdraw { revert_to: Some(_), .. } => describe_revert(client, &transition.release).await,
         Verb::Promote { .. } => {
             for outcome in &moved.written.objects {
                 if let (ObjectRef::Release(id), Effect::Created) = (&outcome.object, outcome.effect) {
@@ -157,22 +176,27 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
     let is_reverted = rollout.revert_to == revert_to && rollout.revert_share == Ppm::EVERYBODY;
     let is_expected = on.expected_version.is_none_or(|expected| expected == moved.version);
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
+    let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
+    let transition =
+        Transition { release: release.id.clone(), expected_version: on.expected_version, reason: on.reason.clone(), verb };
     if is_withdrawn && is_expected && lacks_target {
         report(output, &release.id, &moved, None);
     } else if is_withdrawn && is_expected && (!revert || is_reverted) {
-        report_unchanged(output, &release, &moved);
+        report_unchanged(client, output, &release, &moved).await;
+        // The devices that the first request missed are still waiting.
+        if revert && let Ok(written) = client.submit(&[Command::Transition(transition)], &client.request_id(), Run::Dry).await {
+            apply::warn(&written);
+        }
     } else {
         if is_withdrawn {
             note(format!("{} is already withdrawn, so no device is offered it", release.id));
         }
-        let verb = Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: rollout.open_barrier };
-        let transition =
-            Transition { release: release.id.clone(), expected_version: on.expected_version, reason: on.reason.clone(), verb };
         let moved = submit(client, &transition, &on.request).await??;
         if lacks_target { report(output, &release.id, &moved, None) } else { announce(client, output, &transition, &moved).await }
     }
     if lacks_target {
-        let problem = "is withdrawn, but its devices keep it: no earlier release can be offered. Deploy a fix";
+        let problem =
+            "is withdrawn, but its devices keep it: no earlier release is on offer. Enable or resume one, or deploy a fix";
         return Err(Failure::Refused(format!("NOT_FOUND: {} {problem}", release.id)));
     }
     Ok(())

@@ -154,7 +154,11 @@ impl Cluster {
 
     /// What a healthy node would answer. Nothing is recorded.
     pub fn probe(&self, device: &Device) -> Response {
-        Server::healthy(&self.snapshot).respond(device, self.now)
+        let response = Server::healthy(&self.snapshot).respond(device, self.now);
+        let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
+        let follows_split = |offer: &Offer| offer.is_revert && is_copy(&offer.release) && !is_copy(&device.installed_from);
+        let is_planted = self.fault == Some(Fault::RevertMissesSplit) && response.offer().is_some_and(follows_split);
+        if is_planted { Response::NoUpdate } else { response }
     }
 
     /// The same on a copy of the cluster in which an operator has completed the rollout.

@@ -15,6 +15,8 @@ pub enum Fault {
     OffersWhileBlind,
     /// One caller may resume a rollout under review
     ResumeSkipsReview,
+    /// A revert misses the devices whose environment was split off during the rollout
+    RevertMissesSplit,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
     /// The status of a disabled release says that it is offered

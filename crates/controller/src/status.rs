@@ -223,6 +223,7 @@ impl Status<'_> {
     fn object_id<'c>(&'c self, condition: &'c Condition) -> &'c str {
         match &condition.object {
             Some(ObjectRef::Release(id)) => id.as_str(),
+            Some(ObjectRef::Cohort(_, id)) => id.as_str(),
             Some(ObjectRef::Hold(id)) => id.as_str(),
             Some(ObjectRef::Override(id)) => id.as_str(),
             _ => self.release.id.as_str(), // Conditions name no other kind.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_controller::Controller;
-use tidegate_controller::EventKind::{Rebooting, Succeeded};
+use tidegate_controller::EventKind::{Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{
     Basis, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Product, ReleaseSpec, RolloutState, Selector, Spec, Stage,
@@ -36,6 +36,19 @@ fn a_registered_device_is_one_target_among_the_others() {
         assert_eq!(play(&mut runner, 0..100, 6, |number| if number == 0 { &[Succeeded] } else { &[Rebooting] }).len(), 10);
         runner.expect("r1", "Paused canary - GATE_FAILED");
     }
+}
+
+#[test]
+fn the_counts_of_a_failed_gate_include_devices_that_fail_after_its_verdict() {
+    let mut runner = with_fleet(built_in(), 100);
+    let canaries = play(&mut runner, 0..100, 1, |_| &[]);
+    for device in canaries {
+        runner.reports(device, "r1", RolledBackLocally, "");
+    }
+    assert!(runner.expect("r1", "Paused canary - GATE_FAILED").release("r1").rollout.evidence.stage.failed < 10);
+    let id = release_id("r1");
+    let counters = Controller::default().counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now);
+    assert_eq!(counters[&id].stage.failed, 10);
 }
 
 #[test]

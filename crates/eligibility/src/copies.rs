@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{BundleId, Catalog, CohortId, ProductId, Release, ReleaseId, RolloutState};
+use tidegate_model::{BundleId, Catalog, CohortId, ProductId, Release, ReleaseId, RolloutState, environment};
 
 /// The copies of every PAUSED release, by its id, in order.
 #[must_use]
@@ -32,6 +32,32 @@ pub fn copies(catalog: &Catalog, release: &ReleaseId) -> Vec<ReleaseId> {
     let Some(origin) = catalog.releases().get(release).map(|stored| &stored.body) else { return Vec::new() };
     let all = catalog.releases().values().map(|stored| &stored.body);
     all.filter(|copy| is_copy(catalog, copy, origin)).map(|copy| copy.id.clone()).collect()
+}
+
+/// The cohorts whose devices stay on a reverted release because they have no copy of its revert target, each with the release that
+/// those devices run: a copy, or the original if the cohort was split off during its rollout.
+#[must_use]
+pub fn missed_by_revert(catalog: &Catalog, id: &ReleaseId) -> Vec<(ReleaseId, CohortId)> {
+    let find = |id: &ReleaseId| catalog.releases().get(id);
+    let Some((stored, target)) = find(id).and_then(|stored| Some((stored, find(stored.body.rollout.revert_to.as_ref()?)?)))
+    else {
+        return Vec::new();
+    };
+    let (release, copies) = (&stored.body, copies(catalog, id));
+    let without_target =
+        copies.iter().filter_map(find).map(|stored| &stored.body).filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
+    let has_neither = |cohort: &CohortId| {
+        let mut own = catalog.releases().values().map(|stored| &stored.body).filter(|own| own.linked && own.cohort == *cohort);
+        own.all(|own| own.bundle != release.bundle && own.bundle != target.body.bundle)
+    };
+    let later = catalog.cohorts().values().filter(|cohort| cohort.created > stored.created).map(|stored| &stored.body);
+    let split_off = later.filter(|cohort| {
+        cohort.product == release.product
+            && environment::is_within(catalog, &cohort.product, &cohort.id, &release.cohort)
+            && has_neither(&cohort.id)
+    });
+    let missed = without_target.map(|copy| (&copy.id, &copy.cohort)).chain(split_off.map(|cohort| (id, &cohort.id)));
+    missed.map(|(release, cohort)| (release.clone(), cohort.clone())).collect()
 }
 
 pub(crate) fn is_paused(release: &Release) -> bool {

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::missed_by_revert;
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
     BundleId, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState,
-    Spec, Trigger, Urgency, Verb, environment, pacing,
+    Spec, Trigger, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -40,7 +41,7 @@ pub enum Warning {
     #[error("cohort {1} gets {0} without a gate when it completes; give that cohort a default_policy with gates")]
     FollowerNotGated(ReleaseId, CohortId),
     #[error(
-        "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Choose a target that it has with `rollout withdraw --revert-to`, or add an override"
+        "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Revert the original to a release that it has a copy of with `rollout withdraw --revert-to`, or add an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
@@ -107,7 +108,12 @@ impl Publications {
                     |release: &Release| release.rollout.was_completed || release.rollout.state == RolloutState::RolledBack;
                 of_release(after, find(id).filter(|release| release.linked && !(has_ended(release) && has_gate(after, release)))?)
             }
-            Subject::Reverted(id) => of_revert(after, id),
+            Subject::Reverted(id) => Some(
+                missed_by_revert(after, id)
+                    .into_iter()
+                    .map(|(release, cohort)| Warning::CopyNotReverted(release, cohort))
+                    .collect(),
+            ),
             Subject::Advanced(id) => {
                 let (passed, stage) = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages).next_back()?;
                 (pacing::is_paced(stage) && passed.exposure == Exposure::All).then(|| vec![Warning::PacingEnded(id.clone())])
@@ -150,27 +156,6 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     Some(warnings)
-}
-
-/// The cohorts that have devices on the release, but no copy of its revert target.
-fn of_revert(catalog: &Catalog, id: &ReleaseId) -> Option<Vec<Warning>> {
-    let find = |id: &ReleaseId| catalog.releases().get(id);
-    let (stored, copies) = (find(id)?, tidegate_eligibility::copies(catalog, id));
-    let (release, target) = (&stored.body, &find(stored.body.rollout.revert_to.as_ref()?)?.body);
-    let copies = copies.iter().filter_map(find).map(|stored| &stored.body);
-    let without_target = copies.filter(|copy| copy.linked && copy.rollout.revert_to.is_none());
-    let has_neither = |cohort: &CohortId| {
-        let mut own = catalog.releases().values().map(|stored| &stored.body).filter(|own| own.linked && own.cohort == *cohort);
-        own.all(|own| own.bundle != release.bundle && own.bundle != target.bundle)
-    };
-    let later = catalog.cohorts().values().filter(|cohort| cohort.created > stored.created).map(|stored| &stored.body);
-    let split_off = later.filter(|cohort| {
-        cohort.product == release.product
-            && environment::is_within(catalog, &cohort.product, &cohort.id, &release.cohort)
-            && has_neither(&cohort.id)
-    });
-    let missed = without_target.map(|copy| (&copy.id, &copy.cohort)).chain(split_off.map(|cohort| (id, &cohort.id)));
-    Some(missed.map(|(release, cohort)| Warning::CopyNotReverted(release.clone(), cohort.clone())).collect())
 }
 
 fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {

@@ -2,7 +2,7 @@
 
 use tidegate_machine::lifecycle;
 use tidegate_machine::stages::last_stage_is_for_everybody;
-use tidegate_model::named_enum;
+use tidegate_model::{Ppm, named_enum};
 
 use super::{Cause, State, Status};
 
@@ -70,7 +70,8 @@ impl Status<'_> {
     pub fn action(&self) -> Option<Action> {
         match self.cause() {
             cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
-            _ if self.has(Cause::RevertBlocked) => Some(Action::Undo),
+            // `undo` would also widen a partial revert to all devices.
+            _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
@@ -111,7 +112,8 @@ impl Status<'_> {
             | Cause::NeedsUser
             | Cause::Critical
             | Cause::RevertBlocked
-            | Cause::RevertStaged => None,
+            | Cause::RevertStaged
+            | Cause::CopyNotReverted => None,
         }
     }
 

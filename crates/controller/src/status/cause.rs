@@ -128,6 +128,8 @@ named_enum! {
         RevertBlocked = "REVERT_BLOCKED",
         /// It is withdrawn, and the target of its revert is a gated rollout in progress.
         RevertStaged = "REVERT_STAGED",
+        /// It is withdrawn, and its revert misses a cohort that has no copy of the target.
+        CopyNotReverted = "COPY_NOT_REVERTED",
     }
 }
 
@@ -136,7 +138,7 @@ named_enum! {
 pub struct Condition {
     /// The cause.
     pub cause: Cause,
-    /// The hold, override or other release behind it. Of several, the one that ends last.
+    /// The hold, override, cohort or other release behind it. Of several, the one that ends last.
     pub object: Option<ObjectRef>,
     /// When it ends, if that is known. For a ramp, the next step.
     pub until: Option<Timestamp>,
@@ -203,7 +205,9 @@ impl Cause {
             | Self::OnHold
             | Self::ReportsUnavailable => State::Blocked,
             Self::GateFailed | Self::Paused => State::Paused,
-            Self::Superseded | Self::Withdrawn | Self::RevertBlocked | Self::RevertStaged => State::Withdrawn,
+            Self::Superseded | Self::Withdrawn | Self::RevertBlocked | Self::RevertStaged | Self::CopyNotReverted => {
+                State::Withdrawn
+            }
             Self::Completed => State::Completed,
         }
     }

@@ -1,6 +1,6 @@
 //! The part of a status that only the leader's controller knows.
 
-use tidegate_model::{Held, Outcomes, Timestamp};
+use tidegate_model::{Held, Outcomes, Stage, Timestamp};
 
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
@@ -45,8 +45,10 @@ impl Counters {
         let StageCounts { stage, cells, .. } = counted;
         let awaits_blocked = stage.awaits_blocked || cells.values().any(|cell| cell.awaits_blocked);
         let is_stranded = stage.stranded > 0 && 2 * stage.stranded >= stage.blocked;
+        // The stored evidence ends at the verdict, but the devices that were installing then can still fail.
+        let has_failed = view.rollout().gate_failed && view.stage().is_some_and(Stage::is_adaptive);
         Self {
-            stage: stage.all,
+            stage: if has_failed { round.reports.counted(view).stage.against() } else { stage.all },
             targets: stage.known,
             blocked: stage.blocked,
             held: held::held(round.reports, view, counted, round.is_suspended(view)),

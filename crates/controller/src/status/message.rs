@@ -23,7 +23,9 @@ impl Status<'_> {
     #[must_use]
     pub fn message(&self, when: When<'_>) -> String {
         // While no device is offered it, exceptions for some devices do not matter.
-        let matters = |cause: Cause| if self.is_offered() { cause.is_exception() } else { cause.stops_offers() };
+        let matters = |cause: Cause| {
+            if self.is_offered() { cause.is_exception() } else { cause.stops_offers() || cause == Cause::CopyNotReverted }
+        };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
         conditions.map(|condition| self.sentence(condition, when)).chain(review).collect::<Vec<_>>().join(" ")
@@ -43,6 +45,9 @@ impl Status<'_> {
             | Cause::RevertStaged
             | Cause::GateFailed
             | Cause::Paused => self.stop(when),
+            Cause::CopyNotReverted => {
+                format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
+            }
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
             Cause::DeadEnd => blocked("it is a dead end"),

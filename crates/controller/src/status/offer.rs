@@ -1,9 +1,9 @@
 //! The conditions that decide whether a release is offered.
 
-use tidegate_eligibility::needs_monitoring;
 use tidegate_eligibility::targets::can_revert_to;
+use tidegate_eligibility::{missed_by_revert, needs_monitoring};
 use tidegate_machine::ReasonCode;
-use tidegate_model::{Catalog, InstallMode, ObjectRef, Release, RolloutState, Trigger};
+use tidegate_model::{Catalog, InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger};
 
 use super::cause::{Cause, Condition};
 use super::{Status, Statuses};
@@ -12,7 +12,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let (release, rollout) = (status.release, &status.release.rollout);
     let lifecycle = match (rollout.state, &status.policy.trigger) {
         (RolloutState::RolledBack, _) => {
-            return [withdrawal(release)].into_iter().chain(revert_limit(&inputs.catalog, release)).collect();
+            return [withdrawal(release)].into_iter().chain(revert_limits(&inputs.catalog, release)).collect();
         }
         (RolloutState::Draft, _) if rollout.flag.is_some() => Some(Cause::PublishFailed.into()),
         (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
@@ -37,11 +37,20 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
 }
 
 /// What keeps the devices of a withdrawn release from its revert target.
-fn revert_limit(catalog: &Catalog, release: &Release) -> Option<Condition> {
-    let target = &catalog.releases().get(release.rollout.revert_to.as_ref()?)?.body;
-    let is_staged = || target.next.is_none() && needs_monitoring(catalog, target);
-    let cause = if can_revert_to(catalog, target) { is_staged().then_some(Cause::RevertStaged)? } else { Cause::RevertBlocked };
-    Some(cause.by(ObjectRef::Release(target.id.clone())))
+fn revert_limits(catalog: &Catalog, release: &Release) -> Vec<Condition> {
+    let Some(Stored { body: target, .. }) =
+        release.rollout.revert_to.as_ref().and_then(|id| Some(&**catalog.releases().get(id)?))
+    else {
+        return Vec::new();
+    };
+    let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
+    if !can_revert_to(catalog, target) {
+        return vec![by_target(Cause::RevertBlocked)];
+    }
+    let staged = (target.next.is_none() && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
+    let missed = missed_by_revert(catalog, &release.id).pop();
+    let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
+    staged.into_iter().chain(missed).collect()
 }
 
 fn withdrawal(release: &Release) -> Condition {

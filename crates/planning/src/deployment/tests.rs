@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_controller::KnownDevice;
+use tidegate_controller::status::Statuses;
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_machine::Impact;
@@ -456,6 +457,8 @@ fn a_revert_warns_if_an_environment_was_split_off_without_its_target() {
     let verb = Verb::Withdraw { revert_to: ReleaseId::new("web-1.1.0").ok(), revert_share: Ppm::EVERYBODY, open_barrier: false };
     assert_eq!(cluster.warnings_of("web-2.0.0", verb), [Warning::CopyNotReverted(withdrawn.clone(), cohort)]);
     let (catalog, device) = (cluster.catalog(), known("m1", "prod", None));
+    let statuses = Statuses::of_catalog(catalog.clone(), Default::default(), NOW);
+    assert!(statuses.of(&catalog.releases()[&withdrawn].body, None).to_string().contains("Those in cohort prod keep it"));
     let targeting =
         Targets::of(catalog, &catalog.releases()[&release].body, NOW).classify(catalog, &device, None, Some(&withdrawn));
     assert_eq!((cluster.offer("m1", "prod", "2.0.0").as_str(), targeting), ("-", Targeting::Blocked(Reason::DowngradeBlocked)));

@@ -151,6 +151,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
             ));
         }
         Verb::Withdraw { revert_to: Some(_), .. } => describe_revert(client, &transition.release).await,
+        Verb::Disable => note(format!("disabled: no device is offered {}, not even by a revert", transition.release)),
         Verb::Promote { .. } => {
             for outcome in &moved.written.objects {
                 if let (ObjectRef::Release(id), Effect::Created) = (&outcome.object, outcome.effect) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
@@ -108,8 +109,9 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
 /// Which of `releases` the devices of a withdrawn `release` go back to by default: its revert target, or else the nearest predecessor,
 /// as long as that is on offer.
 pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Release>, release: &Release) -> Option<ReleaseId> {
-    let releases: Vec<Release> =
-        releases.map(|other| Release { disabled: !can_revert_to(catalog, other), ..other.clone() }).collect();
+    let held_back: BTreeSet<ReleaseId> = copies_of_paused(catalog).into_values().flatten().collect();
+    let is_stopped = |other: &Release| !can_revert_to(catalog, other) || held_back.contains(&other.id);
+    let releases: Vec<Release> = releases.map(|other| Release { disabled: is_stopped(other), ..other.clone() }).collect();
     let stored = releases.iter().find(|other| !other.disabled && release.rollout.revert_to.as_ref() == Some(&other.id));
     stored.map(|stored| &stored.id).or_else(|| revert_target(&releases, &release.id)).cloned()
 }

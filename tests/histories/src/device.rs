@@ -97,6 +97,11 @@ impl Device {
         }
     }
 
+    /// The version that it is installing, or else runs.
+    pub fn next_version(&self) -> Version {
+        if let Life::Installing(offer) = &self.life { offer.version } else { self.runs }
+    }
+
     pub fn is_online(&self) -> bool {
         matches!(self.life, Life::Idle | Life::Installing(_))
     }

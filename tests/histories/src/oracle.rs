@@ -81,6 +81,10 @@ pub struct Oracle {
     checked_with: BTreeMap<usize, Version>,
     /// The installations whose outcome is missing from the restored backup.
     lost_outcomes: BTreeSet<(usize, Version)>,
+    /// The version that each device ran or was installing at the backup.
+    backed_up: BTreeMap<usize, Version>,
+    /// The versions from which a device went back after the backup. The restored cluster does not know that it was told to.
+    lost_reverts: BTreeSet<Version>,
 }
 
 #[derive(Clone, Default)]
@@ -104,6 +108,12 @@ impl Oracle {
         if let Life::Installing(offer) = &device.life {
             self.lost_outcomes.insert((device.index, offer.version));
         }
+        self.backed_up.insert(device.index, device.next_version());
+    }
+
+    pub fn note_restore(&mut self, device: &Device, now: Tick) {
+        self.lost_reverts.extend(self.backed_up.get(&device.index).filter(|before| device.next_version() < **before));
+        self.note_appearance(device, now);
     }
 
     pub fn note_running(&mut self, device: &Device, now: Tick) {
@@ -189,6 +199,7 @@ impl Oracle {
             || journal.is_pinned(device)
             || journal.recalled.contains(&to)
             || journal.once_disabled.contains(&to)
+            || journal.releases.iter().any(|target| target.version == to && (target.is_paused || journal.is_restored))
             || !journal.releases.iter().all(can_install);
         let is_owed = origin == Some(&release.id) && (cohort == release.cohort || is_split_off) && !is_kept;
         Property::Reverts.require(!is_owed || response.offer().is_some(), || {
@@ -249,6 +260,7 @@ impl Oracle {
             Wait::Freeze => cohort().any(|device| journal.freeze_on(device, release.version, Tick::MAX).is_some()),
             Wait::Revert => fleet.iter().any(|device| device.runs > release.version),
             Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
+            Wait::FailedGate if self.lost_reverts.contains(&release.version) => true,
             // A device that has moved on can never confirm that the release worked.
             Wait::FailedGate => fleet.iter().any(|device| {
                 let has_left = device.runs != release.version || !device.is_online();

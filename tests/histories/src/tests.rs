@@ -17,10 +17,10 @@ fn no_history_violates_a_property() {
 }
 
 /// In order: a reverted device that moves to another cohort, a window that opens on a settled stage, and a widening to all devices
-/// just before a window opens. Others restore a backup that was taken during an installation.
+/// just before a window opens. Others restore a backup that was taken during an installation or before a revert.
 #[test]
 fn rare_histories_violate_no_property() {
-    for first in [43_562, 65_378, 68_019, 4_125, 44_508, 65_703] {
+    for first in [43_562, 65_378, 68_019, 4_125, 44_508, 65_703, 4_999, 32_560] {
         let (_, failures) = Sweep { histories: 1, first, failures: 1, fault: None }.run();
         assert!(failures.is_empty(), "{}", failures[0]);
     }

@@ -134,7 +134,7 @@ impl World<'_> {
         self.cluster.restore(state, health, *last_logged_at);
         self.oracle = oracle.clone();
         self.oracle.journal.is_restored = true;
-        self.fleet.iter().for_each(|device| self.oracle.note_appearance(device, self.now + 1));
+        self.fleet.iter().for_each(|device| self.oracle.note_restore(device, self.now + 1));
         self.done("restore", "");
     }
 

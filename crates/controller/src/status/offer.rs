@@ -3,7 +3,7 @@
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{missed_by_revert, needs_monitoring};
 use tidegate_machine::ReasonCode;
-use tidegate_model::{Catalog, InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger};
+use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger};
 
 use super::cause::{Cause, Condition};
 use super::{Status, Statuses};
@@ -12,7 +12,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let (release, rollout) = (status.release, &status.release.rollout);
     let lifecycle = match (rollout.state, &status.policy.trigger) {
         (RolloutState::RolledBack, _) => {
-            return [withdrawal(release)].into_iter().chain(revert_limits(&inputs.catalog, release)).collect();
+            return [withdrawal(release)].into_iter().chain(revert_limits(inputs, release)).collect();
         }
         (RolloutState::Draft, _) if rollout.flag.is_some() => Some(Cause::PublishFailed.into()),
         (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
@@ -37,14 +37,16 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
 }
 
 /// What keeps the devices of a withdrawn release from its revert target.
-fn revert_limits(catalog: &Catalog, release: &Release) -> Vec<Condition> {
+fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
+    let catalog = &inputs.catalog;
     let Some(Stored { body: target, .. }) =
         release.rollout.revert_to.as_ref().and_then(|id| Some(&**catalog.releases().get(id)?))
     else {
         return Vec::new();
     };
     let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
-    if !can_revert_to(catalog, target) {
+    let is_origin_paused = || inputs.restrictions().on(catalog, target).iter().any(|it| it.cause == Cause::OriginPaused);
+    if !can_revert_to(catalog, target) || is_origin_paused() {
         return vec![by_target(Cause::RevertBlocked)];
     }
     let staged = (target.next.is_none() && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));

@@ -465,6 +465,20 @@ fn a_revert_warns_if_an_environment_was_split_off_without_its_target() {
 }
 
 #[test]
+fn the_copy_of_a_paused_release_is_no_revert_target() {
+    let mut cluster = Cluster::with_split();
+    let revert_to = ReleaseId::new("web-2.0.0@prod").ok();
+    cluster.transition("web-prod-3.0.0", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
+    cluster.transition("web-2.0.0", Verb::Pause);
+    assert_eq!(cluster.offer("m1", "prod", "3.0.0"), "-");
+    let (catalog, statuses) = (cluster.catalog(), Statuses::of_catalog(cluster.catalog().clone(), Default::default(), NOW));
+    let withdrawn = &catalog.releases()["web-prod-3.0.0"].body;
+    assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout undo web-prod-3.0.0 --revert");
+    let target = graph::revert_to(catalog, catalog.releases().values().map(|stored| &stored.body), withdrawn);
+    assert_eq!(target.unwrap().as_str(), "web-1.0.0@prod");
+}
+
+#[test]
 fn an_environment_keeps_a_version_that_it_was_deployed_when_another_reverts_it() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(new("2.0.0"));

@@ -134,7 +134,7 @@ pub struct Runner {
     pub state: State,
     pub health: Health,
     pub store: Store,
-    had_holds: bool,
+    had_blocked: bool,
     passes: u64,
     pub now: Timestamp,
     pub controller: Controller,
@@ -155,7 +155,7 @@ impl Runner {
             state,
             health: Health::new(),
             store: Store::default(),
-            had_holds: false,
+            had_blocked: false,
             passes: 0,
             now: START,
             controller: Controller::default(),
@@ -221,9 +221,12 @@ impl Runner {
         let mut new = Controller::default();
         (new.is_log_full, new.outage) = (self.controller.is_log_full, self.controller.outage);
         let commands = self.controller.due(state, health, now);
-        // A new controller starts the leases of slots again, and does not know when a hold ended. Then only the counts can be compared.
-        self.had_holds |= !state.catalog().holds().is_empty();
-        let has_own_times = |stage: &Stage| stage.reassigns_slots() || (self.had_holds && stage.is_adaptive());
+        // A new controller starts the leases of slots again, and does not know when a target stopped being blocked. Then only the
+        // counts can be compared.
+        let releases = Vec::from_iter(state.catalog().releases().keys().cloned());
+        let has_stranded = self.controller.counters(state, health, &releases, now).values().any(|counters| counters.blocked > 0);
+        self.had_blocked |= has_stranded || !state.catalog().holds().is_empty();
+        let has_own_times = |stage: &Stage| stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive());
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
         assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
         self.sliced.check(&mut self.controller, &commands, has_leases, (state, health, now));

@@ -1,13 +1,13 @@
 //! Queries on the release graphs of one product.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
-    BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version, VersionScheme,
-    VersionText,
+    Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version,
+    VersionScheme, VersionText,
 };
 
 use crate::release::Target;
@@ -104,6 +104,16 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
         next = Some(&found.id);
     }
     None
+}
+
+/// For each cohort, the version of the newest completed release that is on offer.
+pub fn stable_versions(releases: &[Release], bundles: &[Bundle]) -> BTreeSet<String> {
+    let bundles: BTreeMap<_, _> = bundles.iter().filter(|it| it.state == BundleState::Ready).map(|it| (&it.id, it)).collect();
+    let mut stable: Vec<_> = releases.iter().filter(|it| it.rollout.state == RolloutState::Completed).collect();
+    stable.retain(|release| !release.disabled && !release.dead_end && bundles.contains_key(&release.bundle));
+    stable.sort_by_key(|release| release.rollout.activated_at);
+    let newest: BTreeMap<_, _> = stable.into_iter().map(|release| (&release.cohort, bundles[&release.bundle])).collect();
+    newest.into_values().filter_map(|bundle| Some(bundle.version.as_ref()?.to_string())).collect()
 }
 
 /// Which of `releases` the devices of a withdrawn `release` go back to by default: its revert target, or else the nearest predecessor,

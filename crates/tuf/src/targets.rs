@@ -143,21 +143,28 @@ impl Targets {
     }
 
     /// The versions to which one may be reverted unless its signer says otherwise: as before, or else the highest few below it.
-    /// Recalled ones are dropped but not replaced, so that a hostile cluster cannot get older versions listed.
+    ///
+    /// Of the versions that those list, the `stable` ones are kept, so that a row of withdrawn releases leaves a way back. Recalled ones
+    /// are dropped but not replaced. So a hostile cluster cannot get a version listed that no recent one lists.
     #[must_use]
-    pub fn default_reverts(&self, version: &str, is_recalled: impl Fn(&str) -> bool) -> BTreeSet<String> {
+    pub fn default_reverts(
+        &self,
+        version: &str,
+        stable: &BTreeSet<String>,
+        is_recalled: impl Fn(&str) -> bool,
+    ) -> BTreeSet<String> {
         if let Some(statement) = self.statement(version) {
             return statement.revert_to.clone();
         }
-        let mut chosen = BTreeSet::new();
+        let (mut chosen, mut kept) = (BTreeSet::new(), BTreeSet::new());
         for _ in 0..REVERTS_DEFAULT {
             let lower = self.files.values().map(|file| &file.statement);
             let lower = lower.filter(|other| other.is_below(version) == Some(true) && !chosen.contains(&other.version));
             let highest = lower.reduce(|one, other| if one.is_below(&other.version) == Some(true) { other } else { one });
+            kept.extend(highest.into_iter().flat_map(|statement| statement.revert_to.intersection(stable)).cloned());
             chosen.extend(highest.map(|statement| statement.version.clone()));
         }
-        chosen.retain(|version| !is_recalled(version));
-        chosen
+        chosen.into_iter().chain(kept).filter(|version| !is_recalled(version)).collect()
     }
 
     /// The next version of the metadata.

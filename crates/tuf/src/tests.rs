@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::task::{Context, Poll, Waker};
 
 use tidegate_model::{Repository, Span, Timestamp, VersionScheme};
@@ -40,11 +40,15 @@ fn rotate(chain: &[String], (root, targets): (&[u8], u8), signers: &[u8]) -> Vec
 
 /// The versions 1 to `count`. The seventh raises the security epoch.
 fn versions(count: u64) -> Targets {
+    versions_with_stable(count, &BTreeSet::new())
+}
+
+fn versions_with_stable(count: u64, stable: &BTreeSet<String>) -> Targets {
     let mut targets = Targets::default();
     for number in 1..=count {
         let version = format!("{number}.0.0");
         let statement = Statement {
-            revert_to: targets.default_reverts(&version, |_| false),
+            revert_to: targets.default_reverts(&version, stable, |_| false),
             ..Statement::new("app", &version, VersionScheme::SemVer, number / 7)
         };
         targets.files.insert((version, "app".to_owned()), Target { size: 1, sha256: "0".repeat(64), statement });
@@ -122,4 +126,12 @@ fn reverts_cannot_be_chained_and_never_lower_the_security_epoch() {
     assert_eq!(allowed_from(Some("3.0.0")), [3, 4, 5, 6, 7]);
     assert_eq!(allowed_from(None), [3, 4, 5, 6, 7], "a lost state.json allows no more");
     assert_eq!(allowed_from(Some("7.0.0")), [7]);
+}
+
+#[test]
+fn a_stable_version_stays_a_revert_target_but_an_unlisted_one_does_not_become_one() {
+    let stable = BTreeSet::from(["1.0.0".to_owned()]);
+    let listed = |targets: Targets| Vec::from_iter(targets.default_reverts("9.0.0", &stable, |_| false)).join(" ");
+    assert_eq!(listed(versions_with_stable(8, &stable)), "1.0.0 6.0.0 7.0.0 8.0.0");
+    assert_eq!(listed(versions(8)), "6.0.0 7.0.0 8.0.0");
 }

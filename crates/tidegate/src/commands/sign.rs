@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use tidegate_client::Client;
-use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, VersionScheme, VersionText};
+use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, VersionScheme, VersionText};
+use tidegate_planning::graph;
 use tidegate_planning::release::version;
 use tidegate_tuf::{Statement, Target, Targets};
 
@@ -32,10 +33,13 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
             stored.iter().filter(|bundle| bundle.version.as_ref().is_some_and(|own| own.as_str() == version)).peekable();
         own.peek().is_some() && own.all(|bundle| bundle.state == BundleState::Recalled)
     };
+    let releases: Vec<Release> = lookup::list(client, ObjectKind::Release, Some(&signer.product)).await?;
+    let stable = graph::stable_versions(&releases, &stored);
     let reverts = std::cell::Cell::new(String::new());
     let edit = |targets: &mut Targets| {
         let before = targets.clone();
-        let revert_to = wanted.revert_to.clone().unwrap_or_else(|| targets.default_reverts(wanted.version.as_str(), is_recalled));
+        let revert_to =
+            wanted.revert_to.clone().unwrap_or_else(|| targets.default_reverts(wanted.version.as_str(), &stable, is_recalled));
         bundles.iter().try_for_each(|bundle| add(targets, bundle, wanted, revert_to.clone()))?;
         reverts.set(Vec::from_iter(revert_to).join(", "));
         Ok(*targets != before)

@@ -29,10 +29,11 @@ impl Admin {
             outcome.warnings.extend(node.copies_paused(&release));
         }
         let own = outcome.objects.iter().find(|object| object.object.as_ref() == Some(&reference));
+        let version = own.map_or(0, |object| object.version);
         Ok(admin::TransitionRolloutStateResponse {
-            version: own.map_or(0, |object| object.version),
+            version,
             config_version: outcome.config_version,
-            state: node.state_after(&release, action).into(),
+            state: node.state_after(&release, version, action).into(),
             objects: outcome.objects,
             warnings: outcome.warnings,
         })
@@ -72,18 +73,13 @@ impl Backends {
         })
     }
 
-    /// The state that a transition led to. It is derived from the action, so that a retry gets the same response after the
-    /// rollout has moved on. Actions that keep the state report the current one; a discarded release has none.
-    fn state_after(&self, release: &ReleaseId, action: lifecycle::Action) -> types::RolloutState {
-        if let Some(state) = lifecycle::state_after(action) {
-            return state.into();
-        }
-        if action == lifecycle::Action::Discard {
-            return types::RolloutState::Unspecified;
-        }
+    /// The state that a transition led to, at revision `version`. Once the rollout has moved on, it is derived from the action, so
+    /// that a retry gets the same response. Actions that keep the state report the current one; a discarded release has none.
+    fn state_after(&self, release: &ReleaseId, version: u64, action: lifecycle::Action) -> types::RolloutState {
         let published = self.replica.snapshots.load();
-        let release = published.state.catalog().releases().get(release);
-        release.map_or(types::RolloutState::Unspecified, |stored| stored.body.rollout.state.into())
+        let stored = published.state.catalog().releases().get(release).filter(|_| action != lifecycle::Action::Discard);
+        let derived = lifecycle::state_after(action).filter(|_| stored.is_none_or(|stored| stored.version != version));
+        derived.or(stored.map(|stored| stored.body.rollout.state)).map_or(types::RolloutState::Unspecified, Into::into)
     }
 }
 

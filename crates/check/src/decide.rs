@@ -135,7 +135,7 @@ fn conclude<'s>(
     now: Timestamp,
 ) -> Decided<'s> {
     let may_withhold = decision.target.is_some() && lacks_monitoring(guard);
-    let withheld = if may_withhold { gated_target(guard.snapshot().catalog(), &decision) } else { None };
+    let withheld = if may_withhold { gated_target(guard.snapshot().catalog(), &decision, request.device) } else { None };
     if let Some(release) = withheld {
         decision = fall_back(guard.snapshot(), request, query, now);
         if trace.pop().is_some() {

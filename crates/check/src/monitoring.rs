@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use tidegate_eligibility::{Decision, Source, needs_monitoring};
-use tidegate_model::{Catalog, ReleaseId};
+use tidegate_model::{Catalog, ReleaseId, waitlist};
 
 use crate::limits::MONITORING_BOUND_MIN;
 
@@ -33,8 +33,10 @@ pub fn is_monitored(age: Option<Duration>, max_staleness: Duration) -> bool {
     age.is_some_and(|age| age <= max_staleness.max(MONITORING_BOUND_MIN))
 }
 
-/// The gated rollout in progress that a decision would expose the device to.
-pub(crate) fn gated_target<'s>(catalog: &Catalog, decision: &Decision<'s>) -> Option<&'s ReleaseId> {
+/// The gated rollout in progress that a decision would expose the device to. After completion, only slots of a waitlist are gated.
+pub(crate) fn gated_target<'s>(catalog: &Catalog, decision: &Decision<'s>, device: Option<&str>) -> Option<&'s ReleaseId> {
     let id = decision.target?.release.filter(|_| decision.source == Some(Source::Release))?;
-    needs_monitoring(catalog, &catalog.releases().get(id)?.body).then_some(id)
+    let release = &catalog.releases().get(id)?.body;
+    let has_slot = || device.is_some_and(|key| release.rollout.admitted.contains(key)) && waitlist::exists(catalog, release);
+    (needs_monitoring(catalog, release) || has_slot()).then_some(id)
 }

@@ -6,6 +6,7 @@ mod census;
 mod slots;
 mod standing;
 mod summary;
+mod waitlist;
 
 pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Population, Scope};

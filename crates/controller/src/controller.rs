@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ControllerStep, ReleaseId, RolloutState, Span, StepAction, Timestamp};
+use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StepAction, Timestamp, waitlist};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
@@ -161,7 +161,7 @@ impl Controller {
         scan_rows_max: u64,
     ) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
-        let under_way = catalog.releases().values().filter(|stored| is_under_way(stored.body.rollout.state));
+        let under_way = catalog.releases().values().filter(|stored| waitlist::is_watched(catalog, &stored.body));
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(has_counters);
         let stale = self.ledgers.update(state, health, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
@@ -169,16 +169,11 @@ impl Controller {
     }
 }
 
-/// Whether the controller keeps counters for a rollout, so that its progress needs no scan.
+/// Whether the controller keeps counters for a rollout, so that its progress needs no scan. A paused one keeps them.
 #[must_use]
 pub fn has_counters(view: &RolloutView<'_>) -> bool {
     let has_roster = view.stage().is_some_and(|stage| stage.exposure.needs_roster());
-    is_under_way(view.rollout().state) && (has_roster || needs_counts(view))
-}
-
-/// A paused rollout keeps its ledger, so that resuming it needs no scan.
-fn is_under_way(state: RolloutState) -> bool {
-    matches!(state, RolloutState::Active | RolloutState::Paused)
+    view.is_watched() && (has_roster || needs_counts(view))
 }
 
 /// Whether the command stops a release because its gate failed.

@@ -66,7 +66,9 @@ impl DeviceReports<'_> {
     /// The change of the roster that is due, if any.
     pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
-        if !rollout.is_stage_open() || !rollout.is_latest() {
+        if ledger.rules().has_passed {
+            Slots::of(self.catalog, rollout, ledger, self.now)?.waitlist_step()
+        } else if !rollout.is_stage_open() || !rollout.is_latest() {
             None
         } else if stage.reassigns_slots() {
             Slots::of(self.catalog, rollout, ledger, self.now)?.step()

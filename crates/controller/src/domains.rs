@@ -20,7 +20,7 @@ impl Tokens {
         for stored in catalog.releases().values() {
             let release: &Release = &stored.body;
             let is_live = matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused);
-            if !is_live || release.rollout.cells.is_empty() {
+            if !is_live || release.rollout.was_completed || release.rollout.cells.is_empty() {
                 continue;
             }
             let view = RolloutView::of(catalog, stored);

@@ -7,7 +7,7 @@ use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
-    StepAction, Stored, Timestamp, Version,
+    StepAction, Stored, Timestamp, Version, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
@@ -44,7 +44,7 @@ pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle
     let round = Round::new(state, reports, now);
     let mut tokens = Tokens::of(catalog);
     let mut commands = Vec::new();
-    for stored in catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active) {
+    for stored in catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body)) {
         if idle.until.contains_key(&stored.body.id) {
             continue;
         }
@@ -71,18 +71,21 @@ pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle
 pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idle, now: Timestamp) -> Option<Timestamp> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
-    let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
+    let active = catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body));
     let wakeup = |stored: &Stored<Release>| {
         idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
     };
     let is_adaptive = |policy: &Arc<Stored<Policy>>| {
-        let is_active =
-            || catalog.releases().get(&policy.body.release).is_some_and(|it| it.body.rollout.state == RolloutState::Active);
+        let is_active = || catalog.releases().get(&policy.body.release).is_some_and(|it| takes_steps(catalog, &it.body));
         policy.body.stages.iter().any(Stage::is_adaptive) && is_active()
     };
     // Only adaptive gates depend on which targets are blocked.
     let edge = reports.ledgers.restrictions.next_edge().filter(|_| catalog.policies().values().any(is_adaptive));
     active.filter_map(|stored| wakeup(stored)).chain(edge).min()
+}
+
+fn takes_steps(catalog: &Catalog, release: &Release) -> bool {
+    release.rollout.state != RolloutState::Paused && waitlist::is_watched(catalog, release)
 }
 
 /// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
@@ -122,6 +125,9 @@ impl<'a> Round<'a> {
 
     /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion, the held mark.
     fn step(&self, view: &RolloutView<'_>, tokens: &mut Tokens) -> Option<Command> {
+        if view.rollout().state == RolloutState::Completed {
+            return self.step_after_completion(view).map(|step| view.command(step));
+        }
         if !view.is_running(self.now) {
             return None;
         }
@@ -157,6 +163,14 @@ impl<'a> Round<'a> {
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)
         };
         step.map(|step| view.command(step))
+    }
+
+    /// A completed rollout gives slots to its waitlist, and fails if those devices do.
+    fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
+        self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
+        let counted = self.counted(view);
+        let failure = late::failure(view, &counted).map(|step| self.with_evidence(step, &counted));
+        failure.or_else(|| self.reports.roster_step(view).filter(|_| !self.is_suspended(view)))
     }
 
     /// Whether the rollout may only fail: during a freeze, or a grace period.

@@ -121,7 +121,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         crash_stats: health.crash_stats(view.release(), now),
     };
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
-    if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
+    if view.is_watched() || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
     }
     progress.waits.extend(
@@ -136,8 +136,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
 pub(crate) fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> StageCounts {
     let evidence = &view.rollout().evidence;
     // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
-    let is_under_way = matches!(view.rollout().state, RolloutState::Active | RolloutState::Paused)
-        && view.rollout().stage_state != StageState::Pending;
+    let is_under_way = view.is_watched() && view.rollout().stage_state != StageState::Pending;
     let mut counted = if is_under_way { reports.counted(view) } else { round.counted(view) };
     if !evidence.is_empty() {
         counted.stage.all = evidence.of(None);
@@ -387,6 +386,7 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
             Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
             Self::Fail(Failure::Model) => "too many devices of one model fail",
+            Self::Fail(Failure::Windowed) => "too many devices with a maintenance window fail",
             Self::Fail(Failure::Strikes) => "too many devices fail their first attempt or crash",
             Self::Fail(Failure::SmallSample) => "too many of the few devices that could be tried have failed",
             Self::Fail(Failure::Age) => "too many devices fail some time after installing",

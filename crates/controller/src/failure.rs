@@ -13,6 +13,8 @@ pub enum Failure {
     Test,
     /// Too many devices of one model fail.
     Model,
+    /// Too many of the devices that have a maintenance window fail.
+    Windowed,
     /// Too many devices fail their first attempt, or crash once.
     Strikes,
     /// No more evidence can come, and what there is speaks against the release.

@@ -5,9 +5,9 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use tidegate_eligibility::Membership;
-use tidegate_eligibility::targets::{Targeting, Targets};
+use tidegate_eligibility::targets::{Restriction, Targeting, Targets};
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
-use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
+use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, HoldKind, Product, ProductId, Release, ReleaseId};
 
 use crate::health::index::{Term, min_key};
 use crate::health::{Health, Seen};
@@ -144,6 +144,15 @@ impl<'a> Fleet<'a> {
     /// The targets of a release, without the restrictions that name single devices.
     pub(crate) fn targets(&self, release: &Release) -> Targets {
         Targets::under(self.catalog, release, self.restrictions.of_groups(&self.product.id))
+    }
+
+    /// The targets of a release under all its maintenance windows, open or closed; `None` if its product has none.
+    pub(crate) fn windows(&self, release: &Release) -> Option<Targets> {
+        let holds = self.catalog.holds_without_automatic_backoffs();
+        let windows = holds.filter(|hold| hold.kind == HoldKind::Window && hold.product == release.product);
+        let mut windows =
+            windows.filter_map(|hold| Some(Restriction::of_hold(self.catalog, self.catalog.holds().get(&hold.id)?))).peekable();
+        windows.peek().is_some().then(|| Targets::under(self.catalog, release, windows))
     }
 
     pub(crate) fn classify(&self, targets: &Targets, known: &Known<'_>) -> Targeting {

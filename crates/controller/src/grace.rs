@@ -3,7 +3,7 @@
 //! A missing report then says nothing about a device, and a missing failure nothing about a release. So during a grace period the
 //! rollout's ledger stays at the time at which reports stopped, and the rollout takes no step except to fail.
 
-use tidegate_model::{Catalog, Release, RolloutState, Span, Timestamp};
+use tidegate_model::{Catalog, Span, Timestamp, waitlist};
 
 use crate::limits::{BACKOFF_MAX, BACKOFF_PER_OUTAGE, FLAPPING_MAX, OUTAGE_MIN, RESEND_DELAY_MAX};
 use crate::quota;
@@ -60,18 +60,17 @@ fn resent_by(to: Timestamp, length: Span) -> Timestamp {
 /// Whether an outage would give any rollout a grace period.
 #[must_use]
 pub fn is_any_rollout_gated(catalog: &Catalog) -> bool {
-    catalog.releases().values().any(|stored| is_underway(&stored.body) && RolloutView::of(catalog, stored).has_gate())
-}
-
-const fn is_underway(release: &Release) -> bool {
-    matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused)
+    catalog
+        .releases()
+        .values()
+        .any(|stored| waitlist::is_watched(catalog, &stored.body) && RolloutView::of(catalog, stored).has_gate())
 }
 
 impl Grace {
     /// The grace period that is running at `now`, after `outage` or after the rollout's quota hold.
     pub(crate) fn of(catalog: &Catalog, view: &RolloutView<'_>, outage: Option<Outage>, now: Timestamp) -> Option<Self> {
         let rollout = view.rollout();
-        if !is_underway(view.release()) || !view.has_gate() {
+        if !view.is_watched() || !view.has_gate() {
             return None;
         }
         // A clock that was set back must not prolong it.

@@ -164,6 +164,7 @@ fn fail(domain: Option<String>, failure: Failure) -> StepAction {
         | Failure::Number
         | Failure::Test
         | Failure::Model
+        | Failure::Windowed
         | Failure::Strikes
         | Failure::SmallSample
         | Failure::Age => ReasonCode::GateFailed,

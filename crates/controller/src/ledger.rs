@@ -53,7 +53,9 @@ pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
-    /// Their outcomes, by the stage in which each began.
+    /// The active targets without an offer, once the last stage has passed.
+    pub(crate) unstarted: Population,
+    /// The outcomes of the population, by the stage in which each began.
     pub(crate) by_stage: BTreeMap<u32, Counts>,
     /// The same, with devices on a strike as failed.
     pub(crate) by_stage_with_strikes: BTreeMap<u32, Counts>,
@@ -80,6 +82,8 @@ pub(crate) struct Candidate<'a> {
     pub(crate) is_new: bool,
     /// Empty if it has none, or the gate is not adaptive.
     pub(crate) model: &'a str,
+    /// Whether it has a maintenance window, under a paced stage.
+    pub(crate) is_windowed: bool,
     /// Whether it has checked since an adaptive stage opened.
     pub(crate) is_present: bool,
 }
@@ -203,7 +207,7 @@ impl Ledger {
         &self.leases
     }
 
-    /// The devices that join the roster next, in order.
+    /// The devices that join the roster next, in order. After the last stage, those that may join the waitlist.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = Candidate<'_>> {
         self.in_order(&self.candidates)
     }
@@ -219,7 +223,8 @@ impl Ledger {
             key,
             is_new: false,
             is_present: turn.is_present,
-            model: turn.model.map_or("", |model| self.labels.text(model)),
+            model: turn.slices.resolve(&self.labels).0,
+            is_windowed: turn.slices.is_windowed,
         })
     }
 
@@ -228,7 +233,8 @@ impl Ledger {
             key: &rank.key,
             is_new: rank.is_new,
             is_present: details.is_present,
-            model: details.model.map_or("", |model| self.labels.text(model)),
+            model: details.slices.resolve(&self.labels).0,
+            is_windowed: details.slices.is_windowed,
         })
     }
 

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
-    Stored, Timestamp, pacing,
+    Stored, Timestamp, pacing, waitlist,
 };
 
 /// A release with its effective policy.
@@ -76,6 +76,12 @@ impl<'a> RolloutView<'a> {
     /// True if the release is active and its trigger has fired.
     pub(crate) fn is_running(&self, now: Timestamp) -> bool {
         self.rollout().state == RolloutState::Active && !self.rollout().waits_for_trigger(now)
+    }
+
+    /// Whether it is in progress, or has a waitlist.
+    pub(crate) fn is_watched(&self) -> bool {
+        matches!(self.rollout().state, RolloutState::Active | RolloutState::Paused)
+            || waitlist::of(self.release(), &self.policy).is_some()
     }
 
     /// True if its current stage has neither passed nor failed.

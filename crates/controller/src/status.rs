@@ -31,10 +31,13 @@ pub struct Statuses {
     trust: Trust,
     health: Option<Health>,
     is_withheld: fn(&Catalog, &Release) -> bool,
+    is_revert_refused: Box<RevertTest>,
     recent_waits: RecentWaits,
     now: Timestamp,
     restrictions: OnceLock<Restrictions>,
 }
+
+type RevertTest = dyn Fn(&Catalog, &Release) -> bool + Send + Sync;
 
 /// What the leader last reported for each rollout that waits, with the index of the stage that it was in.
 pub type RecentWaits = Arc<BTreeMap<ReleaseId, (u32, Waits)>>;
@@ -84,7 +87,16 @@ impl Statuses {
     #[must_use]
     pub fn of_catalog(catalog: Catalog, trust: Trust, now: Timestamp) -> Self {
         let (recent_waits, restrictions) = Default::default();
-        Self { catalog, trust, health: None, is_withheld: |_, _| false, recent_waits, now, restrictions }
+        Self {
+            catalog,
+            trust,
+            health: None,
+            is_withheld: |_, _| false,
+            is_revert_refused: Box::new(|_, _| false),
+            recent_waits,
+            now,
+            restrictions,
+        }
     }
 
     /// Adds the device reports, which must be complete.
@@ -97,6 +109,12 @@ impl Statuses {
     #[must_use]
     pub fn withholding(self, is_withheld: fn(&Catalog, &Release) -> bool) -> Self {
         Self { is_withheld, ..self }
+    }
+
+    /// Adds the rule by which agents that verify signatures refuse the revert of a withdrawn release.
+    #[must_use]
+    pub fn refusing_reverts(self, is_refused: impl Fn(&Catalog, &Release) -> bool + Send + Sync + 'static) -> Self {
+        Self { is_revert_refused: Box::new(is_refused), ..self }
     }
 
     /// Adds the waits for statuses that are computed without the leader's current counters.

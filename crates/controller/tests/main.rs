@@ -23,3 +23,4 @@ mod status;
 mod support;
 mod targets;
 mod verdicts;
+mod waitlist;

@@ -5,7 +5,6 @@
 
 pub mod command;
 mod from_released;
-pub mod pacing;
 mod proposal;
 
 pub use tidegate_model as released;

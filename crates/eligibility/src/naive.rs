@@ -126,7 +126,13 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     // 9, 11
     let verdicts: Vec<_> = path.iter().rev().map(|release| (*release, device.check(release))).collect();
     let (mut held, mut asking) = (None, None);
+    let mut tested = 0;
     for (release, verdict) in &verdicts {
+        tested += 1;
+        let lacks_slot = verdict.is_err_and(|it| it.reason == Reason::NotInPhase || tested == 1 && it.reason == Reason::Paused);
+        if lacks_slot && held.is_none() && device.is_waitlisted(&release.body) {
+            break;
+        }
         let Ok(as_critical) = verdict else { continue };
         match device.soft_holds(release) {
             // Even in an interactive check, Sparkle prefers an update that needs no prompt.
@@ -147,7 +153,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     if let Some(outcome) = device.revert() {
         return outcome;
     }
-    let needs_user = verdicts.iter().find(|(_, verdict)| *verdict == Err(Reason::NeedsUser.into()));
+    let needs_user = verdicts[..tested].iter().find(|(_, verdict)| *verdict == Err(Reason::NeedsUser.into()));
     if let Some((release, _)) = needs_user {
         return Ok(device.name(release, Reason::NeedsUser, Source::Release));
     }

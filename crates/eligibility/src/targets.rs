@@ -184,6 +184,12 @@ impl Targets {
         own.iter().find(|it| blocks(it)).or_else(shared).map_or(Targeting::Ready, |it| Targeting::Blocked(it.reason()))
     }
 
+    /// Whether any of its restrictions selects the device.
+    #[must_use]
+    pub fn restricts(&self, facts: &impl DeviceFacts) -> bool {
+        self.index.first(facts, |at| self.restrictions[*at].matches(facts)).is_some()
+    }
+
     /// Whether the installed release has a higher version.
     #[must_use]
     pub fn is_below(&self, installed: Installed<'_>) -> bool {

@@ -24,6 +24,7 @@ mod control_loop;
 mod convert;
 mod discard_counter;
 mod discards;
+mod downgrades;
 mod erasures;
 mod events;
 mod expiry;
@@ -64,6 +65,7 @@ mod tests;
 mod unnamed;
 mod usage;
 
+pub use downgrades::{Downgrade, SignedDowngrades};
 pub use erasures::Erasures;
 pub use events::Events;
 pub use json::write_event_json;

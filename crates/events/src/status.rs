@@ -33,7 +33,11 @@ impl Events {
     #[must_use]
     pub fn statuses(&self, state: &State, now: Timestamp) -> Statuses {
         let waits = Arc::clone(&self.recent_waits.lock().unwrap_or_else(PoisonError::into_inner));
-        let mut statuses = Statuses::new(state, now).with_recent_waits(waits);
+        let signed = crate::SignedDowngrades::new(state.trust().clone());
+        let mut statuses = Statuses::new(state, now).with_recent_waits(waits).refusing_reverts(move |catalog, release| {
+            let downgrade = crate::Downgrade::of(catalog, &tidegate_model::ObjectRef::Release(release.id.clone()));
+            downgrade.is_some_and(|downgrade| signed.refusal(&downgrade).is_some())
+        });
         if self.unavailable_reason().is_none() {
             statuses = statuses.with_health(&self.evidence());
         }

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Product, ProductId, Release, RolloutState, Span};
+use tidegate_model::{Product, ProductId, Span, waitlist};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
 
@@ -62,7 +62,8 @@ impl SightingIntervals {
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
-        let in_rollout: BTreeSet<_> = releases().filter(|it| is_in_rollout(it)).map(|it| (&it.product, &it.cohort)).collect();
+        let in_rollout: BTreeSet<_> =
+            releases().filter(|it| waitlist::is_watched(catalog, it)).map(|it| (&it.product, &it.cohort)).collect();
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
@@ -96,13 +97,6 @@ impl SightingIntervals {
 
 fn source(snapshot: &Snapshot) -> (u64, u64) {
     (snapshot.stamp().epoch, snapshot.stamp().config_version)
-}
-
-fn is_in_rollout(release: &Release) -> bool {
-    match release.rollout.state {
-        RolloutState::Active | RolloutState::Paused => true,
-        RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
-    }
 }
 
 fn hash(value: impl Hash) -> u64 {

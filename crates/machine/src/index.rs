@@ -143,7 +143,7 @@ fn remove_from<K: Ord + Clone, V: Ord + Clone>(map: &mut OrdMap<K, OrdSet<V>>, k
 /// The domain values whose tokens a rollout holds: COMPLETED and ROLLED_BACK release all of them, PAUSED keeps them.
 fn tokens_of(release: &Release) -> impl Iterator<Item = &String> {
     let is_on = match release.rollout.state {
-        RolloutState::Active | RolloutState::Paused => true,
+        RolloutState::Active | RolloutState::Paused => !release.rollout.was_completed,
         RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
     };
     release.rollout.cells.iter().filter(move |(_, cell)| is_on && cell.holds_token()).map(|(value, _)| value)

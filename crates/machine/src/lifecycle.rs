@@ -1,6 +1,6 @@
 //! The lifecycle as a closed table: which verb is legal in which state. Guards come on top; nothing else is legal.
 
-use tidegate_model::{RolloutState, Verb, named_enum};
+use tidegate_model::{Rollout, RolloutState, Verb, named_enum};
 
 named_enum! {
     /// What is done with a rollout, without its options.
@@ -75,7 +75,7 @@ const TO_ROLLED_BACK: Step = Step::To(RolloutState::RolledBack);
 /// Paused and withdrawn releases are suspect, so they cannot be promoted.
 const TABLE: [(Action, [Step; 5]); 14] = [
     (Action::Publish, [TO_ACTIVE, No, No, No, No]),
-    (Action::Pause, [No, TO_PAUSED, No, No, No]),
+    (Action::Pause, [No, TO_PAUSED, No, TO_PAUSED, No]),
     (Action::Resume, [No, No, TO_ACTIVE, No, No]),
     (Action::Withdraw, [No, TO_ROLLED_BACK, TO_ROLLED_BACK, TO_ROLLED_BACK, Stays]),
     (Action::Complete, [No, TO_COMPLETED, No, No, No]),
@@ -101,6 +101,16 @@ pub fn step(state: RolloutState, action: Action) -> Step {
         RolloutState::RolledBack => 4,
     };
     TABLE.iter().find(|(row, _)| *row == action).map_or(No, |(_, row)| row[column])
+}
+
+/// The step of one rollout. If it was paused after it had completed, it has no stage left to change, and resumes as COMPLETED.
+#[must_use]
+pub fn step_of(rollout: &Rollout, action: Action) -> Step {
+    match (rollout.state, action) {
+        (RolloutState::Paused, Action::Resume) if rollout.was_completed => TO_COMPLETED,
+        (RolloutState::Paused, Action::Approve | Action::EditPolicy) if rollout.was_completed => No,
+        (state, _) => step(state, action),
+    }
 }
 
 /// The state in which an action leaves every rollout that it is legal for; none where that depends on the state before.

@@ -34,6 +34,8 @@ mod named_enum;
 pub mod object;
 pub mod operation;
 pub mod overrides;
+#[doc(hidden)]
+pub mod pacing;
 pub mod pairs;
 pub mod platform;
 pub mod policy;
@@ -52,6 +54,8 @@ pub mod time;
 mod trust;
 pub mod validate;
 pub mod version;
+#[doc(hidden)]
+pub mod waitlist;
 
 pub use attestation::{Attestation, AttestationSpec};
 pub use attributes::Attributes;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Catalog, ProductId, Release, RolloutState, Span, StageState, Timestamp};
+use crate::{Catalog, ProductId, Release, RolloutState, Span, StageState, Timestamp, waitlist};
 
 /// What the rollouts of one product need from sightings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,12 +17,13 @@ pub struct Tracking {
 }
 
 impl Tracking {
-    /// `None` unless the release's open stage has reassigned at least as many slots as its roster has.
+    /// `None` unless the release's open stage has reassigned at least as many slots as its roster has, or it has a waitlist.
     #[must_use]
     pub fn of(catalog: &Catalog, release: &Release) -> Option<Self> {
         let rollout = &release.rollout;
         let is_open = rollout.state == RolloutState::Active && rollout.stage_state != StageState::Passed;
-        if !is_open || rollout.dismissed.len() < rollout.admitted.len().max(1) {
+        let is_mostly_absent = is_open && rollout.dismissed.len() >= rollout.admitted.len().max(1);
+        if !is_mostly_absent && !waitlist::exists(catalog, release) {
             return None;
         }
         let stages = &catalog.policies().get(&release.id)?.body.stages;

@@ -84,7 +84,7 @@ pub fn changes(before: Option<&Status<'_>>, after: &Status<'_>) -> Option<Rollou
     }
     match (former, now.state) {
         (RolloutState::Draft, RolloutState::Active) => return Some(RolloutEvent::Published),
-        (RolloutState::Paused, RolloutState::Active) => return Some(RolloutEvent::Resumed),
+        (RolloutState::Paused, RolloutState::Active | RolloutState::Completed) => return Some(RolloutEvent::Resumed),
         (former, now) if former == now => {}
         (_, RolloutState::Paused) => return Some(RolloutEvent::Paused),
         (_, RolloutState::Completed) => return Some(RolloutEvent::Completed),

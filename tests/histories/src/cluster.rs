@@ -121,7 +121,7 @@ impl Cluster {
     fn converge(&mut self) -> Verdict {
         for _ in 0..ROUNDS_MAX {
             let mut due = self.controller.due(&self.state, &self.health, self.now);
-            self.fault.inspect(|fault| fault.alter_steps(&mut due));
+            self.fault.inspect(|fault| fault.alter_steps(self.state.catalog(), &mut due));
             if due.is_empty() {
                 return Ok(());
             }

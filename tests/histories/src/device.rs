@@ -23,6 +23,7 @@ pub struct Device {
     pub env: Env,
     pub site: &'static str,
     pub is_arm: bool,
+    pub has_window: bool,
     /// Whether its checks name the installed bundle, besides the version.
     pub names_bundle: bool,
     pub runs: Version,
@@ -72,6 +73,7 @@ pub fn fleet(history: &History) -> Vec<Device> {
             env: if env < 3 { Env::Test } else { Env::Prod },
             site: ["a", "b", "c"][if index == 0 { 0 } else { site.min(2) }],
             is_arm: history.has(Feature::Platforms) && arch < 4,
+            has_window: history.has(Feature::Windows) && index > 0 && site >= 2,
             names_bundle: names < 5,
             runs: Version::default(),
             runs_since: 0,

@@ -1,7 +1,7 @@
 //! Faults that are planted between the parts of the product, to show that each property can fail.
 
 use tidegate_controller::EventKind;
-use tidegate_model::{Command, ControllerStep, StepAction};
+use tidegate_model::{Catalog, Command, ControllerStep, Evidence, StageState, StepAction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Fault {
@@ -19,6 +19,8 @@ pub enum Fault {
     RevertMissesSplit,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
+    /// The controller puts no device on a waitlist
+    NoWaitlist,
     /// The status of a disabled release says that it is offered
     StatusIgnoresDisable,
     /// The preview counts only registered devices
@@ -30,11 +32,16 @@ impl Fault {
         if (self, kind) == (Self::RebootCountsAsSuccess, EventKind::Rebooting) { EventKind::Succeeded } else { kind }
     }
 
-    pub fn alter_steps(self, due: &mut Vec<Command>) {
-        if self == Self::SlotsNeverExpire {
-            due.retain(|command| {
-                !matches!(command, Command::ControllerStep(ControllerStep { step: StepAction::Dismiss(_), .. }))
-            });
-        }
+    pub fn alter_steps(self, catalog: &Catalog, due: &mut Vec<Command>) {
+        due.retain_mut(|command| {
+            let Command::ControllerStep(ControllerStep { release, step: step @ StepAction::Dismiss(_), .. }) = command else {
+                return true;
+            };
+            let rollout = &catalog.releases()[&*release].body.rollout;
+            if self == Self::NoWaitlist && rollout.stage_state == StageState::Passed && !rollout.dismissed.is_empty() {
+                *step = StepAction::Pass { domain: None, evidence: Evidence::default() };
+            }
+            self != Self::SlotsNeverExpire
+        });
     }
 }

@@ -75,7 +75,9 @@ pub struct Oracle {
     rollouts: BTreeMap<String, Exposure>,
     /// The devices that have run each version for a bake, with the ring in which they did.
     proven: BTreeMap<Version, BTreeSet<(&'static str, usize)>>,
-    /// When each device last came into the cluster's view: it was shipped, reconnected or moved.
+    /// The same for the devices that have a maintenance window.
+    proven_windowed: BTreeMap<Version, BTreeSet<usize>>,
+    /// When each device last came into the cluster's view: it was shipped or moved, or its edge first let it through.
     appeared: BTreeMap<usize, Tick>,
     /// The version of each device at its last check that the cluster could record.
     checked_with: BTreeMap<usize, Version>,
@@ -90,6 +92,8 @@ pub struct Oracle {
 #[derive(Clone, Default)]
 struct Exposure {
     offered: BTreeSet<usize>,
+    /// Those of them that have a maintenance window.
+    windowed: BTreeSet<usize>,
     sites: BTreeSet<&'static str>,
     /// When its last gate was reported as passed, for each environment.
     finished: [Option<Tick>; 2],
@@ -98,6 +102,13 @@ struct Exposure {
 impl Oracle {
     pub fn note_appearance(&mut self, device: &Device, now: Tick) {
         self.appeared.insert(device.index, now);
+    }
+
+    /// A device that the cluster already knows is only offline.
+    pub fn note_cut_off(&mut self, device: &Device, now: Tick) {
+        if !self.checked_with.contains_key(&device.index) {
+            self.note_appearance(device, now);
+        }
     }
 
     pub fn note_check(&mut self, device: &Device) {
@@ -119,6 +130,7 @@ impl Oracle {
     pub fn note_running(&mut self, device: &Device, now: Tick) {
         if device.runs != Version::default() && now >= device.runs_since + BAKE_TICKS {
             self.proven.entry(device.runs).or_default().insert((self.journal.ring_of(device).name(), device.index));
+            self.proven_windowed.entry(device.runs).or_default().extend(device.has_window.then_some(device.index));
         }
     }
 
@@ -159,6 +171,7 @@ impl Oracle {
             return Ok(());
         }
         exposure.offered.insert(device.index);
+        exposure.windowed.extend(device.has_window.then_some(device.index));
         exposure.sites.insert(device.site);
         let (offered, sites) = (exposure.offered.len(), exposure.sites.len());
         if ring == Ring::Racks {
@@ -167,8 +180,13 @@ impl Oracle {
         }
         // Each further deployment of a release starts with canaries of its own, once the first has proven it.
         let is_widened = proven > 0 && self.journal.release(id).is_some_and(|release| release.is_widened);
-        let allowed = FIRST * (1 + usize::from(is_widened)) + PER_PROVEN * proven;
-        Property::Pacing.require(offered <= allowed, || format!("{id} is offered to {offered} devices, with {proven} proven"))
+        let allowed = |proven| FIRST * (1 + usize::from(is_widened)) + PER_PROVEN * proven;
+        Property::Pacing
+            .require(offered <= allowed(proven), || format!("{id} is offered to {offered} devices, with {proven} proven"))?;
+        let (offered, proven) = (exposure.windowed.len(), self.proven_windowed.get(&version).map_or(0, BTreeSet::len));
+        Property::Pacing.require(offered <= allowed(proven), || {
+            format!("{id} is offered to {offered} devices with a window, with {proven} of them proven")
+        })
     }
 
     fn finished_at(&self, id: &str, device: &Device) -> Option<Tick> {

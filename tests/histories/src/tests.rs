@@ -36,6 +36,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (Fault::ResumeSkipsReview, Property::Permissions),
         (Fault::RevertMissesSplit, Property::Reverts),
         (Fault::SlotsNeverExpire, Property::Progress),
+        (Fault::NoWaitlist, Property::Pacing),
         (Fault::StatusIgnoresDisable, Property::Agreement),
         (Fault::PreviewOmitsUnregistered, Property::Agreement),
     ] {

@@ -175,7 +175,7 @@ impl World<'_> {
         }
         let (response, is_refusing) = (self.cluster.check(device), self.cluster.is_refusing_reports());
         if response == Response::Stale {
-            self.oracle.note_appearance(device, self.now + 1);
+            self.oracle.note_cut_off(device, self.now + 1);
         } else if !is_refusing {
             self.oracle.note_check(device);
         }

@@ -117,7 +117,12 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
     offers.sort_by_key(|(action, ..)| (*action != Action::Pause || !status.is_offered(), Some(*action) != suggested));
     let buttons =
         offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
+    // The lifecycle has no such step for a completed rollout.
+    let end_waitlist = (cx.may_write() && status.has(status::Cause::Waitlist) && status.is_offered()).then(|| {
+        Button::link("End waitlist", release.id.as_str(), link("/actions/advance", &[("release", release.id.as_str())]))
+    });
     buttons
+        .chain(end_waitlist)
         .enumerate()
         .map(|(index, button)| if index == 0 && !rollout.was_completed { button.primary() } else { button })
         .collect()

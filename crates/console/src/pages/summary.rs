@@ -78,7 +78,7 @@ pub fn sentence(cx: &Context<'_>, release: &Release, counters: Option<&Counters>
 /// A button for a transition, if the caller's role and the lifecycle allow it.
 pub fn button(cx: &Context<'_>, release: &Release, action: Action, label: &'static str) -> Option<Button> {
     let id = release.id.as_str();
-    (cx.may_write() && lifecycle::step(release.rollout.state, action) != Step::No).then(|| match action {
+    (cx.may_write() && lifecycle::step_of(&release.rollout, action) != Step::No).then(|| match action {
         Action::Pause => Button::pause(id),
         _ => Button::link(label, id, link(&format!("/actions/{}", action.as_str()), &[("release", id)])), // All others have a preview.
     })

@@ -52,7 +52,7 @@ impl Tests {
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
-        let Population { admitted, current, models, outside, .. } = population;
+        let Population { admitted, current, outside, .. } = population;
         let is_sampled = outlook.are_others_absent || admitted.waiting + outside.waiting <= admitted.started();
         // A small fleet never reaches a bound of the test. When no more evidence can come, the likelier hypothesis wins.
         let is_exhausted = is_sampled && !outlook.expects_offers && admitted.pending() + admitted.stalled == 0;
@@ -66,7 +66,7 @@ impl Tests {
             && !is_worse
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
-            && models.values().all(|census| is_mature(census) && !self.stalls_often(census, models.len()));
+            && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, population.slice_count()));
         let others = self.trying(admitted) - admitted.stalled;
         let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS);
         Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, census: *admitted }
@@ -90,7 +90,7 @@ impl Tests {
         let of_slices =
             [admitted, current, &Census { waiting: 0, ..*outside }].into_iter().find_map(|census| self.failure(census, 1));
         of_slices.or_else(|| {
-            population.models.values().find_map(|census| self.failure(census, population.models.len())).map(|_| Failure::Model)
+            population.slices().find_map(|(census, failure)| self.failure(census, population.slice_count()).map(|_| failure))
         })
     }
 

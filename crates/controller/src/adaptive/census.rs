@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Standing;
+use crate::failure::Failure;
 
 /// How many devices have each standing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -104,18 +105,35 @@ pub(crate) struct Population {
     pub(crate) inherited: Census,
     /// The admitted devices of each model. Devices without a model have the empty name.
     pub(crate) models: BTreeMap<String, Census>,
+    /// The admitted devices that have a maintenance window. They often come last, and differ from the others.
+    pub(crate) windowed: Census,
     /// Devices that have the release although the stage does not admit them, and those that lost their slot.
     pub(crate) outside: Census,
 }
 
 impl Population {
-    pub(crate) fn add(&mut self, scope: Scope, model: &str, standing: Standing, devices: u64) {
+    /// The parts of the admitted devices that have their own canaries and tests, each with the failure that it stands for.
+    pub(crate) fn slices(&self) -> impl Iterator<Item = (&Census, Failure)> {
+        let windowed = self.is_partly_windowed().then_some((&self.windowed, Failure::Windowed));
+        self.models.values().map(|census| (census, Failure::Model)).chain(windowed)
+    }
+
+    pub(crate) fn slice_count(&self) -> usize {
+        self.models.len() + usize::from(self.is_partly_windowed())
+    }
+
+    pub(crate) fn is_partly_windowed(&self) -> bool {
+        (1..self.admitted.total()).contains(&self.windowed.total())
+    }
+
+    pub(crate) fn add(&mut self, scope: Scope, (model, is_windowed): (&str, bool), standing: Standing, devices: u64) {
         if scope == Scope::Outside {
             return self.outside.add(standing, devices);
         }
         self.admitted.add(standing, devices);
         self.current.add(standing, devices * u64::from(scope == Scope::Current));
         self.inherited.add(standing, devices * u64::from(scope == Scope::Inherited));
+        self.windowed.add(standing, devices * u64::from(is_windowed));
         if !self.models.contains_key(model) {
             self.models.insert(model.to_owned(), Census::default());
         }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Timestamp};
 
 use super::assessment::Outlook;
-use super::{Population, Tests};
+use super::{Census, Population, Tests};
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
@@ -20,11 +20,11 @@ use crate::rollout_view::RolloutView;
 /// The admissions of an adaptive stage at one instant.
 pub(crate) struct Slots<'a> {
     catalog: &'a Catalog,
-    view: &'a RolloutView<'a>,
+    pub(super) view: &'a RolloutView<'a>,
     stage: &'a Stage,
-    ledger: &'a Ledger,
-    population: &'a Population,
-    tests: Tests,
+    pub(super) ledger: &'a Ledger,
+    pub(super) population: &'a Population,
+    pub(super) tests: Tests,
     now: Timestamp,
 }
 
@@ -172,7 +172,7 @@ impl<'a> Slots<'a> {
     }
 
     /// The slots of a `proven` exposure, free or not.
-    fn allowance(&self) -> Option<u64> {
+    pub(super) fn allowance(&self) -> Option<u64> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
         // The proof of inherited devices has already opened the release to the rest of their stage.
@@ -205,20 +205,21 @@ impl<'a> Slots<'a> {
         is_mostly_absent.then(|| started + present()).filter(|live| *live > 0)
     }
 
-    /// The free slots of one model. Only a `proven` exposure limits them.
-    fn free_for(&self, model: &str) -> u64 {
+    /// The slots of one slice, free or not. Only a `proven` exposure limits them.
+    pub(super) fn slice_allowance(&self, slice: &Census) -> u64 {
         let Exposure::Proven(proven) = self.stage.exposure else { return u64::MAX };
-        let census = self.population.models.get(model).copied().unwrap_or_default();
-        if self.tests.is_suspect(&census) {
-            0
-        } else {
-            earned(proven.first.into(), proven.factor, census.proven).saturating_sub(census.total())
-        }
+        if self.tests.is_suspect(slice) { 0 } else { earned(proven.first.into(), proven.factor, slice.proven) }
+    }
+
+    fn free_in(&self, slice: Option<&Census>) -> u64 {
+        let slice = slice.copied().unwrap_or_default();
+        self.slice_allowance(&slice).saturating_sub(slice.total())
     }
 
     /// Devices that have never had a slot, as many as the roster can still take.
     fn fresh(&self) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
-        let has_capacity = self.taken() < ROSTER_KEYS_MAX;
+        // After the last stage, only devices on the waitlist need one.
+        let has_capacity = self.taken() < ROSTER_KEYS_MAX && !self.ledger.rules().has_passed;
         let prefers_present = self.prefers_present();
         let are_others_absent =
             self.population.admitted.started() > 0 && self.presence_known_at().is_some_and(|at| at <= self.now);
@@ -238,15 +239,18 @@ impl<'a> Slots<'a> {
     /// that are online also while there is too little.
     fn claimants(&self) -> impl Iterator<Item = Candidate<'a>> {
         let has_evidence = self.population.admitted.healthy() + self.population.admitted.strikes() > 0;
-        let takes_turns = !has_evidence || (self.population.admitted.healthy() > 0 && !self.covers_targets(0));
-        let again = self.ledger.dismissed(has_evidence).take_while(move |_| takes_turns);
+        let has_passed = self.ledger.rules().has_passed;
+        let takes_turns = has_passed || !has_evidence || (self.population.admitted.healthy() > 0 && !self.covers_targets(0));
+        let again = self.ledger.dismissed(has_evidence || has_passed).take_while(move |_| takes_turns);
         self.fresh().chain(again.filter(|candidate| self.may_rejoin(candidate.key)))
     }
 
     /// The dismissed devices that get the slots of a `proven` exposure which nobody claims.
     fn second_turns(&self) -> impl Iterator<Item = Candidate<'a>> {
-        let is_due =
-            self.population.admitted.proven > 0 && self.allowance().is_some() && self.ledger.candidates().next().is_none();
+        let is_due = self.population.admitted.proven > 0
+            && self.allowance().is_some()
+            && self.ledger.candidates().next().is_none()
+            && !self.ledger.rules().has_passed;
         self.ledger.dismissed(false).take_while(move |_| is_due).filter(|candidate| self.may_rejoin(candidate.key))
     }
 
@@ -265,11 +269,13 @@ impl<'a> Slots<'a> {
             return BTreeSet::new();
         }
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
-        for Candidate { key, model, is_new, .. } in self.candidates() {
-            let left = free_by_model.entry(model).or_insert_with(|| self.free_for(model));
-            if *left == 0 || !joining.insert(key.clone()) {
+        let mut free_windowed = self.free_in(Some(&self.population.windowed));
+        for Candidate { key, model, is_windowed, is_new, .. } in self.candidates() {
+            let left = free_by_model.entry(model).or_insert_with(|| self.free_in(self.population.models.get(model)));
+            if *left == 0 || (is_windowed && free_windowed == 0) || !joining.insert(key.clone()) {
                 continue;
             }
+            free_windowed -= u64::from(is_windowed);
             (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);
             if free == 0 || (is_new && capacity == 0) {
                 break;
@@ -279,7 +285,7 @@ impl<'a> Slots<'a> {
     }
 
     /// Devices that are on the roster or were dismissed from it.
-    fn taken(&self) -> usize {
+    pub(super) fn taken(&self) -> usize {
         self.view.rollout().admitted.len() + self.view.rollout().dismissed.len()
     }
 

@@ -32,13 +32,13 @@ pub(crate) fn summary(census: &Census) -> String {
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
 pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
-    let models = population.models.len();
+    let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.
     let has_most_failures = |census: &Census| {
         2 * census.strikes() > population.admitted.strikes() && census.strikes() > 1 && tests.looks_worse(census)
     };
     let is_notable = |census: &Census| {
-        tests.failure(census, models).is_some() || has_most_failures(census) || tests.stalls_often(census, models)
+        tests.failure(census, slices).is_some() || has_most_failures(census) || tests.stalls_often(census, slices)
     };
     let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
     lines.extend(
@@ -46,6 +46,9 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     );
     if notable.len() > MODELS_NAMED_MAX {
         lines.push(format!("{} more models fail or stall", notable.len() - MODELS_NAMED_MAX));
+    }
+    if population.is_partly_windowed() && is_notable(&population.windowed) {
+        lines.push(format!("devices with a maintenance window: {}", summary(&population.windowed)));
     }
     if population.outside.strikes() > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));

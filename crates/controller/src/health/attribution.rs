@@ -1,6 +1,6 @@
 //! Resolves an event to a release and stage at ingestion.
 
-use tidegate_model::{BundleId, Catalog, CohortId, Release, ReleaseId, RolloutState, Timestamp};
+use tidegate_model::{BundleId, Catalog, CohortId, Release, ReleaseId, RolloutState, Timestamp, waitlist};
 
 use crate::event::Event;
 
@@ -25,17 +25,14 @@ impl Attribution {
             release: release.id.clone(),
             cohort: release.cohort.clone(),
             bundle: release.bundle.clone(),
-            stage: Self::open_stage(release, at),
+            stage: Self::open_stage(catalog, release, at),
         })
     }
 
     /// The stage that is open at `at`, paused or not.
-    pub(super) fn open_stage(release: &Release, at: Timestamp) -> Option<u32> {
+    pub(super) fn open_stage(catalog: &Catalog, release: &Release, at: Timestamp) -> Option<u32> {
         let rollout = &release.rollout;
-        let is_open = match rollout.state {
-            RolloutState::Active | RolloutState::Paused => rollout.stage_opened_at.is_some_and(|opened| opened <= at),
-            RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
-        };
+        let is_open = waitlist::is_watched(catalog, release) && rollout.stage_opened_at.is_some_and(|opened| opened <= at);
         is_open.then_some(rollout.stage_index)
     }
 }

@@ -101,7 +101,7 @@ impl Health {
     /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.
     fn implied_success(&self, check: &Check<'_>) -> Option<Event> {
         let runs = check.sighting.runs.as_ref()?;
-        Attribution::open_stage(&check.catalog.releases().get(runs)?.body, check.at)?;
+        Attribution::open_stage(check.catalog, &check.catalog.releases().get(runs)?.body, check.at)?;
         let trial = self.trial(runs, &check.sighting.device);
         let trial = trial.as_deref();
         let last = trial.and_then(|trial| trial.outcomes.last());

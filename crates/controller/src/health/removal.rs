@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, RolloutState, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Timestamp};
 
 use super::registers::device_register;
 use super::totals::Counted;
@@ -25,9 +25,9 @@ impl Health {
         catalog: &'a Catalog,
     ) -> impl Iterator<Item = (Finished, &'a ProductId, Option<Timestamp>)> {
         self.trials.iter().filter_map(|(release, trials)| {
-            let state = catalog.releases().get(release).map(|release| release.body.rollout.state);
-            let is_watched = matches!(state, Some(RolloutState::Active | RolloutState::Paused));
-            let is_deleted = state.is_none();
+            let stored = catalog.releases().get(release);
+            let is_watched = stored.is_some_and(|stored| tidegate_model::waitlist::is_watched(catalog, &stored.body));
+            let is_deleted = stored.is_none();
             let finished = || (Finished { release: release.clone(), is_deleted }, &trials.product, trials.last_report_at);
             (is_deleted || !is_watched && trials.rows.attempts > 0).then(finished)
         })

@@ -27,16 +27,11 @@ pub(super) enum Entry {
     /// It is on the roster and has been healthy for the soak.
     Proven,
     /// Its standing under an adaptive gate, which replaces the four entries above.
-    Standing {
-        group: Group,
-        model: Option<Label>,
-        scope: Scope,
-        began_in: u32,
-        standing: Standing,
-        site_hour: Option<(Label, u64)>,
-    },
+    Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, standing: Standing, site_hour: Option<(Label, u64)> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
+    /// It is an active target without an offer after the last stage has passed.
+    Unstarted(Slices),
     /// It is a target without an offer that is not blocked, and has checked since the stage opened.
     Present,
     /// It has checked since the stage opened, but not while it had a slot.
@@ -68,6 +63,20 @@ pub(super) struct Group {
     pub(super) values: [Option<Label>; ISOLATING_ATTRIBUTES_MAX],
 }
 
+/// The slices of an adaptive gate that a device belongs to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Slices {
+    pub(super) model: Option<Label>,
+    pub(super) is_windowed: bool,
+}
+
+impl Slices {
+    /// The model is empty if the device has none.
+    pub(super) fn resolve(self, labels: &Labels) -> (&str, bool) {
+        (self.model.map_or("", |model| labels.text(model)), self.is_windowed)
+    }
+}
+
 impl Attempt {
     pub(super) fn is_acknowledged_failure(self) -> bool {
         self.ending.is_some_and(Ending::is_failure) && !self.is_new_failure
@@ -80,7 +89,7 @@ impl Entry {
         match self {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
-            Self::InProgress { .. } | Self::Blocked { .. } | Self::Present => period.until,
+            Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present => period.until,
             Self::Registered
             | Self::RosterMember { .. }
             | Self::Member { .. }

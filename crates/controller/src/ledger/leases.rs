@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
-use super::entry::Label;
+use super::entry::Slices;
 use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
@@ -25,7 +25,7 @@ pub(crate) enum Slot {
 /// A dismissed device that could use a slot now.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turn {
-    pub(super) model: Option<Label>,
+    pub(super) slices: Slices,
     /// Whether it has checked since the stage opened.
     pub(super) is_present: bool,
 }

@@ -13,7 +13,7 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
 use tidegate_model::{
     Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
-    Stage, Timestamp, pacing,
+    Stage, Timestamp, pacing, waitlist,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -63,6 +63,10 @@ pub(crate) struct Rules {
     isolated: Vec<(String, String)>,
     silence: Option<Silence>,
     pub(crate) targets: Targets,
+    /// The maintenance windows, open or closed, if there are any and the stage is paced.
+    windows: Option<Targets>,
+    /// Whether the last stage has passed, and the rollout may have a waitlist.
+    pub(crate) has_passed: bool,
     limiting_records: LimitingRecords,
     /// The selectors of passed stages that were for other devices. All stages share one roster.
     earlier_selectors: Vec<Selector>,
@@ -92,6 +96,8 @@ impl Rules {
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
         Some(Self {
             targets: fleet.targets(release),
+            windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
+            has_passed: cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, &view.policy),
             limiting_records: match pacing::samples_all_targets(stage) {
                 true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,
                 true => LimitingRecords::NamingCohort,
@@ -152,6 +158,9 @@ impl Rules {
         let group = self.group_of(&row.known, labels);
         if self.is_member(row) && !self.has_started(row) {
             let while_active = Period::until(self.inactive_at(&row.known));
+            if self.has_passed {
+                emit(Entry::Unstarted(self.slices_of(row, labels)), while_active);
+            }
             if row.is_blocked() {
                 let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
                 emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row), is_stranded }, while_active);
@@ -204,9 +213,12 @@ impl Rules {
         self.timing.map_or_else(|| trial.lifetime(), |timing| timing.lifetime(trial))
     }
 
-    /// The device's place in the queue for the roster, if it may join.
+    /// The device's place in the queue for the roster, if it may join. After the last stage, the queue is for the waitlist.
     pub(super) fn candidate(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Candidate> {
-        let may_join = if self.stage.reassigns_slots() {
+        let may_join = if self.has_passed {
+            let can_use_slot = row.is_on_roster && self.is_present(row) && !row.is_blocked();
+            !can_use_slot && !row.is_dismissed && !self.has_started(row) && !self.is_isolated(&row.known)
+        } else if self.stage.reassigns_slots() {
             let can_use_slot = !row.is_blocked() || self.has_started(row);
             can_use_slot && !row.is_dismissed && !self.admits_at_end(row) && !self.is_isolated(&row.known)
         } else {
@@ -219,8 +231,8 @@ impl Rules {
         let position = self.salt?.position(key.as_str());
         let is_unregistered = record.is_none() && self.limiting_records != LimitingRecords::None;
         let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
-        let (expires_at, model) = (self.inactive_at(&row.known), self.model_of(row, labels));
-        Some(Candidate { rank, details: Details { expires_at, model, is_present: self.is_present(row) } })
+        let (expires_at, slices) = (self.inactive_at(&row.known), self.slices_of(row, labels));
+        Some(Candidate { rank, details: Details { expires_at, slices, is_present: self.is_present(row) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {

@@ -42,7 +42,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 });
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
-            Entry::Standing { group, model, scope, began_in, standing, site_hour } => {
+            Entry::Standing { group, slices, scope, began_in, standing, site_hour } => {
                 let tried = devices * u64::from(!matches!(standing, Standing::Waiting | Standing::Deferred));
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 add_outcomes(
@@ -50,13 +50,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                     standing.ending_with_strikes(),
                     tried,
                 );
-                sums.standing(
-                    group,
-                    model.map_or("", |model| labels.text(model)),
-                    scope,
-                    standing,
-                    within_site_limit(site_hour, devices),
-                );
+                sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
@@ -65,6 +59,9 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 counts.stranded += devices * u64::from(is_stranded);
                 counts.blocked_admitted += devices * u64::from(is_admitted);
             }),
+            Entry::Unstarted(slices) => {
+                sums.summary.unstarted.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices);
+            }
             Entry::Present => sums.summary.present = devices,
             Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
@@ -108,14 +105,14 @@ impl Sums<'_> {
     }
 
     /// Counts a device for the adaptive tests, and for the fixed limits beside them.
-    fn standing(&mut self, group: Group, model: &str, scope: Scope, standing: Standing, devices: u64) {
-        self.summary.population.add(scope, model, standing, devices);
+    fn standing(&mut self, group: Group, slices: (&str, bool), scope: Scope, standing: Standing, devices: u64) {
+        self.summary.population.add(scope, slices, standing, devices);
         if let Some(cell) = group.cell {
             self.summary
                 .cell_populations
                 .entry(self.labels.text(cell).to_owned())
                 .or_default()
-                .add(scope, model, standing, devices);
+                .add(scope, slices, standing, devices);
         }
         let (ending, is_own) = (standing.ending(), scope != Scope::Outside);
         let (is_untried, awaited) = (matches!(standing, Standing::Waiting | Standing::Deferred), devices * u64::from(is_own));

@@ -105,6 +105,7 @@ impl Status<'_> {
             | Cause::AwaitingOutcomes
             | Cause::Completing
             | Cause::Completed
+            | Cause::Waitlist
             | Cause::RequiredRelease
             | Cause::DevicesHeld
             | Cause::Window
@@ -113,7 +114,8 @@ impl Status<'_> {
             | Cause::Critical
             | Cause::RevertBlocked
             | Cause::RevertStaged
-            | Cause::CopyNotReverted => None,
+            | Cause::CopyNotReverted
+            | Cause::DowngradeNotSigned => None,
         }
     }
 

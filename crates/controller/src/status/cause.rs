@@ -112,6 +112,8 @@ named_enum! {
         Completing = "COMPLETING",
         /// It is completed.
         Completed = "COMPLETED",
+        /// Targets that were offline or blocked at its last gate wait for a slot.
+        Waitlist = "WAITLIST",
         /// Devices cannot get past an earlier required release that is not offered.
         RequiredRelease = "REQUIRED_RELEASE",
         /// A hold covers some devices.
@@ -130,6 +132,8 @@ named_enum! {
         RevertStaged = "REVERT_STAGED",
         /// It is withdrawn, and its revert misses a cohort that has no copy of the target.
         CopyNotReverted = "COPY_NOT_REVERTED",
+        /// It is withdrawn, and its signature does not allow the revert.
+        DowngradeNotSigned = "DOWNGRADE_NOT_SIGNED",
     }
 }
 
@@ -174,6 +178,7 @@ impl Cause {
             | Self::Ramping
             | Self::AwaitingOutcomes
             | Self::Completing
+            | Self::Waitlist
             | Self::RequiredRelease
             | Self::DevicesHeld
             | Self::Window
@@ -205,9 +210,12 @@ impl Cause {
             | Self::OnHold
             | Self::ReportsUnavailable => State::Blocked,
             Self::GateFailed | Self::Paused => State::Paused,
-            Self::Superseded | Self::Withdrawn | Self::RevertBlocked | Self::RevertStaged | Self::CopyNotReverted => {
-                State::Withdrawn
-            }
+            Self::Superseded
+            | Self::Withdrawn
+            | Self::RevertBlocked
+            | Self::RevertStaged
+            | Self::CopyNotReverted
+            | Self::DowngradeNotSigned => State::Withdrawn,
             Self::Completed => State::Completed,
         }
     }

@@ -24,7 +24,7 @@ impl Status<'_> {
     pub fn message(&self, when: When<'_>) -> String {
         // While no device is offered it, exceptions for some devices do not matter.
         let matters = |cause: Cause| {
-            if self.is_offered() { cause.is_exception() } else { cause.stops_offers() || cause == Cause::CopyNotReverted }
+            if self.is_offered() { cause.is_exception() } else { cause.stops_offers() || cause >= Cause::CopyNotReverted }
         };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
@@ -48,6 +48,10 @@ impl Status<'_> {
             Cause::CopyNotReverted => {
                 format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
             }
+            Cause::DowngradeNotSigned => format!(
+                "Agents that verify signatures refuse {id}, until you list its version in `tidegate bundle sign {} --revert-to`.",
+                release.version.as_ref().map_or("VERSION", |version| version.as_str())
+            ),
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
             Cause::DeadEnd => blocked("it is a dead end"),
@@ -102,6 +106,11 @@ impl Status<'_> {
                 Some(next) => format!("Completed; {next} is the next release in cohort {cohort}."),
                 None => format!("Completed; devices in cohort {cohort} are offered it at their next check."),
             },
+            Cause::Waitlist => format!(
+                "Targets that were offline or blocked at its last gate ({}) get it in steps, as the first of them prove it; \
+                 `tidegate rollout advance {id}` offers it to them at once.",
+                rollout.dismissed.len()
+            ),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),

@@ -3,7 +3,7 @@
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{missed_by_revert, needs_monitoring};
 use tidegate_machine::ReasonCode;
-use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger};
+use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger, waitlist};
 
 use super::cause::{Cause, Condition};
 use super::{Status, Statuses};
@@ -29,6 +29,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (Cause::Disabled, release.disabled),
         (Cause::DeadEnd, release.dead_end),
         (Cause::ReportsUnavailable, (inputs.is_withheld)(&inputs.catalog, release)),
+        (Cause::Waitlist, waitlist::of(release, &status.policy).is_some()),
         (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
@@ -52,7 +53,8 @@ fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
     let staged = (target.next.is_none() && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
     let missed = missed_by_revert(catalog, &release.id).pop();
     let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
-    staged.into_iter().chain(missed).collect()
+    let unsigned = (inputs.is_revert_refused)(catalog, release).then(|| by_target(Cause::DowngradeNotSigned));
+    staged.into_iter().chain(missed).chain(unsigned).collect()
 }
 
 fn withdrawal(release: &Release) -> Condition {

@@ -38,6 +38,8 @@ pub(crate) struct ReleaseView {
     pub(crate) may_bypass: bool,
     /// Whether the trigger may still lie ahead: an embargo, and the first stage has not been left.
     pub(crate) has_embargo: bool,
+    /// Whether its dismissed devices wait for a slot, although its last stage has passed.
+    pub(crate) has_waitlist: bool,
 }
 
 /// Whether a release is stopped by the release that it copies.
@@ -139,6 +141,7 @@ impl ReleaseView {
             may_bypass: release.urgency != Urgency::Normal || !release.consents.is_empty(),
             reached: reached(release, &policy.body),
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
+            has_waitlist: tidegate_model::waitlist::of(release, &policy.body).is_some(),
             hash: KeyHash::of(release.id.as_str()),
             bundle_hash: KeyHash::of(release.bundle.as_str()),
             stored: stored.clone(),

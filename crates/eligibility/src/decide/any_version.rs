@@ -57,6 +57,9 @@ pub(super) fn decide<'s>(
         if context.version.is_none() && may_be_installed(context, node) {
             return revert::from(context, active, node, &mut Tracer(None)).unwrap_or(failure.into());
         }
+        if phase::is_waitlisted(context, &node.view) {
+            break;
+        }
     }
     revert::decide(context, active, &mut Tracer(None)).unwrap_or_else(|| highest.map_or(Reason::UpToDate.into(), Answer::from))
 }

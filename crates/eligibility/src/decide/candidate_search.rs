@@ -1,10 +1,10 @@
 //! Step 9 with step 11: from the end of the path to its start, the first candidate that the device may have now.
 
 use crate::compiled::{Node, SearchNext};
-use crate::decide::check;
 use crate::decide::context::Context;
 use crate::decide::holds::{self, Active};
 use crate::decide::verdict::Failure;
+use crate::decide::{check, phase};
 use crate::limits;
 use crate::reason::Reason;
 use crate::trace::{Entry, Tracer};
@@ -66,6 +66,10 @@ impl Search {
                 }
                 if failure.reason == Reason::NeedsUser {
                     self.needs_user = self.needs_user.or(Some(node));
+                }
+                let lacks_slot = failure.reason == Reason::NotInPhase || is_highest && failure.reason == Reason::Paused;
+                if lacks_slot && self.held.is_none() && phase::is_waitlisted(context, &candidate.view) {
+                    return SearchNext::Done;
                 }
             }
         }

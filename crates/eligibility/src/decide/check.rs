@@ -25,6 +25,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     } else {
         false
     };
+    let past_waitlist = view.has_waitlist && phase::past_waitlist(context, view)?;
     // Check 17 runs late, so that a more specific failure is reported first.
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());
@@ -34,7 +35,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     if context.needs_user(view) && !context.bypasses(view).allow(Check::NeedsUser) {
         return Err(Reason::NeedsUser.into());
     }
-    Ok(past_holds || past_phase)
+    Ok(past_holds || past_phase || past_waitlist)
 }
 
 /// All checks, and then the soft holds (step 11).

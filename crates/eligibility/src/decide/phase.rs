@@ -13,6 +13,7 @@ use crate::compiled::{Reached, ReleaseView};
 use crate::decide::context::Context;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
+use crate::monitoring::Monitoring;
 use crate::reason::Reason;
 
 /// True if only being critical gets the device past.
@@ -53,6 +54,25 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
     } else {
         Err(Reason::DomainClosed.into())
     }
+}
+
+/// Check 16 for a release with a waitlist, whether or not it is the latest. True if only being critical gets the device past.
+#[cold]
+pub(super) fn past_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
+    let has_slot = || context.facts.key.is_some_and(|(key, _)| view.release().rollout.admitted.contains(key));
+    if context.monitoring == Monitoring::Lost && has_slot() {
+        return Err(Reason::SnapshotStale.into());
+    }
+    let bypasses = context.bypasses(view);
+    if !is_waitlisted(context, view) || bypasses.without_urgency().allow(Check::Phase) {
+        return Ok(false);
+    }
+    if bypasses.allow(Check::Phase) { Ok(true) } else { Err(Reason::NotInPhase.into()) }
+}
+
+/// Whether the device waits for a slot. It then gets no earlier release either, because that has no more proof.
+pub(super) fn is_waitlisted(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    view.has_waitlist && context.facts.key.is_some_and(|(key, _)| view.release().rollout.dismissed.contains(key))
 }
 
 /// Check 15. A stage has passed once all its listed cells have, and then also for devices that are in none.

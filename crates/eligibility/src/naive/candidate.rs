@@ -36,6 +36,14 @@ impl Device<'_> {
         if self.next(candidate).is_none() && release.rollout.state == RolloutState::Active {
             as_critical |= self.checks_14_to_16(release)?;
         }
+        if self.is_waitlisted(release)
+            && !(self.request.mode == Mode::Interactive && self.policy(release).interactive_bypasses_phase)
+        {
+            if !self.is_critical(release) {
+                return Err(Reason::NotInPhase.into());
+            }
+            as_critical = true;
+        }
         // 17: a device that enters with an invalid version may run something newer.
         let enters = self.position().is_some_and(|(current, _)| current.is_none());
         if enters && self.reports_version() && self.known_version().is_none() {
@@ -61,6 +69,11 @@ impl Device<'_> {
             self.checks_14_to_16(&candidate.body)?;
         }
         Ok(())
+    }
+
+    pub(crate) fn is_waitlisted(&self, release: &Release) -> bool {
+        let waitlist = tidegate_model::waitlist::of(release, &self.policy(release));
+        waitlist.into_iter().flatten().any(|device| Some(device.as_str()) == self.key())
     }
 
     fn policy(&self, release: &Release) -> Policy {

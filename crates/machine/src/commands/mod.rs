@@ -9,6 +9,7 @@ mod product_trust;
 mod stage_change;
 mod tokens;
 mod transition;
+mod waitlist;
 
 use tidegate_model::{Command, Entry, Invalid, TrustChange};
 

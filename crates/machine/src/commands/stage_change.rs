@@ -2,7 +2,7 @@
 
 use tidegate_model::{
     Cell, CellState, Evidence, Exposure, Held, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp, limits,
-    pacing,
+    pacing, waitlist,
 };
 
 use crate::edit::Edit;
@@ -55,6 +55,9 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         open_stage(release, policy, next, edit.now);
     } else {
         rollout.stage_state = StageState::Passed;
+        if by == PassedBy::Operator && edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
+            super::waitlist::end(&mut release.rollout);
+        }
     }
 }
 

@@ -84,7 +84,7 @@ fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
                 || reverts_more(old, new)
                 || old.state == RolloutState::Paused && has_live_copy(edit, before)
         }
-        (RolloutState::Active, RolloutState::Active | RolloutState::Paused) => {
+        (RolloutState::Active, RolloutState::Active | RolloutState::Paused) | (RolloutState::Completed, RolloutState::Paused) => {
             let (reason, flag, frozen_since) = (new.reason.clone(), new.flag.clone(), old.frozen_since.or(new.frozen_since));
             *new != Rollout { state: new.state, paused_at: new.paused_at, reason, flag, frozen_since, ..old.clone() }
         }

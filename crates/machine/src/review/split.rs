@@ -63,7 +63,7 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
     let mut release = with_stopping_marks(&before.body, wanted);
     let (state, reason) = (release.rollout.state, wanted.rollout.reason.clone());
     match (state, wanted.rollout.state) {
-        (RolloutState::Active, RolloutState::Paused) => halt(part, &mut release, reason),
+        (RolloutState::Active | RolloutState::Completed, RolloutState::Paused) => halt(part, &mut release, reason),
         (RolloutState::RolledBack, _) => reduce_revert(&mut release.rollout, &wanted.rollout),
         (RolloutState::Active | RolloutState::Paused | RolloutState::Completed, RolloutState::RolledBack) => {
             let mut withdrawn = Stored { body: release.clone(), ..**before };

@@ -55,7 +55,8 @@ fn release(body: &Release, edges: BTreeSet<ReleaseId>) -> (ReleaseSpec, OnCreate
     let is_withdrawn = body.rollout.state == RolloutState::RolledBack;
     // A withdrawn release stays in the graph, and stays required only if decisions still treat it as required.
     let counts_as_required = !is_withdrawn || (body.rollout.was_completed && !body.rollout.open_barrier);
-    let is_draft_again = body.next.is_none() && matches!(body.rollout.state, RolloutState::Active | RolloutState::Paused);
+    let is_in_progress = matches!(body.rollout.state, RolloutState::Active | RolloutState::Paused) && !body.rollout.was_completed;
+    let is_draft_again = body.next.is_none() && is_in_progress;
     let on_create = OnCreate {
         disabled: (!is_open && !body.disabled).then_some(true),
         required: (base.required && !counts_as_required).then_some(false),

@@ -5,7 +5,7 @@ use tidegate_model::{DeviceFacts as _, pacing};
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Scope, Standing, Timing};
 use crate::event::Ending;
-use crate::ledger::entry::{Entry, Group, Label, Labels, Period};
+use crate::ledger::entry::{Entry, Group, Labels, Period, Slices};
 use crate::ledger::leases::{Slot, Turn};
 use crate::limits::MODEL_ATTRIBUTE;
 
@@ -45,7 +45,7 @@ impl Rules {
         if scope == Scope::Outside && slot.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
-        let model = self.model_of(row, labels);
+        let slices = self.slices_of(row, labels);
         let mut steps = timeline.into_iter().flatten().peekable();
         while let Some((from, standing)) = steps.next() {
             let site_hour = row
@@ -54,7 +54,7 @@ impl Rules {
                 .and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
-            emit(Entry::Standing { group, model, scope, began_in, standing, site_hour }, Period { from, until });
+            emit(Entry::Standing { group, slices, scope, began_in, standing, site_hour }, Period { from, until });
         }
     }
 
@@ -69,7 +69,7 @@ impl Rules {
     pub(in crate::ledger) fn lease(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<(Slot, Option<Turn>)> {
         let slot = self.slot(row)?;
         let has_turn = slot == Slot::Dismissed && !row.is_blocked();
-        Some((slot, has_turn.then(|| Turn { model: self.model_of(row, labels), is_present: self.is_present(row) })))
+        Some((slot, has_turn.then(|| Turn { slices: self.slices_of(row, labels), is_present: self.is_present(row) })))
     }
 
     /// The device's state, if its slot may be reassigned or has been.
@@ -94,8 +94,11 @@ impl Rules {
         self.timing.is_some() && row.known.seen.is_some_and(|seen| seen.at > self.lease_terms.0)
     }
 
-    pub(super) fn model_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
-        row.known.attribute(MODEL_ATTRIBUTE).filter(|_| self.timing.is_some()).map(|model| labels.intern(model))
+    pub(super) fn slices_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Slices {
+        Slices {
+            model: row.known.attribute(MODEL_ATTRIBUTE).filter(|_| self.timing.is_some()).map(|model| labels.intern(model)),
+            is_windowed: self.windows.as_ref().is_some_and(|windows| windows.restricts(&row.known)),
+        }
     }
 
     fn offer(&self, row: &DeviceRow<'_>) -> Offer {

@@ -5,7 +5,7 @@ use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Selector
 use super::Item;
 use crate::commands::stage_change;
 use crate::edit::{BumpRevision, Edit};
-use crate::lifecycle::{Action, Step, step};
+use crate::lifecycle::{Action, Step, step_of};
 use crate::rejection::Cause;
 use crate::settings::GROWING_DEVICE_LISTS;
 use crate::{roster, stages};
@@ -31,7 +31,7 @@ pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> R
         _ => Policy::implicit(release.id.clone()),
     };
     let state = release.rollout.state;
-    let is_legal = step(state, Action::EditPolicy) != Step::No;
+    let is_legal = step_of(&release.rollout, Action::EditPolicy) != Step::No;
     let has_fired = trigger_has_fired(edit, release);
     // Before the trigger fires no stage has been reached.
     if is_legal && has_fired {
@@ -86,6 +86,9 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
     }
     let has_more = index.saturating_add(1) < wanted.stages.len();
     if release.rollout.stage_state == StageState::Passed && has_more {
+        if tidegate_model::waitlist::of(release, before).is_some() {
+            crate::commands::waitlist::end(&mut moved.rollout);
+        }
         stage_change::open_stage(&mut moved, wanted, index.saturating_add(1), edit.now);
         bump = BumpRevision::Yes;
     }

@@ -121,7 +121,9 @@ pub(super) fn fail(
     let mut release: Release = context.body().clone();
     if reason == LATE_TROUBLE {
         // An earlier stage failed, so the current one keeps its state.
-        context.require_running(edit)?;
+        if !context.has_open_waitlist(edit) {
+            context.require_running(edit)?;
+        }
         require_tested_stage(context)?;
     } else {
         context.require_open_stage(edit)?;

@@ -13,12 +13,14 @@ use std::sync::Arc;
 
 use tidegate_model::{
     CellState, ControllerStep, Invalid, ObjectRef, Policy, Release, Rollout, RolloutState, StageState, StepAction, Stored,
+    waitlist,
 };
 
 use crate::commands::{delete, stage_change, transition};
 use crate::edit::{BumpRevision, Edit};
 use crate::exclusions;
 use crate::rejection::Cause;
+use crate::settings::EXPOSURE_RULES;
 use crate::stages;
 
 pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), Cause> {
@@ -36,6 +38,7 @@ pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), C
         StepAction::OpenCells(domains) => open_cells(edit, &context, domains),
         StepAction::Settle { domain } => gate::settle(edit, &context, domain.as_deref()),
         StepAction::Doubt { domain, lack } => gate::mark_inconclusive(edit, &context, domain.as_deref(), *lack),
+        StepAction::Pass { domain: None, .. } if context.has_open_waitlist(edit) => roster::end_waitlist(edit, &context),
         StepAction::Pass { .. } if edit.trust.distrusts_gates(&context.body().product) => {
             Err(context.illegal("under review, reports of unproven devices pass no gate"))
         }
@@ -91,6 +94,13 @@ impl StepContext {
     fn require_open_stage(&self, edit: &Edit) -> Result<(), Cause> {
         self.require_running(edit)?;
         if self.rollout().stage_state == StageState::Passed { Err(self.illegal("its last stage has passed")) } else { Ok(()) }
+    }
+
+    /// Whether the rollout is on offer, and paces targets although its last stage has passed.
+    fn has_open_waitlist(&self, edit: &Edit) -> bool {
+        edit.settings.cluster_version >= EXPOSURE_RULES
+            && self.rollout().state != RolloutState::Paused
+            && waitlist::is_open(self.body(), self.policy())
     }
 
     /// Nothing advances automatically during a freeze.

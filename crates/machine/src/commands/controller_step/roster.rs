@@ -17,7 +17,9 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
         return Err(context.invalid("size", &size.to_string(), format!("must be at most {max}: phase by hash instead")));
     }
     refuse_unregistered(edit, context, devices)?;
-    context.require_open_stage(edit)?;
+    if !context.has_open_waitlist(edit) {
+        context.require_open_stage(edit)?;
+    }
     let stage = stages::current_stage(context.body(), context.policy());
     let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share());
     let Some(Stage { exposure, .. }) = stage else {
@@ -46,19 +48,40 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
     Ok(())
 }
 
-/// Moves devices from the roster to the dismissed ones. Does not change the revision.
+/// Moves devices from the roster to the dismissed ones. A waitlist also takes others. Does not change the revision.
 pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
-    context.require_open_stage(edit)?;
+    let is_waitlist = context.has_open_waitlist(edit);
+    if !is_waitlist {
+        context.require_open_stage(edit)?;
+    }
     if !stages::current_stage(context.body(), context.policy()).is_some_and(Stage::reassigns_slots) {
         return Err(context.illegal("its current stage does not reassign slots"));
     }
     let mut release = context.body().clone();
     for key in devices {
-        if release.rollout.admitted.remove(key).is_none() {
+        if release.rollout.admitted.remove(key).is_none() && !is_waitlist {
             return Err(context.illegal(format!("device {key} is not on the roster")));
         }
         release.rollout.dismissed.insert(key.clone());
     }
+    let taken = roster::slots(&release.rollout);
+    if taken > limits::DEVICE_KEYS_MAX {
+        return Err(context.illegal(format!("its roster and waitlist would have {taken} devices")));
+    }
+    if is_waitlist {
+        release.rollout.admitted_max = release.rollout.admitted_max.max(u32::try_from(taken).unwrap_or(u32::MAX));
+    }
+    edit.put(release, BumpRevision::No);
+    Ok(())
+}
+
+/// Offers the release to the devices on its waitlist. Does not change the revision.
+pub(super) fn end_waitlist(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
+    if context.rollout().dismissed.is_empty() {
+        return Err(context.illegal("its last stage has passed"));
+    }
+    let mut release = context.body().clone();
+    crate::commands::waitlist::end(&mut release.rollout);
     edit.put(release, BumpRevision::No);
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Manually passes the current stage, or one of its cells. It skips the gate; nothing else does.
 
-use tidegate_model::{CellState, Policy};
+use tidegate_model::{CellState, Policy, RolloutState, waitlist};
 
 use super::TransitionRequest;
 use crate::commands::stage_change::{self, PassedBy};
@@ -10,11 +10,17 @@ use crate::lifecycle::Action;
 use crate::rejection::Cause;
 use crate::stages::{self, SubStatus};
 
-/// Passes the stage or one listed cell.
+/// Passes the stage or one listed cell, or ends the waitlist.
 pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Option<&str>) -> Result<(), Cause> {
     let policy = edit.policy_of(request.body());
     if let Some(domain) = domain {
         check_listed(request, &policy.body, domain)?;
+    }
+    if request.body().rollout.state != RolloutState::Paused && waitlist::of(request.body(), &policy.body).is_some() {
+        let mut release = request.moved_on();
+        crate::commands::waitlist::end(&mut release.rollout);
+        edit.put(release, BumpRevision::Yes);
+        return Ok(());
     }
     request.allow(Action::Advance)?;
     if request.is_waiting_for_trigger(edit) {

@@ -24,7 +24,7 @@ use crate::commands::delete;
 use crate::commands::stage_change;
 use crate::edit::Edit;
 use crate::follows;
-use crate::lifecycle::{Action, Step, step};
+use crate::lifecycle::{Action, Step, step_of};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
 
@@ -100,7 +100,7 @@ impl TransitionRequest {
     /// Checks the lifecycle table.
     fn allow(&self, action: Action) -> Result<Step, Cause> {
         let state = self.body().rollout.state;
-        match step(state, action) {
+        match step_of(&self.body().rollout, action) {
             Step::No => Err(Cause::IllegalTransition { release: self.body().id.clone(), action, state }),
             step @ (Step::Stays | Step::To(_) | Step::Gone) => Ok(step),
         }

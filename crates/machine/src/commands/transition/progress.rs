@@ -3,29 +3,34 @@
 use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, RolloutState, StageState};
 
 use super::TransitionRequest;
-use crate::commands::stage_change;
+use crate::commands::{stage_change, waitlist};
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::rejection::{Cause, Code};
+use crate::settings::EXPOSURE_RULES;
 use crate::stages;
 
-/// ACTIVE -> PAUSED. Nothing is offered until it resumes.
+/// ACTIVE or COMPLETED -> PAUSED. Nothing is offered until it resumes.
 pub(super) fn pause(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
     request.allow(Action::Pause)?;
+    let state = request.body().rollout.state;
+    if state == RolloutState::Completed && edit.settings.cluster_version < EXPOSURE_RULES {
+        return Err(Cause::IllegalTransition { release: request.body().id.clone(), action: Action::Pause, state });
+    }
     let mut release = request.body().clone();
     halt(edit, &mut release, request.reason.clone());
     edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
-/// Pauses an ACTIVE rollout.
+/// Pauses an ACTIVE or COMPLETED rollout.
 pub(crate) fn halt(edit: &Edit, release: &mut Release, reason: String) {
     let rollout = &mut release.rollout;
     (rollout.state, rollout.paused_at, rollout.reason) = (RolloutState::Paused, Some(edit.now), reason);
     stage_change::clear_held(rollout);
 }
 
-/// PAUSED -> ACTIVE with the same salt, stage and exposure. Ramps and bakes resume where they stopped.
+/// PAUSED -> ACTIVE or COMPLETED, with the same salt, stage and exposure. Ramps and bakes resume where they stopped.
 pub(super) fn resume(edit: &mut Edit, request: &TransitionRequest, acknowledge: bool) -> Result<(), Cause> {
     let mut release = request.moved(request.allow(Action::Resume)?);
     if release.rollout.gate_failed && !acknowledge {
@@ -94,6 +99,7 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     let mut release = request.moved(step);
     release.rollout.was_completed = true;
     release.rollout.frozen_since = None;
+    waitlist::end_earlier(edit, &release);
     edit.put(release, BumpRevision::Yes);
     Ok(())
 }

@@ -1,0 +1,144 @@
+//! Targets that were offline or blocked at the last gate are paced after completion.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use tidegate_controller::EventKind::{self, Rebooting, Succeeded};
+use tidegate_controller::status::{Cause, Statuses};
+use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
+use tidegate_model::{HoldKind, HoldScope, HoldSpec, Policy, RolloutState, Selector, Spec, Verb, Window};
+
+use crate::adaptive::{built_in, play, with_fleet};
+use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, START, bundle, hold, key, release, release_id};
+
+/// Two devices have completed the rollout, and `offline` more were away.
+fn completed_without(offline: usize) -> Runner {
+    let mut runner = with_fleet(built_in(), 2 + offline);
+    assert_eq!(play(&mut runner, 0..2, 24, |_| &[Succeeded]).len(), 2);
+    runner.expect("r1", "Completed all -");
+    runner
+}
+
+fn has_waitlist(runner: &Runner, release: &str) -> bool {
+    Statuses::new(&runner.state, runner.now).of(runner.release(release), None).has(Cause::Waitlist)
+}
+
+fn snapshot(runner: &Runner) -> Snapshot {
+    Snapshot::of(runner.state.catalog(), Stamp { config_version: runner.state.config_version(), epoch: 1, applied_index: 1 })
+}
+
+fn request(device: Option<&str>) -> Request<'_> {
+    Request { product: "os", device, release: Some("r0"), ..Request::default() }
+}
+
+fn comes_back(runner: &mut Runner, devices: Range<usize>, reports: &'static [EventKind]) -> BTreeSet<usize> {
+    play(runner, devices, 12, |_| reports)
+}
+
+#[test]
+fn a_release_that_breaks_returning_devices_reaches_few_and_is_paused() {
+    let mut runner = completed_without(200);
+    assert!(has_waitlist(&runner, "r1"));
+    let harmed = comes_back(&mut runner, 2..202, &[Rebooting]).len();
+    assert!((4..=10 + 3 * 2).contains(&harmed), "{harmed}");
+    runner.expect("r1", "Paused all - LATE_TROUBLE");
+    runner.act_because("r1", Verb::Resume { acknowledge: true }, "known");
+    assert_eq!(runner.release("r1").rollout.state, RolloutState::Completed);
+    assert!(has_waitlist(&runner, "r1"));
+}
+
+#[test]
+fn a_good_release_reaches_all_returning_devices_and_the_waitlist_ends() {
+    let mut runner = completed_without(200);
+    assert_eq!(comes_back(&mut runner, 2..202, &[Succeeded]).len(), 200);
+    runner.expect("r1", "Completed all -");
+    assert!(runner.release("r1").rollout.dismissed.is_empty());
+}
+
+#[test]
+fn few_absent_targets_need_no_waitlist() {
+    let runner = completed_without(4);
+    assert!(!has_waitlist(&runner, "r1"));
+    assert_eq!(runner.offered(6, "r1").len(), 6);
+}
+
+#[test]
+fn devices_that_were_unknown_at_completion_do_not_wait() {
+    let runner = completed_without(200);
+    let snapshot = snapshot(&runner);
+    for device in [Some("new"), None] {
+        assert_eq!(decide(&snapshot, &request(device), runner.now).reason, Reason::OfferLatest);
+        assert_eq!(decide_unmonitored(&snapshot, &request(device), Query::Update, runner.now).reason, Reason::OfferLatest);
+    }
+    assert_eq!(decide(&snapshot, &request(Some("d100")), runner.now).reason, Reason::NotInPhase);
+}
+
+#[test]
+fn a_slot_is_withheld_while_reports_cannot_be_judged() {
+    let mut runner = completed_without(200);
+    runner.refresh(100);
+    runner.settle();
+    let snapshot = snapshot(&runner);
+    assert_eq!(decide(&snapshot, &request(Some("d100")), runner.now).reason, Reason::OfferLatest);
+    assert_eq!(decide_unmonitored(&snapshot, &request(Some("d100")), Query::Update, runner.now).reason, Reason::SnapshotStale);
+}
+
+#[test]
+fn advancing_ends_the_waitlist() {
+    let mut runner = completed_without(200);
+    assert_eq!(runner.act("r1", ADVANCE).offered(202, "r1").len(), 202);
+    assert!(!has_waitlist(&runner, "r1"));
+}
+
+#[test]
+fn the_waitlist_ends_when_its_devices_leave_the_active_window() {
+    let mut runner = completed_without(200);
+    let window = runner.state.catalog().products()["os"].body.active_window.as_millis() / 1_000;
+    assert!(has_waitlist(runner.at(window - HOUR), "r1"));
+    assert!(!has_waitlist(runner.at(window + HOUR), "r1"));
+}
+
+#[test]
+fn a_newer_release_takes_over_the_waitlist_and_its_devices_get_no_earlier_one() {
+    let mut runner = completed_without(200);
+    let policy = Policy { release: release_id("r2"), ..built_in() };
+    runner.apply(vec![Spec::Bundle(bundle("b2")), Spec::Release(Box::new(release(2))), Spec::Policy(policy)]).act("r2", PUBLISH);
+    assert!(runner.offered(202, "r1").split_off(&2).is_empty(), "while r2 is in its canary stage");
+    for _ in 0..72 {
+        (0..2).for_each(|device| runner.refresh(device));
+        runner.settle();
+        runner.offered(2, "r2").into_iter().for_each(|device| _ = runner.reports(device, "r2", Succeeded, ""));
+        runner.at(runner.now.since(START).as_millis() / 1_000 + HOUR / 3);
+    }
+    runner.expect("r2", "Completed all -");
+    assert_eq!((has_waitlist(&runner, "r1"), has_waitlist(&runner, "r2")), (false, true));
+    assert!(runner.offered(202, "r1").split_off(&2).is_empty());
+    assert!(runner.act("r2", Verb::Pause).offered(202, "r1").split_off(&2).is_empty());
+}
+
+/// The first 250 of 1,000 devices have a window of six hours that opens this many hours after the start.
+fn with_window(opens_after_hours: u64) -> Runner {
+    let hour = (START.as_millis().cast_unsigned() / 1_000 / HOUR + opens_after_hours) % 24;
+    let selector = Selector { devices: (0..250).map(|number| key(&format!("d{number}"))).collect(), ..Selector::default() };
+    let window = Window { cron: format!("0 {hour} * * *"), duration: tidegate_model::Span::from_secs(6 * HOUR), timezone: None };
+    let hold = HoldSpec { window: Some(window), ..hold("night", HoldKind::Window, HoldScope::Selector(selector)) };
+    let mut runner = Runner::new();
+    runner.sees(0..1_000, &[]).apply(vec![Spec::Hold(hold), Spec::Policy(built_in())]).act("r1", PUBLISH);
+    runner
+}
+
+#[test]
+fn devices_with_a_window_have_their_own_canaries_before_and_after_completion() {
+    for opens_after_hours in [0, 3, 12] {
+        let mut runner = with_window(opens_after_hours);
+        let reached = play(&mut runner, 0..1_000, 20, |device| if device < 250 { &[Rebooting] } else { &[Succeeded] });
+        assert!((1..=10).contains(&reached.range(..250).count()), "after {opens_after_hours} hours: {reached:?}");
+        assert_eq!(runner.release("r1").rollout.state, RolloutState::Paused);
+        assert_eq!(runner.release("r1").rollout.was_completed, opens_after_hours == 12);
+        assert!(runner.explain("r1").waits.concat().contains("devices with a maintenance window: "));
+
+        let mut runner = with_window(opens_after_hours);
+        assert_eq!(play(&mut runner, 0..1_000, 44, |_| &[Succeeded]).len(), 1_000);
+        assert!(!has_waitlist(runner.expect("r1", "Completed all -"), "r1"));
+    }
+}

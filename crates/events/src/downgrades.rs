@@ -1,0 +1,82 @@
+//! Finds reverts and overrides that the cluster offers, but agents with a pinned root refuse.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+use tidegate_machine::Trust;
+use tidegate_model::{BundleId, Catalog, ObjectRef, ProductId, ReleaseId};
+use tidegate_tuf::{History, Root, Targets};
+
+const VERSIONS_SHOWN_MAX: usize = 5;
+
+/// The signed metadata of a cluster. Each product's is verified at its first use.
+pub struct SignedDowngrades {
+    trust: Trust,
+    targets: Mutex<BTreeMap<ProductId, Option<Targets>>>,
+}
+
+/// A step back to an older version.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct Downgrade<'c> {
+    product: &'c ProductId,
+    /// `None` for an override, whose devices may run any version.
+    from: Option<&'c str>,
+    to: &'c str,
+}
+
+impl SignedDowngrades {
+    /// Reads nothing yet.
+    #[must_use]
+    pub fn new(trust: Trust) -> Self {
+        Self { trust, targets: Mutex::default() }
+    }
+
+    /// Why agents refuse the downgrade; `None` if they accept it, or the product is not signed.
+    pub fn refusal(&self, downgrade: &Downgrade<'_>) -> Option<String> {
+        let product = downgrade.product;
+        let verify = || {
+            let repository = self.trust.products.get(product)?.repository.as_ref()?;
+            Targets::verify(&Root::verify(&repository.roots).ok()?, product.as_str(), &repository.targets.json).ok()
+        };
+        let mut targets = self.targets.lock().unwrap_or_else(PoisonError::into_inner);
+        downgrade.refusal(targets.entry(product.clone()).or_insert_with(verify).as_ref()?)
+    }
+}
+
+impl<'c> Downgrade<'c> {
+    /// That of a withdrawn release or an override, if it has one.
+    #[must_use]
+    pub fn of(catalog: &'c Catalog, name: &ObjectRef) -> Option<Self> {
+        let version = |id: &BundleId| Some(catalog.bundles().get(id)?.body.version.as_ref()?.as_str());
+        let release = |id: &ReleaseId| catalog.releases().get(id).map(|stored| &stored.body);
+        if let ObjectRef::Override(id) = name {
+            let chosen = &catalog.overrides().get(id).filter(|stored| stored.body.allow_downgrade)?.body;
+            return Some(Self { product: &chosen.product, from: None, to: version(&chosen.bundle)? });
+        }
+        let ObjectRef::Release(id) = name else { return None };
+        let withdrawn = release(id)?;
+        let to = version(&release(withdrawn.rollout.revert_to.as_ref()?)?.bundle)?;
+        Some(Self { product: &withdrawn.product, from: Some(version(&withdrawn.bundle)?), to })
+    }
+
+    /// Applies the agent's rule. The cluster itself offers no lower security epoch.
+    fn refusal(&self, targets: &Targets) -> Option<String> {
+        let to = self.to;
+        let Some(offered) = targets.statement(to) else {
+            return Some(format!(
+                "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to}`"
+            ));
+        };
+        let statements = targets.files.values().map(|file| &file.statement);
+        let mut refusals = statements
+            .filter(|running| {
+                self.from.is_none_or(|from| from == running.version) && running.security_epoch <= offered.security_epoch
+            })
+            .filter_map(|running| Some((running.version.as_str(), History::of(running).allow(offered).err()?)));
+        let (first, cause) = refusals.next()?;
+        let versions: BTreeSet<_> = refusals.map(|(version, _)| version).chain([first]).collect();
+        let more = if versions.len() > VERSIONS_SHOWN_MAX { " or others" } else { "" };
+        let shown = Vec::from_iter(versions.into_iter().take(VERSIONS_SHOWN_MAX)).join(", ");
+        Some(format!("agents with --root that have run {shown}{more} refuse this downgrade: {}", cause.message))
+    }
+}

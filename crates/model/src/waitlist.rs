@@ -1,0 +1,35 @@
+//! The waitlist: targets that were offline or blocked when the last gate passed, and are more than the proven devices have earned
+//! slots for. They need a slot even after completion, while all other devices are offered the release.
+//!
+//! It is stored as the rollout's `dismissed` devices, and applies for as long as the rollout's exposure stays `proven`.
+
+use crate::{Catalog, DeviceKey, Exposure, Policy, Release, RolloutState, StageState, pacing};
+
+/// Whether the rollout still paces targets although its last stage has passed. Its waitlist may be empty.
+#[must_use]
+pub fn is_open(release: &Release, policy: &Policy) -> bool {
+    let rollout = &release.rollout;
+    rollout.stage_state == StageState::Passed
+        && rollout.state != RolloutState::RolledBack
+        && pacing::continues_pace(policy, rollout.stage_index as usize)
+        && matches!(pacing::current_exposure(release, policy), Some(Exposure::Proven(_)))
+}
+
+/// The devices that wait for a slot; `None` if there are none.
+#[must_use]
+pub fn of<'a>(release: &'a Release, policy: &Policy) -> Option<&'a imbl::OrdSet<DeviceKey>> {
+    Some(&release.rollout.dismissed).filter(|devices| !devices.is_empty() && is_open(release, policy))
+}
+
+/// Whether any device waits for a slot.
+#[must_use]
+pub fn exists(catalog: &Catalog, release: &Release) -> bool {
+    !release.rollout.dismissed.is_empty()
+        && catalog.policies().get(&release.id).is_some_and(|policy| is_open(release, &policy.body))
+}
+
+/// Whether device reports can still change whom the release is offered to: it is in progress, or has a waitlist.
+#[must_use]
+pub fn is_watched(catalog: &Catalog, release: &Release) -> bool {
+    matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused) || exists(catalog, release)
+}

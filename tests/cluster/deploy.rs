@@ -355,7 +355,7 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
         let line = format!("{DEPLOY} --stages all=100 --bake 1s --supersede");
         let (_, err, _) = site.run_with_devices(&line, 1, "succeeded").await;
         assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout undo", "{err}");
-        assert_has(&err, &["stranded: canary", "which then get it: tidegate rollout undo app-3.0.0 --revert"]);
+        assert_has(&err, &["stranded: canary", "which then get it: tidegate rollback app --version app-3.0.0"]);
         site.run("rollout undo app-3.0.0 --revert", 0).await;
         assert_has(&site.run(&line, 1).await.1, &["canary is offered a revert"]);
         canary_runs("app-2.0.0").await;
@@ -388,7 +388,7 @@ async fn a_hotfix_does_not_pass_its_gates_while_most_targets_are_stranded() {
     .await;
     site.run("rollout undo app-3.0.0", 0).await;
     let (_, err, _) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "succeeded").await;
-    assert_has(&err, &["cannot finish", "stage 1 of 2", "tidegate rollout undo app-3.0.0 --revert"]);
+    assert_has(&err, &["cannot finish", "stage 1 of 2", "tidegate rollback app --version app-3.0.0"]);
     site.run("rollout undo app-3.0.0 --revert", 0).await;
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ACTIVE"]);
 }
@@ -429,4 +429,56 @@ async fn writes_that_bypass_gates_or_version_order_warn() {
     let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     assert!(err.contains("FOLLOWER_NOT_GATED: cohort open") && err.matches("NOT_GATED").count() == 1, "{err}");
     assert_has(&apply(&follower("late", "")).await, &["FOLLOWER_NOT_GATED: cohort late"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_to_it() {
+    let site = Site::start("").await;
+    let check = async |release: &str| {
+        for device in ACTIVE {
+            let request = json!({"product": "app", "device": device, "release": release});
+            site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds");
+        }
+    };
+    for version in ["2.0.0", "3.0.0"] {
+        site.run(&format!("release create {version} --file FILE --publish"), 0).await;
+        site.run(&format!("rollout complete app-{version} --reason test"), 0).await;
+    }
+    wait::until("all devices run 3.0.0", TIMEOUT, || async {
+        check("app-3.0.0").await;
+        site.run("rollback app --dry-run", 0).await.1.contains("0 of 5 devices back").then_some(())
+    })
+    .await;
+    assert_has(
+        &site.run(DEPLOY, 1).await.1,
+        &["5 of 5 active targets have left", "tidegate rollback app --cohort stable --to app-2.0.0"],
+    );
+    for (verb, state) in [("pause", "PAUSED"), ("pause", "PAUSED"), ("resume", "COMPLETED"), ("resume", "COMPLETED")] {
+        assert_has(&site.run(&format!("{verb} app"), 0).await.0, &[state]);
+    }
+    site.cluster.apply("{kind: hold, id: freeze, product: app, hold: freeze, scope: {product: app}}").await;
+    assert_has(
+        &site.run("rollback --product app --for 1s", 5).await.1,
+        &["plan: withdraw app-3.0.0", "back to app-2.0.0", "5 pending"],
+    );
+    check("app-3.0.0").await;
+    check("app-2.0.0").await;
+    assert_has(&site.run("rollback app", 0).await.1, &["already being rolled back to app-2.0.0", " back"]);
+    assert_has(&site.run("rollback app --version 9.0.0", 2).await.1, &["no published release"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_gate_rolls_back_if_asked_to_and_a_migration_is_only_paused() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let line = format!("{DEPLOY} --bake 1s --auto-rollback");
+    assert_has(&site.run(&line, 2).await.1, &["needs authenticated reports"]);
+    site.run_with_devices(&format!("{line} --trust-anonymous-reports"), 1, "failed").await;
+    assert_has(&site.status().await["status"]["message"].to_string(), &["Withdrawn because", "are offered app-1.0.0"]);
+
+    site.run("deploy FILE --product app --version 3.0.0 --no-rollback schema --no-wait", 0).await;
+    for _ in 0..2 {
+        assert_has(&site.run("rollback app", 1).await.1, &["NO_ROLLBACK: app-3.0.0 is stopped", "no way back: schema"]);
+    }
+    assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["PAUSED"]);
 }

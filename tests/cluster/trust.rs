@@ -84,6 +84,35 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_default_target() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2 3 4; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a rollback app --no-wait 2> out; echo $?; grep -o 'already in effect.*' out
+        6
+        already in effect: release app-4.0.0 is withdrawn
+        $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out | tail -1)
+        ...
+        approved and executed change [..]
+        $ tidegate --token-file a rollback app 2>&1 | grep already
+        app-4.0.0 is already being rolled back to app-3.0.0
+        $ tidegate --token-file a trust rollback --product app --without-review-for 1h 2> out; echo $?
+        6
+        $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out)
+        ...
+        approved and executed change [..]
+        $ tidegate --token-file a rollback app --version 3.0.0 --no-wait > out 2>&1; echo $?
+        0
+        $ tidegate --token-file a rollback app --version 3.0.0 --to 1.0.0 --no-wait > out 2>&1; echo $?
+        6";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
     let cluster = start().await;
     let steps = "

@@ -22,6 +22,13 @@ impl Admin {
     pub async fn deploy(&self, caller: &Caller, request: admin::DeployRequest) -> Result<admin::DeployResponse> {
         let node = self.authorize(caller, Action::WriteCatalog)?;
         let intent = wire::intent(&request)?;
+        if let Intent::Release(wanted) = &intent
+            && wanted.auto_rollback
+            && !wanted.trust_anonymous_reports
+        {
+            caller.require(Some(wanted.product.as_str()))?;
+            crate::rollback::require_authenticated_reports(node, "auto_rollback", &wanted.product).await?;
+        }
         // A rejection uses up the caller's request id.
         let attempts = if request.request_id.is_empty() || request.dry_run { DEPLOY_ATTEMPTS_MAX } else { 1 };
         for _ in 1..attempts {

@@ -3,14 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use prost::Message as _;
 use tidegate_check::CheckRequest;
 use tidegate_controller::scans::{Cursor, Inputs, Scan};
 use tidegate_controller::{KnownDevice, known_device};
 use tidegate_eligibility::{Snapshot, compile};
-use tidegate_model::{
-    Command, DeviceKey, Digest, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp,
-};
+use tidegate_model::{Command, DeviceKey, ObjectRef, Operation, OperationStatus, ProductId, ReleaseId, RequestId, Timestamp};
 use tidegate_planning::audience::Audience;
 use tidegate_planning::comparison::FleetComparison;
 use tidegate_proto::types::v1 as types;
@@ -59,7 +56,7 @@ impl Admin {
         let products: BTreeSet<ProductId> = run.changes.iter().filter_map(|change| product_of(change.reference())).collect();
         let (health, run) = (node.events.evidence(), run.clone());
         let rows = products.iter().map(|product| health.usage(product).devices).sum();
-        let key = format!("impact {}", Digest::of("command", &types::Command::from(command).encode_to_vec()));
+        let key = format!("impact {}", command.digest());
         let scan = async move {
             let audience = Audience::of(&run.after, &run.changes, &products);
             Ok(ImpactScan(Cursor::new(products), Impact::of(&run), audience))
@@ -125,12 +122,13 @@ impl Admin {
 /// Returns whether the command has a field for the reason.
 fn set_reason(command: &mut Command, reason: &str) -> bool {
     match command {
-        Command::Transition(transition) => {
-            transition.reason = Some(reason.to_owned());
+        Command::Transition(tidegate_model::Transition { reason: own, .. })
+        | Command::Rollback(tidegate_model::Rollback { reason: own, .. }) => {
+            *own = Some(reason.to_owned());
             true
         }
         Command::Batch(commands) => commands.iter_mut().any(|command| set_reason(command, reason)),
-        _ => false, // Only transitions have a reason.
+        _ => false, // No other has a reason.
     }
 }
 

@@ -106,6 +106,7 @@ mod tests {
                 | MachineCode::LatestConstrained
                 | MachineCode::GateNotAcknowledged
                 | MachineCode::NotEverybody
+                | MachineCode::NoRollback
                 | MachineCode::ReleaseLinked
                 | MachineCode::InUse
                 | MachineCode::IdenticalLatest

@@ -11,6 +11,7 @@ mod nodes;
 mod pause;
 mod plan;
 mod preview;
+mod rollback;
 mod rollout;
 mod ticket;
 mod upload;
@@ -52,6 +53,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "publish" | "resume" | "advance" | "complete" | "approve" | "withdraw" | "discard" | "disable" | "enable" | "promote" => {
             (rollout::transition, "/rollouts")
         }
+        "rollback" => (rollback::plan, "/rollouts"),
         "recall" => (rollout::recall, "/releases"),
         "create" => (create::release, "/releases"),
         "hold" => (devices::hold, "/devices"),

@@ -14,7 +14,7 @@ use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
 use crate::rollout_view::RolloutView;
 use crate::status::Counters;
-use crate::{limits, quota};
+use crate::{limits, quota, rollbacks};
 
 /// Computes the commands that are due.
 ///
@@ -59,6 +59,7 @@ impl Controller {
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
         let mut commands = quota::holds_due(state, health, self.is_log_full, now);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
+        commands.extend(rollbacks::halts_due(state.catalog(), health));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
         // Stopping a bad release must not wait for the steps of other rollouts.

@@ -42,6 +42,7 @@ mod quota;
 mod reported_release;
 mod restrictions;
 mod retention;
+mod rollbacks;
 mod rollout_view;
 mod roster;
 pub mod scans;

@@ -146,3 +146,9 @@ pub const SEARCH_HITS_MAX: usize = 1_000;
 pub const TIMELINE_POINTS_MAX: usize = 128;
 /// Models that a timeline counts separately. The others are counted as one without a name.
 pub const TIMELINE_MODELS_MAX: usize = 1_024;
+/// Devices that the progress of a rollback names for each state.
+pub const ROLLBACK_NAMES_MAX: usize = 100;
+/// For how long a device may be silent during the rollback of a release without a bake, before it counts as offline.
+pub const ROLLBACK_PATIENCE_DEFAULT: Span = Span::from_secs(15 * 60);
+/// It is at least this many of the product's poll intervals.
+pub const ROLLBACK_PATIENCE_POLLS: u64 = 3;

@@ -4,6 +4,7 @@
 
 mod cursor;
 mod overview;
+mod rollback;
 mod search;
 mod status;
 mod timeline;
@@ -12,6 +13,7 @@ use tidegate_model::{Catalog, Timestamp};
 
 pub use self::cursor::Cursor;
 pub use self::overview::{Overview, OverviewScan, Trouble};
+pub use self::rollback::{Return, Returns, RollbackScan};
 pub use self::search::{Found, Hit, Matcher, Query, Search, SortBy};
 pub use self::status::{DeviceStatus, failed_releases, operator_holds};
 pub use self::timeline::{ModelOutcomes, Point, Timeline, TimelineScan};

@@ -33,7 +33,7 @@ impl Weights {
         Self::between(fraction(test.tolerate).max(tolerate), fraction(test.stop).max(stop))
     }
 
-    fn between(tolerate: f64, stop: f64) -> Self {
+    pub(crate) fn between(tolerate: f64, stop: f64) -> Self {
         Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln() }
     }
 

@@ -17,6 +17,7 @@ mod outcomes;
 mod problems;
 mod queries;
 mod quotas;
+mod rollback;
 mod rosters;
 mod scans;
 mod status;

@@ -139,7 +139,7 @@ fn a_withdrawn_release_says_how_far_its_revert_reaches() {
 #[test]
 fn a_failed_release_is_superseded() {
     let mut runner = Runner::with(gated());
-    assert_eq!(status(runner.reported(0..2, "r1", Failed), "r1"), "PAUSED GATE_FAILED tidegate rollout undo r1 --revert");
+    assert_eq!(status(runner.reported(0..2, "r1", Failed), "r1"), "PAUSED GATE_FAILED tidegate rollback os --version r1");
     runner.apply(vec![Spec::Bundle(bundle("b2")), Spec::Release(release(2).into())]);
     assert_eq!(status(&runner, "r2"), "DRAFT NOT_PUBLISHED tidegate rollout publish r2");
     assert_eq!(status(runner.act("r2", SUPERSEDE), "r1"), "WITHDRAWN SUPERSEDED");

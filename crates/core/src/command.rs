@@ -2,8 +2,8 @@
 
 use crate::canonical::{Canonical, SCHEMA};
 use crate::{
-    CascadeDelete, ControllerStep, Delete, Digest, Document, FleetLimitsChange, Principal, RequestId, Seed, Timestamp,
-    TokenChange, Transition, TrustChange, released,
+    CascadeDelete, ControllerStep, Delete, Digest, Document, FleetLimitsChange, Principal, RequestId, Rollback,
+    RollbackSettingsChange, Seed, Timestamp, TokenChange, Transition, TrustChange, released,
 };
 
 /// A command. It is applied atomically.
@@ -27,6 +27,10 @@ pub enum Command {
     Trust(Box<TrustChange>),
     /// Removes a product with all of its objects. It must be the only command of its batch.
     CascadeDelete(CascadeDelete),
+    /// Withdraws a release, and sends its devices back.
+    Rollback(Rollback),
+    /// Changes how a product is rolled back.
+    RollbackSettings(RollbackSettingsChange),
     /// A released settings change whose fields exclude each other. It is always rejected, but stored logs can contain it.
     Ambiguous(Box<released::SettingsChange>),
 }
@@ -111,6 +115,8 @@ impl Canonical for Command {
             Self::Ambiguous(change) => (5, change),
             Self::Token(change) => (6, change),
             Self::ControllerStep(step) => (7, step),
+            Self::Rollback(rollback) => (8, rollback),
+            Self::RollbackSettings(change) => (9, change),
         };
         tagged.encode(out);
     }

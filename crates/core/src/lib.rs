@@ -6,9 +6,11 @@
 pub mod command;
 mod from_released;
 mod proposal;
+mod rollback;
 
 pub use tidegate_model as released;
 pub use tidegate_model::*;
 
 pub use self::command::{Command, Entry, SettingsChange};
 pub use self::proposal::Proposal;
+pub use self::rollback::{Rollback, RollbackSettings, RollbackSettingsChange};

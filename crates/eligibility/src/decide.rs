@@ -216,7 +216,8 @@ fn in_product<'s>(
     }
     let active = Active::of(&view.holds.unlimited, &context.facts, now);
     if let Some(blocked) = active.hard() {
-        return Failure { reason: blocked.reason(), next_eligible_at: blocked.until }.into();
+        let rollback = (!matches!(query, Query::Release(_))).then(|| revert::past_freeze(&context, &active, tracer)).flatten();
+        return rollback.unwrap_or(Failure { reason: blocked.reason(), next_eligible_at: blocked.until }.into());
     }
     if let Some(answer) = overriding::decide(&context, &active, tracer) {
         return answer;

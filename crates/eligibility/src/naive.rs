@@ -9,8 +9,8 @@ mod device;
 mod holds;
 
 use tidegate_model::{
-    Bundle, BundleId, Catalog, CatalogChange, Object, Override, OverrideTarget, Release, ReleaseId, RolloutState, Stored,
-    Timestamp, Version, VersionRequirement,
+    Bundle, BundleId, Catalog, CatalogChange, DeviceFacts as _, Object, Override, OverrideTarget, Release, ReleaseId,
+    RolloutState, Stored, Timestamp, Version, VersionRequirement, withdrawal,
 };
 
 use crate::decision::{Decision, InstallMode, Source, Urgency};
@@ -108,7 +108,9 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     // 3
     let device = Device::find(catalog, &product.body, request, now)?;
     // 4
-    device.no_hard_hold()?;
+    if let Err(denial) = device.no_hard_hold() {
+        return device.rollback_past_freeze().unwrap_or(Err(denial));
+    }
     // 5
     if let Some(chosen) = device.active_override() {
         return device.decide_override(chosen);
@@ -193,7 +195,7 @@ impl<'c> Device<'c> {
 
     fn decide_override(&self, chosen: &Stored<Override>) -> Result<Outcome, Denial> {
         let chosen = &chosen.body;
-        if self.bundle.as_deref() == Some(chosen.bundle.as_str()) {
+        if self.has_bundle(&chosen.bundle) {
             return Err(Reason::UpToDateOverride.into());
         }
         self.no_hard_hold_on(&chosen.bundle)?;
@@ -302,16 +304,49 @@ impl<'c> Device<'c> {
         releases.first().copied()
     }
 
+    fn has_bundle(&self, id: &BundleId) -> bool {
+        let named = self.request.release.and_then(|release| self.catalog.releases().get(release)).map(|stored| &**stored);
+        let named = named.filter(|named| named.body.linked && named.body.product == self.product.id);
+        match (&self.bundle, named.or_else(|| self.position()?.0)) {
+            (Some(reported), _) => reported == id.as_str(),
+            (None, Some(release)) => release.body.bundle == *id,
+            (None, None) => {
+                let versions =
+                    self.known_bundle(id).and_then(|bundle| self.version_of_bundle(bundle)).zip(self.reported_version());
+                versions.is_some_and(|(own, reported)| own.precedence(&reported) == Some(std::cmp::Ordering::Equal))
+            }
+        }
+    }
+
     /// Step 10a.
     fn revert(&self) -> Option<Result<Outcome, Denial>> {
+        self.offer_revert(self.way_back()?)
+    }
+
+    fn rollback_past_freeze(&self) -> Option<Result<Outcome, Denial>> {
+        if self.has_hard_hold_besides_freezes() || self.active_override().is_some() || self.cohort.is_none() {
+            return None;
+        }
+        self.offer_revert(self.way_back().filter(|(from, ..)| withdrawal::rollback_since(&from.body.rollout).is_some())?)
+    }
+
+    /// The release to leave, the one to go back to, and whether the former is the one that the device reports as unhealthy.
+    fn way_back(&self) -> Option<(Linked<'c>, Linked<'c>, bool)> {
         let placed = |device: &Self| device.position()?.0;
-        let Some(current) = placed(self) else {
-            let parent = self.in_parent()?;
-            let own = |release: Linked<'c>| self.of_bundle(release.body.bundle.as_str());
-            let current = placed(&parent).filter(|current| own(current).is_none())?;
-            return self.offer_revert(current, own(parent.revert_target(current)?)?);
+        let own = |release: Linked<'c>| self.of_bundle(release.body.bundle.as_str());
+        let in_parent = |from: Linked<'c>| own(self.in_parent()?.revert_target(from)?).filter(|_| own(from).is_none());
+        let repair = || {
+            let id = self.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?;
+            let named = |device: &Self| device.linked().into_iter().find(|release| release.body.id.as_str() == id);
+            match named(self) {
+                Some(from) => Some((from, self.revert_target(from)?, true)),
+                None => named(&self.in_parent()?).and_then(|from| Some((from, in_parent(from)?, true))),
+            }
         };
-        self.offer_revert(current, self.revert_target(current)?)
+        match placed(self) {
+            Some(from) => self.next(from).and_then(|_| repair()).or_else(|| Some((from, self.revert_target(from)?, false))),
+            None => repair().or_else(|| placed(&self.in_parent()?).and_then(|from| Some((from, in_parent(from)?, false)))),
+        }
     }
 
     fn revert_target(&self, current: Linked<'c>) -> Option<Linked<'c>> {
@@ -329,9 +364,13 @@ impl<'c> Device<'c> {
         self.linked().into_iter().find(|release| release.body.id == *to)
     }
 
-    fn offer_revert(&self, current: Linked<'c>, target: Linked<'c>) -> Option<Result<Outcome, Denial>> {
+    fn offer_revert(&self, (current, target, is_repair): (Linked<'c>, Linked<'c>, bool)) -> Option<Result<Outcome, Denial>> {
         self.check_for_revert(target).ok()?;
-        let bundle = self.bundle.clone().unwrap_or_else(|| current.body.bundle.to_string());
+        let epoch = |release: Linked<'c>| self.known_bundle(&release.body.bundle).map(|bundle| bundle.security_epoch);
+        if is_repair && epoch(target) < epoch(current) {
+            return None;
+        }
+        let bundle = self.bundle.clone().filter(|_| !is_repair).unwrap_or_else(|| current.body.bundle.to_string());
         if target.body.bundle.as_str() == bundle {
             return None;
         }

@@ -11,6 +11,7 @@ use tidegate_model::platform::Platform;
 use tidegate_model::{
     Artifact, BundleId, BundleState, Catalog, CohortId, Created, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement,
     RolloutState, Salt, Stored, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
+    withdrawal,
 };
 
 pub use self::restriction::Restriction;
@@ -283,10 +284,11 @@ impl<'c> Installed<'c> {
     }
 }
 
-/// Whether the release is on offer, and so can be the target of a revert.
+/// Whether the release can be the target of a revert: it is on offer, or was until a newer one superseded it.
 #[must_use]
 pub fn can_revert_to(catalog: &Catalog, release: &Release) -> bool {
-    matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
+    (matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
+        || withdrawal::is_superseded_healthy(release))
         && !(release.disabled || release.dead_end || is_recalled(catalog, release))
 }
 

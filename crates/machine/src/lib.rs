@@ -32,6 +32,7 @@ mod replaced;
 pub mod requests;
 mod reserve;
 mod review;
+pub mod rollback;
 mod roster;
 mod scope;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use tidegate_model::{Command, Entry, Principal, Role, TrustChange};
 
+use crate::commands::needs_no_review;
 use crate::edit::Edit;
 use crate::impact::Impact;
 use crate::rejection::Cause;
@@ -48,6 +49,11 @@ pub(crate) fn check(state: &State, edit: &Edit, Entry { principal, command, .. }
         }
         // Without review, only a trust change can need more than the role that submitted it.
         None if !trust.reviews(None) => return Ok(Permission::Granted),
+        None if let Command::Rollback(rollback) = command
+            && needs_no_review(state, rollback, edit) =>
+        {
+            return Ok(Permission::Granted);
+        }
         Some(_) | None => by_impact(state, edit, command),
     };
     require(state, principal, role)?;

@@ -87,6 +87,8 @@ named_enum! {
         GateNotAcknowledged = "GATE_NOT_ACKNOWLEDGED",
         /// The last stage has not passed or is not for everybody.
         NotEverybody = "NOT_EVERYBODY",
+        /// The devices of a release cannot go back.
+        NoRollback = "NO_ROLLBACK",
         /// A linked release cannot be deleted.
         ReleaseLinked = "RELEASE_LINKED",
         /// Other objects refer to it.

@@ -28,7 +28,7 @@ pub fn may_use_reserve(state: &State, entry: &Entry) -> bool {
 /// Spares frequent writes the trial run.
 fn is_worth_trying(command: &Command) -> bool {
     match command {
-        Command::Transition(_) => true,
+        Command::Transition(_) | Command::Rollback(_) => true,
         Command::Apply(documents) => documents.iter().any(|document| match &document.spec {
             // The controller writes one for each failed device, which would use up the reserve.
             Spec::Hold(hold) => hold.kind != HoldKind::Backoff,

@@ -22,10 +22,17 @@ pub(crate) fn outside_catalog(command: &Command) -> Option<Option<ProductId>> {
         (_, Some(TrustChange::Product { product, .. })) => Some(Some(product.clone())),
         (_, Some(TrustChange::Permit(permit))) => Some(permit.product.clone()),
         (Command::CascadeDelete(delete), _) => Some(Some(delete.product.clone())),
+        (Command::RollbackSettings(change), _) => Some(Some(change.product.clone())),
         (Command::Settings(_) | Command::Token(_) | Command::Trust(_) | Command::Ambiguous(_), _) => Some(None),
-        (Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Batch(_) | Command::ControllerStep(_), _) => {
-            None
-        }
+        (
+            Command::Apply(_)
+            | Command::Transition(_)
+            | Command::Delete(_)
+            | Command::Batch(_)
+            | Command::ControllerStep(_)
+            | Command::Rollback(_),
+            _,
+        ) => None,
     }
 }
 

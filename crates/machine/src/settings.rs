@@ -32,7 +32,8 @@ pub const CASCADE_DELETE: u32 = 6;
 pub const GROWING_DEVICE_LISTS: u32 = 6;
 /// The cluster version from which tokens have terms, and products have review, device identity and signed bundles.
 pub const TRUST: u32 = 7;
-/// The cluster version from which permissions depend on the effect of a change, and a promoted release keeps its gates.
+/// The cluster version from which permissions depend on the effect of a change, a promoted release keeps its gates, and
+/// rollbacks exist.
 pub const EXPOSURE_RULES: u32 = 8;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
@@ -93,8 +94,14 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
 #[must_use]
 pub fn role_to_submit(command: &Command) -> Role {
     match command {
-        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) => Role::Operate,
-        Command::Settings(_) | Command::Token(_) | Command::CascadeDelete(_) | Command::Ambiguous(_) => Role::Admin,
+        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) | Command::Rollback(_) => {
+            Role::Operate
+        }
+        Command::Settings(_)
+        | Command::Token(_)
+        | Command::CascadeDelete(_)
+        | Command::Ambiguous(_)
+        | Command::RollbackSettings(_) => Role::Admin,
         Command::Trust(change) => role_for_trust(change),
         Command::Batch(commands) => {
             // Nested batches are rejected later, so their content is ignored.

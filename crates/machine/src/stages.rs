@@ -13,7 +13,7 @@ use crate::reason_code::ReasonCode;
 /// The reason of a rollout whose stage or cell has no known device.
 pub(crate) const EMPTY_STAGE: &str = ReasonCode::EmptyStage.as_str();
 /// The reason of a rollout that was withdrawn by the publication of its successor.
-pub const SUPERSEDED: &str = "SUPERSEDED";
+pub const SUPERSEDED: &str = tidegate_model::withdrawal::SUPERSEDED;
 
 named_enum! {
     /// What an active rollout is doing; for humans.

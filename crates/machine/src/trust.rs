@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use tidegate_model::{
-    Command, Digest, IdentityMode, LoginRule, Owner, Principal, ProductId, Proposal, ProposalState, Timestamp, TokenTerms,
-    TrustChange, TrustTable,
+    Command, Digest, IdentityMode, LoginRule, Owner, Principal, ProductId, Proposal, ProposalState, RollbackSettings, Timestamp,
+    TokenTerms, TrustChange, TrustTable,
 };
 
 /// Everything that trust commands change, apart from the tokens themselves.
@@ -21,6 +21,8 @@ pub struct Trust {
     pub requires_edge_role: bool,
     /// The guards of each product.
     pub products: TrustTable,
+    /// The rollback settings of the products that have any.
+    pub rollbacks: OrdMap<ProductId, RollbackSettings>,
     /// Open and recent proposals by id.
     pub proposals: OrdMap<u64, Arc<Proposal>>,
     /// Derived: the name of each token, by the hash of its secret.
@@ -53,6 +55,12 @@ impl Trust {
             Some(product) => self.products.get(product).is_some_and(|trust| trust.review),
             None => self.products.values().any(|trust| trust.review),
         }
+    }
+
+    /// How a product is rolled back.
+    #[must_use]
+    pub fn rollback_settings(&self, product: &ProductId) -> RollbackSettings {
+        self.rollbacks.get(product).copied().unwrap_or_default()
     }
 
     /// Whether no gate of a product may pass by itself, because one person could invent the devices that pass it.

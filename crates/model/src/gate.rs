@@ -43,6 +43,10 @@ pub struct Gate {
     pub adaptive: bool,
     /// The gate can fail, but only an operator passes the stage.
     pub manual: bool,
+    /// A failure of the gate rolls the release back, if the product requires device identity for reports.
+    pub auto_rollback: bool,
+    /// It does so even if the product does not.
+    pub trust_anonymous_reports: bool,
 }
 
 field::gate_fields! {
@@ -60,6 +64,8 @@ field::gate_fields! {
     site: Name, "site", 4;
     adaptive: Flag, "adaptive", 6;
     manual: Flag, "manual", 6;
+    auto_rollback: Flag, "auto_rollback", 8;
+    trust_anonymous_reports: Flag, "trust_anonymous_reports", 8;
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.

@@ -56,6 +56,8 @@ pub mod validate;
 pub mod version;
 #[doc(hidden)]
 pub mod waitlist;
+#[doc(hidden)]
+pub mod withdrawal;
 
 pub use attestation::{Attestation, AttestationSpec};
 pub use attributes::Attributes;

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
+use tidegate_machine::rollback::last_healthy;
+use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
     Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version,
@@ -116,14 +118,15 @@ pub fn stable_versions(releases: &[Release], bundles: &[Bundle]) -> BTreeSet<Str
     newest.into_values().filter_map(|bundle| Some(bundle.version.as_ref()?.to_string())).collect()
 }
 
-/// Which of `releases` the devices of a withdrawn `release` go back to by default: its revert target, or else the nearest predecessor,
-/// as long as that is on offer.
-pub fn revert_to<'c>(catalog: &Catalog, releases: impl Iterator<Item = &'c Release>, release: &Release) -> Option<ReleaseId> {
+/// The release that the devices of a withdrawn `release` go back to by default: its revert target while that can be offered, or else
+/// the last healthy one.
+pub fn revert_to(catalog: &Catalog, release: &Release, cluster_version: u32) -> Option<ReleaseId> {
     let held_back: BTreeSet<ReleaseId> = copies_of_paused(catalog).into_values().flatten().collect();
-    let is_stopped = |other: &Release| !can_revert_to(catalog, other) || held_back.contains(&other.id);
-    let releases: Vec<Release> = releases.map(|other| Release { disabled: is_stopped(other), ..other.clone() }).collect();
-    let stored = releases.iter().find(|other| !other.disabled && release.rollout.revert_to.as_ref() == Some(&other.id));
-    stored.map(|stored| &stored.id).or_else(|| revert_target(&releases, &release.id)).cloned()
+    let stored = release.rollout.revert_to.as_ref().and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+    let stored = stored.filter(|target| can_revert_to(catalog, target) && !held_back.contains(&target.id));
+    let earlier = std::iter::successors(last_healthy(catalog, release), |later| last_healthy(catalog, later));
+    let is_accepted = |target: &&Release| cluster_version >= EXPOSURE_RULES || target.rollout.state != RolloutState::RolledBack;
+    stored.into_iter().chain(earlier).find(is_accepted).map(|target| target.id.clone())
 }
 
 /// The nearest predecessor of `release` that is neither withdrawn nor disabled. Among equally near ones, the last published wins.
@@ -145,6 +148,8 @@ pub(crate) fn revert_target<'r>(releases: &'r [Release], release: &ReleaseId) ->
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_model::{BundleId, CatalogChange, Created, Object, Stored};
+
     use super::*;
     use crate::fixtures::{Cluster, release, version, withdraw};
 
@@ -177,9 +182,15 @@ mod tests {
             release("r0", RolloutState::Completed, Some("r1")),
             release("r1", RolloutState::Completed, Some("r2")),
             release("r2", RolloutState::Paused, Some("r3")),
-            release("r3", RolloutState::RolledBack, None),
+            Release { bundle: BundleId::new("bad").unwrap(), ..release("r3", RolloutState::RolledBack, None) },
         ];
-        let target = |releases: &[Release]| revert_to(&Catalog::default(), releases.iter(), &releases[3]).unwrap().to_string();
+        let target = |releases: &[Release]| {
+            let (mut catalog, created) = (Catalog::default(), Created { config_version: 1, seq: 0 });
+            for release in releases {
+                catalog.apply(&CatalogChange::Put(Object::Release(Stored { version: 1, created, body: release.clone() }.into())));
+            }
+            revert_to(&catalog, &releases[3], EXPOSURE_RULES).unwrap().to_string()
+        };
         assert_eq!(target(&releases), "r1");
         releases[3].rollout.revert_to = Some(releases[0].id.clone());
         assert_eq!(target(&releases), "r0", "an operator's choice stays");

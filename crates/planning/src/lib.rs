@@ -22,6 +22,7 @@ pub mod prune;
 pub mod publication;
 pub mod reach;
 pub mod release;
+pub mod rollback;
 mod size;
 pub mod staging;
 pub mod status;

@@ -88,10 +88,8 @@ impl Targets {
     /// Why they are not healthy; `None` if they are, within the tolerance of the last gate.
     pub fn problem(&self, policy: &Policy) -> Option<String> {
         let Self { running, failed, blocked, stranded, crashes, run_minutes } = *self;
-        let gate = policy.stages.iter().rev().find_map(|stage| stage.gate.as_ref());
-        let limit = gate.and_then(|gate| gate.max_failure_share.max(gate.sequential_test.map(|test| test.stop)));
         let active = running + failed + blocked + stranded;
-        if (active - running) * u64::from(Ppm::EVERYBODY.get()) > active * u64::from(limit.map_or(STOP_PPM_DEFAULT, Ppm::get)) {
+        if exceeds_tolerance(policy, active - running, active) {
             let stranded = if stranded > 0 { format!(", {stranded} stranded on a higher version") } else { String::new() };
             return Some(format!(
                 "runs on only {running} of {active} active targets: {failed} failed{stranded}, and a hold blocks {blocked}"
@@ -101,6 +99,13 @@ impl Targets {
         (crashes * 2 >= running.max(1) && crashes * 60 > run_minutes)
             .then(|| format!("has crashed or been unhealthy {crashes} times on {running} targets"))
     }
+}
+
+/// Whether `absent` of the `active` targets are more than the last gate tolerates.
+pub fn exceeds_tolerance(policy: &Policy, absent: u64, active: u64) -> bool {
+    let gate = policy.stages.iter().rev().find_map(|stage| stage.gate.as_ref());
+    let limit = gate.and_then(|gate| gate.max_failure_share.max(gate.sequential_test.map(|test| test.stop)));
+    absent * u64::from(Ppm::EVERYBODY.get()) > active * u64::from(limit.map_or(STOP_PPM_DEFAULT, Ppm::get))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod check;
 mod command;
 mod controller_step;
+mod extension;
 mod fields;
 mod fleet_limits;
 mod message;
@@ -18,5 +19,6 @@ mod status;
 mod trust;
 
 pub use command::role;
-pub(crate) use fields::{array, inner, must, text};
+pub use extension::{WireCommand, command_in, command_out};
+pub(crate) use fields::{array, text};
 pub use object::object_kind;

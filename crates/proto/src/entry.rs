@@ -9,10 +9,10 @@ use prost::bytes::Bytes;
 use thiserror::Error;
 use tidegate_model::{Entry, Operation, OperationStatus, Principal, RequestId, Seed, Timestamp};
 
-use crate::convert::{array, inner, must, text};
+use crate::convert::{array, command_in, command_out, text};
 use crate::error::Malformed;
 use crate::limits;
-use crate::storage::v1::{self as storage, EntryEnvelope};
+use crate::storage::v1::{self as storage, EntryEnvelope, EntryExtension};
 
 /// The format that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
@@ -67,6 +67,7 @@ pub enum EntryError {
 #[must_use]
 pub fn encode_entry(group: u32, entry: &Entry) -> Vec<u8> {
     let Entry { proposed_at, principal, auth_epoch, request_id, seed, command } = entry;
+    let (command, core_command) = command_out(command);
     let envelope = EntryEnvelope {
         format: FORMAT,
         min_reader: FORMAT,
@@ -76,10 +77,12 @@ pub fn encode_entry(group: u32, entry: &Entry) -> Vec<u8> {
         auth_epoch: *auth_epoch,
         request_id: request_id.to_string(),
         seed: Bytes::copy_from_slice(&seed.0),
-        command: Some(command.into()),
+        command,
         operation: None,
     };
-    envelope.encode_to_vec()
+    let mut bytes = envelope.encode_to_vec();
+    bytes.extend(EntryExtension { core_command }.encode_to_vec());
+    bytes
 }
 
 /// Writes an operation as an entry of consensus group `group`.
@@ -111,7 +114,7 @@ pub fn encode_operation(group: u32, operation: &Operation) -> Vec<u8> {
 pub fn decode_log_entry(group: u32, bytes: &[u8]) -> Result<LogEntry, EntryError> {
     let mut envelope = decode_envelope(group, bytes)?;
     let Some(storage::Operation { action, error_code }) = envelope.operation.take() else {
-        return command_entry(envelope).map(LogEntry::Command);
+        return command_entry(envelope, bytes).map(LogEntry::Command);
     };
     Ok(LogEntry::Operation(Operation {
         proposed_at: Timestamp::from_millis(envelope.proposed_at_ms),
@@ -131,7 +134,7 @@ pub fn decode_log_entry(group: u32, bytes: &[u8]) -> Result<LogEntry, EntryError
 /// # Errors
 /// [`EntryError`].
 pub fn decode_entry(group: u32, bytes: &[u8]) -> Result<Entry, EntryError> {
-    command_entry(decode_envelope(group, bytes)?)
+    command_entry(decode_envelope(group, bytes)?, bytes)
 }
 
 fn decode_envelope(group: u32, bytes: &[u8]) -> Result<EntryEnvelope, EntryError> {
@@ -149,13 +152,15 @@ fn decode_envelope(group: u32, bytes: &[u8]) -> Result<EntryEnvelope, EntryError
     Ok(envelope)
 }
 
-fn command_entry(envelope: EntryEnvelope) -> Result<Entry, EntryError> {
+fn command_entry(envelope: EntryEnvelope, bytes: &[u8]) -> Result<Entry, EntryError> {
+    let extension =
+        envelope.command.is_none().then(|| EntryExtension::decode(bytes)).transpose().map_err(EntryError::Undecodable)?;
     Ok(Entry {
         proposed_at: Timestamp::from_millis(envelope.proposed_at_ms),
         principal: text("principal", &envelope.principal, Principal::new)?,
         auth_epoch: envelope.auth_epoch,
         request_id: text("request_id", &envelope.request_id, RequestId::new)?,
         seed: Seed(array("seed", &envelope.seed)?),
-        command: inner("command", must("command", envelope.command)?)?,
+        command: command_in((envelope.command, extension.and_then(|extension| extension.core_command)))?,
     })
 }

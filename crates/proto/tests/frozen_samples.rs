@@ -148,6 +148,43 @@ fn fleet_limits_are_read_from_commands_and_snapshots() {
 }
 
 #[test]
+fn rollbacks_extend_an_entry_in_which_older_builds_find_no_command() {
+    let release = |id| tidegate_model::ReleaseId::new(id).unwrap();
+    let rollback =
+        tidegate_model::Rollback { release: release("r2"), to: release("r1"), acknowledge: true, reason: Some("bad".to_owned()) };
+    let settings = tidegate_model::RollbackSettings {
+        is_automatic: true,
+        trusts_anonymous_reports: true,
+        without_review_for: Span::from_secs(60),
+    };
+    let change = tidegate_model::RollbackSettingsChange { product: ProductId::new("os").unwrap(), settings };
+    let entries = [Command::Rollback(rollback), Command::RollbackSettings(change.clone())].map(|command| tidegate_model::Entry {
+        proposed_at: Timestamp::from_secs(1),
+        principal: Principal::new("ops").unwrap(),
+        auth_epoch: 1,
+        request_id: RequestId::new("q1").unwrap(),
+        seed: tidegate_model::Seed([1; 32]),
+        command,
+    });
+    let (mut settings, mut proposed) = (storage::StateExtension::default(), storage::StateExtension::default());
+    settings.rollback_settings = Some((&change).into());
+    let command = proposed.proposed_command.insert(storage::ProposedCommand::default());
+    (command.proposal, command.command) = (7, tidegate_proto::convert::command_out(&entries[0].command).1);
+    let records = [settings, proposed];
+    let messages = frozen("rollbacks-v1", || {
+        entries.iter().map(|entry| encode_entry(0, entry)).chain(records.iter().map(Message::encode_to_vec)).collect()
+    });
+    for (entry, bytes) in entries.iter().zip(&messages) {
+        assert_eq!(decode_entry(0, bytes).as_ref(), Ok(entry));
+        assert_eq!(storage::EntryEnvelope::decode(bytes.as_slice()).unwrap().command, None);
+    }
+    for (record, bytes) in records.iter().zip(&messages[2..]) {
+        assert_eq!(storage::StateExtension::decode(bytes.as_slice()).as_ref(), Ok(record));
+        assert_eq!(storage::StateRecord::decode(bytes.as_slice()).unwrap().kind, None);
+    }
+}
+
+#[test]
 fn a_cascading_deletion_is_an_operation_of_its_own() {
     let command = Command::from(CascadeDelete { product: ProductId::new("os").unwrap(), expected_version: Some(3) });
     let messages = frozen("cascade-delete-v1", || vec![wire::Command::from(&command).encode_to_vec()]);

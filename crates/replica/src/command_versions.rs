@@ -91,6 +91,7 @@ fn requested_version(command: &Command) -> Option<u32> {
 /// incrementing [`CLUSTER_VERSION_MAX`] and returning it here.
 fn version_needed(command: &Command) -> u32 {
     match command {
+        Command::Rollback(_) | Command::RollbackSettings(_) => tidegate_machine::settings::EXPOSURE_RULES,
         Command::Trust(_) => TRUST,
         Command::Ambiguous(change) if change.trust.is_some() => TRUST,
         Command::CascadeDelete(_) | Command::Ambiguous(_) => CASCADE_DELETE,

@@ -250,11 +250,13 @@ impl Replica {
     async fn forward(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
         let request_id = write.request_id.as_str();
         let timeout = deadline.saturating_duration_since(Instant::now());
+        let (command, core_command) = tidegate_proto::convert::command_out(&write.command);
         let forwarded = wire::Write {
             principal: write.principal.to_string(),
             auth_epoch: write.auth_epoch,
             request_id: request_id.to_owned(),
-            command: Some((&write.command).into()),
+            command,
+            core_command,
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
         let request = codec::encode_request(wire::question::Kind::Write(forwarded));
@@ -279,13 +281,12 @@ impl Replica {
 
     /// Executes a forwarded write. It is never forwarded a second time.
     pub(crate) async fn write_forwarded(&self, write: wire::Write) -> Result<wire::answer::Kind, RpcRejection> {
-        let command = write.command.ok_or_else(|| invalid("no command"))?;
         let timeout = Duration::from_millis(write.timeout_ms).min(self.config.write_timeout);
         let write = Write {
             principal: Principal::new(&write.principal).map_err(invalid)?,
             auth_epoch: write.auth_epoch,
             request_id: RequestId::new(&write.request_id).map_err(invalid)?,
-            command: codec::command_in(command).map_err(invalid)?,
+            command: tidegate_proto::convert::command_in((write.command, write.core_command)).map_err(invalid)?,
         };
         if write.principal.as_str() == CONTROLLER && write.command.as_trust().is_none() {
             return Err(invalid("controller steps cannot be forwarded"));

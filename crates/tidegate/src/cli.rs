@@ -12,6 +12,7 @@ pub mod fleet;
 pub mod import;
 pub mod reboot;
 pub mod release;
+pub mod rollback;
 pub mod rollout;
 mod shared;
 pub mod simulate;
@@ -79,6 +80,12 @@ pub enum Command {
     Rollout(Rollout),
     /// Upload a new version, roll it out in stages, and wait for the result
     Deploy(Box<Deploy>),
+    /// Stop offering a product's newest release until it is resumed
+    Pause(rollback::Which),
+    /// Offer a paused release again
+    Resume(rollback::Resume),
+    /// Stop a product's newest release, send its devices back to the last healthy version, and wait until they are back
+    Rollback(rollback::Rollback),
     /// Upload and manage the files that devices install
     #[command(subcommand)]
     Bundle(Bundle),

@@ -15,7 +15,7 @@ pub const CODES: &str = "Exit codes:
   2  invalid flag, file or manifest
   3  cluster unreachable
   4  outcome unknown: retry with the printed --request-id
-  5  `deploy` or `rollout wait` stopped waiting; the rollout continues
+  5  `deploy`, `rollback` or `rollout wait` stopped waiting; the rollout continues
   6  the change awaits a second person's approval";
 
 /// Why a command failed; decides the exit code.

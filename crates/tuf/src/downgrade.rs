@@ -55,7 +55,9 @@ impl History {
         {
             let none = BTreeSet::new();
             let (from, list) = self.highest.as_ref().map_or((running, &none), |highest| (&highest.version, &highest.revert_to));
-            if !list.contains(version) {
+            // After a revert, the device could reach such a version anyway: by going back to the listed one, and updating.
+            let is_above_listed = from != running && list.iter().any(|listed| offered.is_below(listed) == Some(false));
+            if !list.contains(version) && !is_above_listed {
                 let all = Vec::from_iter(list.iter().chain([version]).map(String::as_str)).join(",");
                 return refuse(format!(
                     "{version} is below {running}; allow it with `tidegate bundle sign {from} --product {} --keys DIR --revert-to {all}`",

@@ -135,3 +135,18 @@ fn a_stable_version_stays_a_revert_target_but_an_unlisted_one_does_not_become_on
     assert_eq!(listed(versions_with_stable(8, &stable)), "1.0.0 6.0.0 7.0.0 8.0.0");
     assert_eq!(listed(versions(8)), "6.0.0 7.0.0 8.0.0");
 }
+
+#[test]
+fn a_device_that_was_reverted_can_go_back_from_one_hotfix_to_another() {
+    let (mut targets, mut history) = (versions(6), History::default());
+    for version in ["2.0.1", "5.0.1", "5.0.2"] {
+        let statement = Statement::new("app", version, VersionScheme::SemVer, 0);
+        targets.files.insert((version.to_owned(), "app".to_owned()), Target { size: 1, sha256: "0".repeat(64), statement });
+    }
+    let mut allowed_from = |running| {
+        history.record(Some(running), &targets);
+        ["2.0.1", "5.0.1"].map(|version| history.allow(targets.statement(version).unwrap()).is_ok())
+    };
+    assert_eq!(allowed_from("6.0.0"), [false, false]);
+    assert_eq!(allowed_from("5.0.2"), [false, true]);
+}

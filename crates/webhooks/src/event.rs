@@ -79,7 +79,8 @@ pub fn changes(before: Option<&Status<'_>>, after: &Status<'_>) -> Option<Rollou
     if was.is_none() && now.state == RolloutState::Completed {
         return None;
     }
-    if now.gate_failed && !was.is_some_and(|rollout| rollout.gate_failed) {
+    let is_newly = |has_failed: fn(&tidegate_model::Rollout) -> bool| has_failed(now) && !was.is_some_and(has_failed);
+    if is_newly(|rollout| rollout.gate_failed) || is_newly(tidegate_model::withdrawal::is_halted) {
         return Some(RolloutEvent::Failed);
     }
     match (former, now.state) {

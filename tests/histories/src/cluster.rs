@@ -157,7 +157,10 @@ impl Cluster {
         let response = Server::healthy(&self.snapshot).respond(device, self.now);
         let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
         let follows_split = |offer: &Offer| offer.is_revert && is_copy(&offer.release) && !is_copy(&device.installed_from);
-        let is_planted = self.fault == Some(Fault::RevertMissesSplit) && response.offer().is_some_and(follows_split);
+        let is_planted = self.fault == Some(Fault::RevertMissesSplit) && response.offer().is_some_and(follows_split)
+            || self.fault == Some(Fault::RollbackSkipsBroken)
+                && device.unhealthy.is_some()
+                && response.offer().is_some_and(|it| it.is_revert);
         if is_planted { Response::NoUpdate } else { response }
     }
 
@@ -187,7 +190,7 @@ impl Cluster {
         let mut sighting = Sighting {
             product: product(),
             device: DeviceKey::new(&device.key).expect("a valid key"),
-            attributes: device.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+            attributes: device.reported().into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             tags: Default::default(),
             runs: None,
             offered: response.offer().and_then(|offer| offer.release.as_deref()).map(release_id),
@@ -299,7 +302,7 @@ impl<'a> Server<'a> {
             device: Some(&device.key),
             version: Some(&version),
             bundle: bundle.as_ref().map(BundleId::as_str),
-            attributes: &device.attributes(),
+            attributes: &device.reported(),
             ..Request::default()
         };
         let decided = tidegate_check::decide(self, &request, now, false);

@@ -30,6 +30,8 @@ pub struct Device {
     pub runs_since: Tick,
     /// The release whose offer it installed last.
     pub installed_from: Option<String>,
+    /// The release that broke its service, and its version.
+    pub unhealthy: Option<(String, Version)>,
     pub life: Life,
 }
 
@@ -78,6 +80,7 @@ pub fn fleet(history: &History) -> Vec<Device> {
             runs: Version::default(),
             runs_since: 0,
             installed_from: None,
+            unhealthy: None,
             life: if history.has(Feature::Latecomers) && index >= shipped { Life::NotShipped } else { Life::Idle },
         }
     };
@@ -88,6 +91,12 @@ impl Device {
     pub fn attributes(&self) -> [(&'static str, &'static str); 4] {
         let arch = if self.is_arm { "aarch64" } else { "x86_64" };
         [("arch", arch), ("env", self.env.name()), ("ring", self.ring.name()), ("site", self.site)]
+    }
+
+    /// The attributes of its checks.
+    pub fn reported(&self) -> Vec<(&str, &str)> {
+        let unhealthy = self.unhealthy.iter().map(|(release, _)| ("tidegate.unhealthy", release.as_str()));
+        self.attributes().into_iter().chain(unhealthy).collect()
     }
 
     pub fn is_in(&self, group: Group) -> bool {

@@ -17,6 +17,8 @@ pub enum Fault {
     ResumeSkipsReview,
     /// A revert misses the devices whose environment was split off during the rollout
     RevertMissesSplit,
+    /// A rollback misses the devices that the release has broken
+    RollbackSkipsBroken,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
     /// The controller puts no device on a waitlist

@@ -7,8 +7,23 @@ use rand_chacha::ChaCha8Rng;
 use crate::history::{Action, Build, Env, Feature, Group, History, Quality, Ring, Scope, Step, Which};
 
 pub fn history(seed: u64) -> History {
+    let (mut history, mut dice) = (without_rollbacks(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 1)));
+    if dice.percent(50) {
+        history.features.insert(Feature::Rollbacks);
+        history.steps = history.steps.iter().flat_map(|step| dice.with_rollback(*step)).collect();
+        // Whatever has happened, a rollback and a fix must work.
+        let (ring, build) = (dice.ring(&history), Build { quality: Quality::Good, has_arm_file: true });
+        let rollback = Step::Act(Action::Rollback { is_approved: true }, Which { ring, age: 0 });
+        let fix = Step::Deploy { ring, to: None, build, supersede: true };
+        history.steps.extend([rollback, Step::Wait(3), fix].into_iter().take(dice.pick(&[1, 3])));
+    }
+    history
+}
+
+/// Rollbacks have dice of their own, so that the seeds of rare histories keep their meaning.
+pub fn without_rollbacks(seed: u64) -> History {
     let mut dice = Dice(ChaCha8Rng::seed_from_u64(seed));
-    let features = Feature::ALL.into_iter().filter(|_| dice.percent(50)).collect();
+    let features = Feature::ALL.into_iter().filter(|feature| *feature != Feature::Rollbacks && dice.percent(50)).collect();
     let mut history = History { seed, features, devices: dice.pick(&[5, 30, 30, 45, 45, 45, 60, 110]), steps: Vec::new() };
     let first_deploy = dice.pick(&[0, 0, 1, 2]);
     let mut sequels = Vec::new();
@@ -54,6 +69,20 @@ impl Dice {
             93..96 => Step::CutEdge(ticks),
             _ => Step::RefuseReports(ticks.min(6)),
         }
+    }
+
+    fn with_rollback(&mut self, mut step: Step) -> Vec<Step> {
+        match &mut step {
+            Step::Act(action @ (Action::Undo | Action::UndoAndRevert { .. }), _) if self.percent(70) => {
+                *action = Action::Rollback { is_approved: self.percent(70) };
+            }
+            Step::Deploy { build, .. } | Step::Hotfix(build) if build.quality != Quality::Good && self.percent(60) => {
+                build.quality = Quality::BreaksService;
+            }
+            _ => {} // The others stay.
+        }
+        let is_repeated = matches!(step, Step::Act(Action::Rollback { .. }, _)) && self.percent(30);
+        vec![step; 1 + usize::from(is_repeated)]
     }
 
     /// What usually follows a step. Independent draws would rarely find these pairs.

@@ -42,10 +42,12 @@ pub enum Feature {
     Latecomers,
     /// The cluster refuses reports for a while.
     Outages,
+    /// The operator uses `rollback`, and some releases break a service without the device going back by itself.
+    Rollbacks,
 }
 
 impl Feature {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::Environments,
         Self::Promotion,
         Self::Followers,
@@ -58,6 +60,7 @@ impl Feature {
         Self::Edge,
         Self::Latecomers,
         Self::Outages,
+        Self::Rollbacks,
     ];
 }
 
@@ -112,6 +115,9 @@ pub enum Action {
     UndoAndRevert {
         is_approved: bool,
     },
+    Rollback {
+        is_approved: bool,
+    },
     Recall,
     Advance,
 }
@@ -141,6 +147,8 @@ pub enum Quality {
     /// Devices die before their first report.
     BricksSilently,
     RollsBack,
+    /// Devices report a failure, and stay unhealthy until they install something else.
+    BreaksService,
     /// It bricks every device but the first.
     WorksOnBench,
 }
@@ -219,6 +227,7 @@ impl History {
             Step::Freeze { scope: Scope::Cohort(ring), .. } => has_ring(ring),
             Step::Register(_) => self.has(Feature::Registered),
             Step::Move(_, ring) => self.has(Feature::Registered) && has_ring(ring),
+            Step::Act(Action::Rollback { .. }, _) => self.has(Feature::Rollbacks),
             Step::Arrive => self.has(Feature::Latecomers),
             Step::CutEdge(_) => self.has(Feature::Edge),
             Step::RefuseReports(_) => self.has(Feature::Outages),

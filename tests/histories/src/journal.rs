@@ -70,8 +70,12 @@ impl Journal {
             && (release.build.has_arm_file || !device.is_arm)
     }
 
-    pub fn freeze_on(&self, device: &Device, version: Version, now: Tick) -> Option<&Freeze> {
-        self.freezes.iter().find(|freeze| {
+    pub fn is_frozen(&self, device: &Device, version: Version, now: Tick) -> bool {
+        self.freezes_on(device, version, now).next().is_some()
+    }
+
+    pub fn freezes_on(&self, device: &Device, version: Version, now: Tick) -> impl Iterator<Item = &Freeze> {
+        self.freezes.iter().filter(move |freeze| {
             self.covers(freeze, device)
                 && freeze.only.is_none_or(|only| only == version)
                 && freeze.until.is_none_or(|until| now < until)

@@ -1,6 +1,7 @@
 //! The operator's requests. Each goes into the journal once the cluster has acknowledged it.
 
 mod releases;
+mod rollback;
 
 use tidegate_machine::Code;
 use tidegate_model::{
@@ -33,6 +34,7 @@ impl World<'_> {
         let undo = |revert_to| verb(Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
         let revert_to = self.cluster.last_completed_before(&release.id);
         let (name, command) = match action {
+            Action::Rollback { is_approved } => return self.roll_back(&release, is_approved),
             Action::Pause => ("pause", verb(Verb::Pause)),
             Action::Resume => ("resume", verb(Verb::Resume { acknowledge: false })),
             Action::Disable => ("disable", verb(Verb::Disable)),
@@ -51,10 +53,11 @@ impl World<'_> {
             Action::Resume | Action::Enable | Action::Advance | Action::UndoAndRevert { is_approved: true } => {
                 self.request(name, &release.id, command)?
             }
-            Action::Pause | Action::Disable | Action::Undo | Action::Recall | Action::UndoAndRevert { is_approved: false } => {
-                self.send(name, &release.id, command)? != Reply::Refused
-            }
+            _ => self.send(name, &release.id, command)? != Reply::Refused,
         };
+        if is_acknowledged && matches!(action, Action::Undo | Action::UndoAndRevert { .. }) {
+            self.oracle.note_undo(&release.id, revert_to.as_ref().filter(|_| action != Action::Undo).map(|(_, to)| *to));
+        }
         let journal = &mut self.oracle.journal;
         match action {
             _ if !is_acknowledged => {}
@@ -63,7 +66,7 @@ impl World<'_> {
                 journal.releases[index].is_disabled = action == Action::Disable;
                 journal.once_disabled.insert(release.version);
             }
-            Action::Undo | Action::UndoAndRevert { .. } => journal.releases[index].is_undone = true,
+            Action::Undo | Action::UndoAndRevert { .. } | Action::Rollback { .. } => journal.releases[index].is_undone = true,
             Action::Recall => journal.recalled.extend([release.version]),
             Action::Advance => journal.bypassed.extend([release.version]),
         }

@@ -22,6 +22,8 @@ pub enum Property {
     Permissions,
     /// A revert reaches the devices that got the release, also if their environment has its own cohort by now.
     Reverts,
+    /// A rollback offers the announced version to all devices that installed the release or were broken by it, also during a freeze.
+    Rollbacks,
     /// A good release reaches every active, compatible target, or its status names what it waits for.
     Progress,
     /// Previews and status agree with what devices are offered.
@@ -87,6 +89,8 @@ pub struct Oracle {
     backed_up: BTreeMap<usize, Version>,
     /// The versions from which a device went back after the backup. The restored cluster does not know that it was told to.
     lost_reverts: BTreeSet<Version>,
+    /// The announced version of each release that is being rolled back.
+    rollbacks: BTreeMap<String, Version>,
 }
 
 #[derive(Clone, Default)]
@@ -145,7 +149,8 @@ impl Oracle {
     pub fn judge_offer(&mut self, device: &Device, offer: &Offer, are_reports_refused: bool, now: Tick) -> Verdict {
         let (key, version, journal) = (&device.key, offer.version, &self.journal);
         Property::Stops.require(!journal.recalled.contains(&version), || format!("{key} is offered the recalled {version}"))?;
-        let is_frozen = journal.freeze_on(device, version, now).is_some();
+        let is_rollback = offer.is_revert && self.rollbacks.values().any(|to| *to == version);
+        let is_frozen = journal.freezes_on(device, version, now).any(|freeze| freeze.only.is_some() || !is_rollback);
         Property::Stops.require(!is_frozen, || format!("{key} is offered {version} during a freeze"))?;
         let Some(id) = &offer.release else { return Ok(()) };
         let is_stopped = journal.release(id).is_some_and(Released::is_stopped);
@@ -225,6 +230,41 @@ impl Oracle {
         })
     }
 
+    /// The first version is always on offer, so a rollback may be refused only if its earlier target was stopped since.
+    pub fn judge_refusal(&self, bad: &Released) -> Verdict {
+        Property::Rollbacks.require(self.rollbacks.get(&bad.id).is_some_and(|to| *to != Version::default()), || {
+            format!("{} has no way back", bad.id)
+        })
+    }
+
+    /// The target is lower, not recalled, and the same when the request is repeated.
+    pub fn judge_target(&mut self, bad: &Released, to: Version, releases: &[String]) -> Verdict {
+        let before = self.rollbacks.get(&bad.id).copied();
+        self.rollbacks.extend(releases.iter().map(|id| (id.clone(), to)));
+        let is_right = to < bad.version && !self.journal.recalled.contains(&to) && before.is_none_or(|before| before == to);
+        Property::Rollbacks.require(is_right, || format!("{} goes back to {to}, and before to {before:?}", bad.id))
+    }
+
+    /// A plain revert replaces a rollback to another version.
+    pub fn note_undo(&mut self, id: &str, to: Option<Version>) {
+        self.rollbacks.retain(|release, own| release != id || Some(*own) == to);
+    }
+
+    /// Requires the offer of `to`, or of a later release that is open to the device.
+    pub fn judge_rollback(&self, bad: &Released, to: Version, device: &Device, response: &Response) -> Verdict {
+        let journal = &self.journal;
+        let has = device.unhealthy.as_ref().map(|(release, _)| release).or(device.installed_from.as_ref());
+        let can_install = |target: &Released| target.version != to || target.build.has_arm_file || !device.is_arm;
+        let is_owed = has.is_some_and(|id| id.split('@').next() == Some(&bad.id))
+            && journal.cohort_of(device) == bad.cohort
+            && !journal.is_pinned(device)
+            && !journal.freezes.iter().any(|freeze| freeze.only == Some(to) && journal.covers(freeze, device))
+            && journal.releases.iter().all(can_install);
+        let is_offered = response.offer().is_some_and(|offer| offer.version == to || !offer.is_revert && offer.version > to);
+        Property::Rollbacks
+            .require(!is_owed || is_offered, || format!("{} gets {response:?} after the rollback of {}", device.key, bad.id))
+    }
+
     /// Compares the devices that a preview has counted with those that would be offered the release without its stages.
     pub fn judge_preview(&self, id: &str, previewed: Option<u64>, responses: &[(&Device, Response)]) -> Verdict {
         let release = self.journal.release(id).expect("it was acknowledged");
@@ -275,7 +315,7 @@ impl Oracle {
                 journal.releases.iter().rfind(|last| last.cohort == release.cohort).is_some_and(|last| last.id != release.id)
             }
             Wait::Recalled => journal.recalled.contains(&release.version),
-            Wait::Freeze => cohort().any(|device| journal.freeze_on(device, release.version, Tick::MAX).is_some()),
+            Wait::Freeze => cohort().any(|device| journal.is_frozen(device, release.version, Tick::MAX)),
             Wait::Revert => fleet.iter().any(|device| device.runs > release.version),
             Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
             Wait::FailedGate if self.lost_reverts.contains(&release.version) => true,

@@ -11,7 +11,8 @@ fn no_history_violates_a_property() {
     assert!(failures.is_empty(), "{}", failures[0]);
     assert!(coverage.rarest_pair() >= 100);
     let expected = ["deploy", "widen", "deploy --supersede", "promote", "hotfix", "pause", "undo", "undo --revert", "recall"];
-    for operation in expected.into_iter().chain(["freeze", "register", "move", "pin", "apply", "restore", "approve"]) {
+    for operation in expected.into_iter().chain(["freeze", "register", "move", "pin", "apply", "restore", "approve", "rollback"])
+    {
         assert!(coverage.operations.contains_key(operation), "no history has a successful {operation}");
     }
 }
@@ -20,9 +21,9 @@ fn no_history_violates_a_property() {
 /// just before a window opens. Others restore a backup that was taken during an installation or before a revert.
 #[test]
 fn rare_histories_violate_no_property() {
-    for first in [43_562, 65_378, 68_019, 4_125, 44_508, 65_703, 4_999, 32_560] {
-        let (_, failures) = Sweep { histories: 1, first, failures: 1, fault: None }.run();
-        assert!(failures.is_empty(), "{}", failures[0]);
+    for seed in [43_562, 65_378, 68_019, 4_125, 44_508, 65_703, 4_999, 32_560] {
+        let (_, verdict) = crate::world::play(&crate::generate::without_rollbacks(seed), None);
+        assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
     }
 }
 
@@ -35,6 +36,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (Fault::OffersWhileBlind, Property::FailsClosed),
         (Fault::ResumeSkipsReview, Property::Permissions),
         (Fault::RevertMissesSplit, Property::Reverts),
+        (Fault::RollbackSkipsBroken, Property::Rollbacks),
         (Fault::SlotsNeverExpire, Property::Progress),
         (Fault::NoWaitlist, Property::Pacing),
         (Fault::StatusIgnoresDisable, Property::Agreement),

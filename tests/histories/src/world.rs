@@ -182,7 +182,7 @@ impl World<'_> {
         responses.push((index, response.clone()));
         let Response::Offer(offer) = response else { return Ok(()) };
         self.oracle.judge_offer(device, &offer, is_refusing, self.now)?;
-        if offer.version != device.runs {
+        if offer.version != device.unhealthy.as_ref().map_or(device.runs, |(_, version)| *version) {
             if self.builds[&offer.version] != Quality::BricksSilently {
                 self.cluster.report(device, &offer, EventKind::Rebooting);
             }
@@ -198,7 +198,12 @@ impl World<'_> {
         match (self.builds[&offer.version], index) {
             (Quality::Good, _) | (Quality::WorksOnBench, 0) => {
                 (device.runs, device.runs_since, device.installed_from) = (offer.version, self.now, offer.release.clone());
+                device.unhealthy = None;
                 self.cluster.report(device, offer, EventKind::Succeeded);
+            }
+            (Quality::BreaksService, _) => {
+                device.unhealthy = offer.release.clone().map(|release| (release, offer.version));
+                self.cluster.report(device, offer, EventKind::Failed);
             }
             (Quality::RollsBack, _) => self.cluster.report(device, offer, EventKind::RolledBackLocally),
             (Quality::Bricks | Quality::BricksSilently | Quality::WorksOnBench, _) => device.life = Life::Bricked,

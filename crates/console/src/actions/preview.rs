@@ -48,8 +48,10 @@ impl Preview {
             cx.admin.preview_drain(cx.caller, super::nodes::node(cx)?).await?;
         }
         let random = &cx.console.platform.random;
+        let (command, core_command) = plan.command.as_ref().map(tidegate_proto::convert::command_out).unwrap_or_default();
         let mut ticket = Ticket {
-            command: plan.command.as_ref().map(Into::into),
+            command,
+            core_command,
             request_id: format!("console-{:016x}{:016x}", random.u64(), random.u64()),
             fields: ticket::fingerprint(&dialog.form.values()),
             next: plan.next.clone().unwrap_or_else(|| dialog.back.clone()),
@@ -121,7 +123,9 @@ fn reach(view: &RolloutView<'_>) -> Option<String> {
 /// The device counts of a preview whose scan was still running.
 pub async fn impact_fragment(cx: &Context<'_>) -> Result<Reply> {
     let ticket = Ticket::read(cx.params).unwrap_or_default();
-    let command = Ticket { command: ticket.consequence.or(ticket.command), ..Ticket::default() }.command()?;
+    let command =
+        Ticket { command: ticket.consequence.or(ticket.command), core_command: ticket.core_command, ..Ticket::default() }
+            .command()?;
     let scanned =
         async { cx.admin.impact(cx.caller, &command, &cx.admin.preview(cx.caller, command.clone()).await?, cx.demand).await };
     Ok(Reply::Raw(plain(StatusCode::OK, HTML, impact(cx, scanned.await).to_string())))

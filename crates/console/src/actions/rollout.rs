@@ -129,7 +129,7 @@ fn consequence(cx: &Context<'_>, release: &Release, verb: &Verb) -> Option<(Stri
     })
 }
 
-fn subject<'a>(cx: &Context<'a>, dialog: &mut Dialog<'_>) -> Result<&'a Stored<Release>> {
+pub(super) fn subject<'a>(cx: &Context<'a>, dialog: &mut Dialog<'_>) -> Result<&'a Stored<Release>> {
     dialog.form.hidden("release");
     let stored = cx.release(cx.params.get("release"))?;
     dialog.title = format!("{} {}", dialog.title, stored.body.id);
@@ -149,7 +149,7 @@ fn publish(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
 }
 
 fn withdraw(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Result<Step> {
-    let previous = graph::revert_to(&cx.view.catalog, cx.index().of_product(&release.product), release);
+    let previous = graph::revert_to(&cx.view.catalog, release, cx.admin.write_version(cx.caller)?);
     let label = previous.as_ref().map(|id| format!("Revert to {id}")).unwrap_or_default();
     let options: Vec<_> = previous.iter().map(|id| (id.as_str(), label.as_str())).chain([("", "Keep it")]).collect();
     let to = dialog.form.select("revert_to", "Devices that installed it", &options);

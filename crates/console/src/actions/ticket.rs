@@ -37,6 +37,9 @@ pub struct Ticket {
     /// What devices are counted for, if not `command`.
     #[prost(message, optional, tag = "8")]
     pub consequence: Option<types::Command>,
+    /// Instead of `command`.
+    #[prost(message, optional, tag = "9")]
+    pub core_command: Option<tidegate_proto::storage::v1::CoreCommand>,
 }
 
 impl Ticket {
@@ -53,17 +56,18 @@ impl Ticket {
     pub fn command(&self) -> Result<Command> {
         fn is_offered(command: &Command) -> bool {
             match command {
-                Command::Apply(_) | Command::Transition(_) | Command::Delete(_) => true,
+                Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Rollback(_) => true,
                 Command::Batch(commands) => commands.iter().all(is_offered),
                 _ => false, // The console only changes objects.
             }
         }
         let command = self.command.clone().map(codec::command_in).transpose()?;
+        let command = command.or_else(|| tidegate_proto::convert::command_in((None, self.core_command.clone())).ok());
         command.filter(is_offered).ok_or_else(|| RequestError::field("ticket", "", "the console does not execute this command"))
     }
 
     pub async fn execute(self, cx: &Context<'_>, action: &str, reason: &str) -> Result<Reply> {
-        if self.command.is_none() {
+        if self.command.is_none() && self.core_command.is_none() {
             nodes::execute(cx, action, self.leader).await?;
             cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
         } else {

@@ -9,7 +9,7 @@ use tidegate_controller::scans::Timeline;
 use tidegate_controller::status::{self, Counters, Status};
 use tidegate_machine::lifecycle::Action;
 use tidegate_machine::stages::last_stage_has_passed;
-use tidegate_model::{ObjectRef, Policy, Release, RolloutState};
+use tidegate_model::{ObjectRef, Policy, Release, RolloutState, withdrawal};
 use tidegate_planning::reach::Reach;
 use tidegate_planning::{RolloutView, Size, diagnosis};
 use tidegate_proto::admin::v1::{Consistency, GetHistoryRequest, RolloutProgress};
@@ -109,7 +109,6 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
         (Action::Advance, "Advance", !last_stage_has_passed(release, policy, cx.view.now) && rollout.all_cells_passed()),
         (Action::Complete, "Complete", true),
         (Action::Withdraw, "Withdraw", !is_withdrawn),
-        (Action::Withdraw, "Revert devices", is_withdrawn && rollout.revert_to.is_none()),
         (Action::Discard, "Discard", true),
     ];
     let status = cx.status(release);
@@ -121,8 +120,15 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
     let end_waitlist = (cx.may_write() && status.has(status::Cause::Waitlist) && status.is_offered()).then(|| {
         Button::link("End waitlist", release.id.as_str(), link("/actions/advance", &[("release", release.id.as_str())]))
     });
+    let is_rolling_back = withdrawal::rollback_since(rollout).is_some() && !withdrawal::is_halted(rollout);
+    let rollback = (cx.may_write() && release.linked && !is_rolling_back)
+        .then(|| Button::link("Roll back", release.id.as_str(), link("/actions/rollback", &[("release", release.id.as_str())])));
+    let mut buttons: Vec<Button> = buttons.chain(end_waitlist).collect();
+    // It comes first if it is the suggested action, and else directly after that.
+    let place = usize::from(status.action() != Some(status::Action::Undo)).min(buttons.len());
+    buttons.splice(place..place, rollback);
     buttons
-        .chain(end_waitlist)
+        .into_iter()
         .enumerate()
         .map(|(index, button)| if index == 0 && !rollout.was_completed { button.primary() } else { button })
         .collect()

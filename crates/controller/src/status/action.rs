@@ -70,6 +70,7 @@ impl Status<'_> {
     pub fn action(&self) -> Option<Action> {
         match self.cause() {
             cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
+            _ if self.has(Cause::RollbackFailed) => Some(Action::CheckOutcomes),
             // `undo` would also widen a partial revert to all devices.
             _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
@@ -112,6 +113,7 @@ impl Status<'_> {
             | Cause::Pinned
             | Cause::NeedsUser
             | Cause::Critical
+            | Cause::RollbackFailed
             | Cause::RevertBlocked
             | Cause::RevertStaged
             | Cause::CopyNotReverted
@@ -129,7 +131,7 @@ impl Status<'_> {
             Action::Enable => format!("rollout enable {id}"),
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
-            Action::Undo => format!("rollout undo {id} --revert"),
+            Action::Undo => format!("rollback {} --version {id}", self.release.product),
             Action::Review => format!("change approve {}", self.proposal?),
             Action::Approve => format!("rollout approve {id}"),
             Action::Advance => {
@@ -146,6 +148,9 @@ impl Status<'_> {
             }
             Action::CheckHolds => format!("get hold --product {}", self.release.product),
             Action::CheckDevices => format!("device list --known --product {}", self.release.product),
+            Action::CheckOutcomes if let Some(to) = &self.release.rollout.revert_to => {
+                format!("events tail --release {to} --kind failed")
+            }
             Action::CheckOutcomes => format!("rollout outcomes {id}"),
         };
         Some(format!("tidegate {arguments}"))

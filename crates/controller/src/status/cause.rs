@@ -126,6 +126,8 @@ named_enum! {
         NeedsUser = "NEEDS_USER",
         /// The devices for which it is critical skip its stages.
         Critical = "CRITICAL",
+        /// It is withdrawn, and its rollback has stopped because the old version fails too.
+        RollbackFailed = "ROLLBACK_FAILED",
         /// It is withdrawn, and the target of its revert cannot be offered.
         RevertBlocked = "REVERT_BLOCKED",
         /// It is withdrawn, and the target of its revert is a gated rollout in progress.
@@ -212,6 +214,7 @@ impl Cause {
             Self::GateFailed | Self::Paused => State::Paused,
             Self::Superseded
             | Self::Withdrawn
+            | Self::RollbackFailed
             | Self::RevertBlocked
             | Self::RevertStaged
             | Self::CopyNotReverted

@@ -41,6 +41,7 @@ impl Status<'_> {
         match condition.cause {
             Cause::Superseded
             | Cause::Withdrawn
+            | Cause::RollbackFailed
             | Cause::RevertBlocked
             | Cause::RevertStaged
             | Cause::GateFailed
@@ -159,6 +160,9 @@ impl Status<'_> {
             return format!("{state}{since}{because}; it stays paused until you withdraw or resume it.");
         }
         match &rollout.revert_to {
+            Some(to) if self.has(Cause::RollbackFailed) => {
+                format!("Withdrawn{because}; its rollback has stopped, because {to} fails on the devices that went back.")
+            }
             Some(to) if self.has(Cause::RevertBlocked) => {
                 format!(
                     "Withdrawn{because}; devices that installed it keep it, because its revert target {to} cannot be offered."
@@ -168,7 +172,11 @@ impl Status<'_> {
                 let share = Some(rollout.revert_share).filter(|share| *share != Ppm::EVERYBODY);
                 let devices = share.map_or("devices".to_owned(), |share| format!("{share}% of the devices"));
                 let staged = self.has(Cause::RevertStaged);
-                let when = if staged { "as its stages admit them" } else { "at their next check that no hold blocks" };
+                let when = match tidegate_model::withdrawal::rollback_since(rollout) {
+                    _ if staged => "as its stages admit them",
+                    Some(_) => "at their next check, also during a freeze",
+                    None => "at their next check that no hold blocks",
+                };
                 format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}.")
             }
             None => {

@@ -46,6 +46,9 @@ fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
         return Vec::new();
     };
     let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
+    if tidegate_model::withdrawal::is_halted(&release.rollout) {
+        return vec![by_target(Cause::RollbackFailed)];
+    }
     let is_origin_paused = || inputs.restrictions().on(catalog, target).iter().any(|it| it.cause == Cause::OriginPaused);
     if !can_revert_to(catalog, target) || is_origin_paused() {
         return vec![by_target(Cause::RevertBlocked)];

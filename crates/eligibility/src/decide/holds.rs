@@ -137,6 +137,11 @@ impl Active {
         *sum = if is_first { until } else { until.max(*sum) };
     }
 
+    /// The same without freezes.
+    pub(super) fn without_freezes(self) -> Self {
+        Self { classes: self.classes & !(1 << Class::Freeze as usize), ..self }
+    }
+
     /// The first active hard hold.
     pub(super) fn hard(&self) -> Option<Blocked> {
         self.first(HoldKind::is_hard, |_| true)

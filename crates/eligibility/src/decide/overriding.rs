@@ -1,5 +1,7 @@
 //! Step 5: an active override takes precedence over all releases.
 
+use std::cmp::Ordering;
+
 use tidegate_model::Override;
 
 use crate::bypass::{Bypass, BypassRule, Check};
@@ -11,6 +13,7 @@ use crate::decide::holds::Active;
 use crate::decide::verdict::Failure;
 use crate::decision::{Source, Target};
 use crate::reason::Reason;
+use crate::request::present;
 use crate::trace::{Entry, Tracer};
 use crate::version::VersionRef;
 
@@ -52,7 +55,7 @@ impl From<Failure> for OverrideUnavailable {
 }
 
 /// The active override with the greatest (start, creation, id).
-fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
+pub(super) fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
     let mut chosen: Option<&'s OverrideView> = None;
     let rank = |view: &'s OverrideView| {
         let stored = &*view.stored;
@@ -69,7 +72,7 @@ fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
 /// The bundle, or why it cannot be offered.
 fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override) -> Result<&'s BundleView, OverrideUnavailable> {
     let id = &chosen.bundle;
-    if context.bundle.is_some_and(|(reported, _)| reported == id.as_str()) {
+    if has_bundle(context, id.as_str()) {
         return Err(Failure::from(Reason::UpToDateOverride).into());
     }
     let index = context.view.holds.limited.get(id.as_str());
@@ -85,6 +88,20 @@ fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override)
         Some(blocked) if !chosen.force => Err(held(context, blocked, id).into()),
         _ => Ok(view),
     }
+}
+
+/// Whether the device runs the bundle, by the most exact thing that it reports. A version does not tell apart bundles that share it.
+fn has_bundle(context: &Context<'_, '_>, id: &str) -> bool {
+    if let Some((reported, _)) = context.bundle {
+        return reported == id;
+    }
+    let named = present(context.facts.request.release).and_then(|release| context.view.releases.get(release));
+    let placed = || context.place.current.map(|node| &context.node(node).view);
+    if let Some(view) = named.filter(|view| view.release().linked).or_else(placed) {
+        return view.release().bundle.as_str() == id;
+    }
+    let own = context.view.bundles.get(id).and_then(|view| view.version.as_ref()).map(VersionRef::of);
+    own.zip(context.reported_version).is_some_and(|(own, reported)| own.precedence(&reported).is_some_and(Ordering::is_eq))
 }
 
 /// The first failed check that overrides cannot bypass: trust, epoch, downgrade (unless allowed), hardware, software. If the

@@ -3,13 +3,13 @@
 //! It starts at the located release, before skipping successors with the same bundle. Otherwise a withdrawn successor could
 //! revert a device that got the bundle from an earlier release, in an endless loop.
 
-use tidegate_model::{Ppm, ReleaseId, RolloutState, Salt};
+use tidegate_model::{DeviceFacts as _, Ppm, ReleaseId, RolloutState, Salt, withdrawal};
 
 use crate::compiled::{CohortView, Graph, Node};
 use crate::decide::context::Context;
 use crate::decide::holds::Active;
 use crate::decide::verdict::Failure;
-use crate::decide::{Answer, check, phase, position};
+use crate::decide::{Answer, check, overriding, phase, position};
 use crate::decision::Source;
 use crate::monitoring::is_gated_rollout;
 use crate::reason::Reason;
@@ -17,55 +17,83 @@ use crate::request::present;
 use crate::table::KeyHash;
 use crate::trace::{Entry, Tracer};
 
+/// The release that a device has to leave, and the one that it goes back to.
+#[derive(Clone, Copy)]
+struct Way<'s> {
+    from: &'s Node,
+    to: &'s Node,
+    /// The device has `from` on its disk, although it names an earlier release as the last that worked.
+    is_repair: bool,
+}
+
 /// The revert offer, or the soft hold on it. `None` if there is no valid revert target.
 pub(super) fn decide<'s>(context: &Context<'s, '_>, active: &Active, tracer: &mut Tracer<'_, 's>) -> Option<Answer<'s>> {
-    match context.place.current {
-        Some(current) => from(context, active, context.node(current), tracer),
-        None => from_parent(context, active, context.view.parent_of(context.cohort?)?, tracer),
-    }
+    offer(context, active, way(context)?, tracer)
+}
+
+/// As [`decide`], for a device under a hard hold: a rollback passes freezes, unless they are limited to its target.
+#[cold]
+pub(super) fn past_freeze<'s>(context: &Context<'s, '_>, active: &Active, tracer: &mut Tracer<'_, 's>) -> Option<Answer<'s>> {
+    let others = Some(active.without_freezes()).filter(|others| others.hard().is_none() && context.cohort.is_some())?;
+    let way = way(context).filter(|way| withdrawal::rollback_since(&way.from.view.release().rollout).is_some())?;
+    overriding::choose(context).map_or_else(|| offer(context, &others, way, tracer), |_| None)
 }
 
 /// As [`decide`], for a device that runs, or may run, `current`.
-#[inline]
 pub(super) fn from<'s>(
     context: &Context<'s, '_>,
     active: &Active,
     current: &'s Node,
     tracer: &mut Tracer<'_, 's>,
 ) -> Option<Answer<'s>> {
-    let target = find(&context.cohort?.graph, revert_target(context, current)?)?;
-    offer(context, active, current, target, tracer)
+    offer(context, active, in_cohort(context, current)?, tracer)
 }
 
-/// As [`decide`], for a device that got its release before its environment was split off `parent`. A rollout in progress is not
-/// copied to the new cohort, but its revert target is.
+#[inline]
+fn way<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
+    let Some(current) = context.place.current.map(|node| context.node(node)) else {
+        return repair(context).or_else(|| from_parent(context));
+    };
+    // Nothing can have failed on top of the latest release.
+    current.next.and_then(|_| repair(context)).or_else(|| in_cohort(context, current))
+}
+
+#[inline]
+fn in_cohort<'s>(context: &Context<'s, '_>, from: &'s Node) -> Option<Way<'s>> {
+    Some(Way { from, to: find(&context.cohort?.graph, revert_target(context, from)?.as_str())?, is_repair: false })
+}
+
+/// For a device that reports a failed installation which it could not undo.
+#[inline(never)]
+fn repair<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
+    let (id, cohort) = (context.facts.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?, context.cohort?);
+    let of_parent = || context.view.parent_of(cohort).and_then(|parent| in_parent(context, parent, find(&parent.graph, id)?));
+    let way = find(&cohort.graph, id).map_or_else(of_parent, |from| in_cohort(context, from))?;
+    Some(Way { is_repair: true, ..way })
+}
+
+/// For a device that got its release before its environment was split off. A rollout in progress is not copied to the new cohort,
+/// but its revert target is.
 #[cold]
-fn from_parent<'s>(
-    context: &Context<'s, '_>,
-    active: &Active,
-    parent: &'s CohortView,
-    tracer: &mut Tracer<'_, 's>,
-) -> Option<Answer<'s>> {
+fn from_parent<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
+    let parent = context.view.parent_of(context.cohort?)?;
     let release = present(context.facts.request.release).map(|id| (id, KeyHash::of(id)));
     let place = position::locate(context.product, parent, release, context.bundle, context.reported_version);
+    in_parent(context, parent, parent.graph.node(place.current?))
+}
+
+fn in_parent<'s>(context: &Context<'s, '_>, parent: &'s CohortView, from: &'s Node) -> Option<Way<'s>> {
     let own = |node: &Node| context.graph().by_bundle(node.view.bundle_hash, node.view.release().bundle.as_str());
-    let current = Some(parent.graph.node(place.current?)).filter(|current| own(current).is_none())?;
-    let target = own(find(&parent.graph, revert_target(context, current)?)?)?;
-    offer(context, active, current, context.node(target), tracer)
+    let to = own(find(&parent.graph, revert_target(context, from)?.as_str())?).filter(|_| own(from).is_none())?;
+    Some(Way { from, to: context.node(to), is_repair: false })
 }
 
-fn find<'s>(graph: &'s Graph, id: &ReleaseId) -> Option<&'s Node> {
-    graph.by_release(KeyHash::of(id.as_str()), id.as_str()).map(|node| graph.node(node))
+fn find<'s>(graph: &'s Graph, id: &str) -> Option<&'s Node> {
+    graph.by_release(KeyHash::of(id), id).map(|node| graph.node(node))
 }
 
-fn offer<'s>(
-    context: &Context<'s, '_>,
-    active: &Active,
-    current: &Node,
-    target: &'s Node,
-    tracer: &mut Tracer<'_, 's>,
-) -> Option<Answer<'s>> {
-    let verdict = check(context, current, target);
+fn offer<'s>(context: &Context<'s, '_>, active: &Active, way: Way<'s>, tracer: &mut Tracer<'_, 's>) -> Option<Answer<'s>> {
+    let (verdict, target) = (check(context, way), way.to);
     tracer.record(Entry::Revert { release: target.view.id(), failure: verdict.err().map(|failure| failure.reason) });
     verdict.ok()?;
     Some(match check::test_holds(context, active, &target.view) {
@@ -87,10 +115,13 @@ pub(crate) fn revert_admits(share: Ppm, salt: Option<Salt>, key: Option<&str>) -
 }
 
 /// A revert skips the version checks, and the stages unless they are gated. It never targets the installed bundle, which would loop.
-fn check(context: &Context<'_, '_>, current: &Node, node: &Node) -> Result<(), Failure> {
+fn check(context: &Context<'_, '_>, Way { from: current, to: node, is_repair }: Way<'_>) -> Result<(), Failure> {
     let view = &node.view;
-    check::before_compatibility(context, node)?;
-    if !check::epoch_is_kept(context, view) {
+    if view.failure != Some(Reason::Withdrawn) || !withdrawal::is_superseded_healthy(view.release()) {
+        check::before_compatibility(context, node)?;
+    }
+    let epoch = |node: &Node| node.view.bundle.as_ref().map(|bundle| bundle.bundle().security_epoch);
+    if !check::epoch_is_kept(context, view) || is_repair && epoch(node) < epoch(current) {
         return Err(Reason::DowngradeBlocked.into());
     }
     check::compatible(context, view)?;
@@ -99,6 +130,6 @@ fn check(context: &Context<'_, '_>, current: &Node, node: &Node) -> Result<(), F
         phase::admitted(context, view)?;
         check::monitored(context, view)?;
     }
-    let has = context.bundle.map_or(current.view.release().bundle.as_str(), |(id, _)| id);
+    let has = context.bundle.filter(|_| !is_repair).map_or(current.view.release().bundle.as_str(), |(id, _)| id);
     if view.release().bundle.as_str() == has { Err(Reason::UpToDate.into()) } else { Ok(()) }
 }

@@ -58,7 +58,14 @@ impl Device<'_> {
 
     /// The checks of a revert target: 1 to 6, the epoch, 8 to 10, 12, and 14 to 16 if its rollout has a gate.
     pub(crate) fn check_for_revert(&self, candidate: &Stored<Release>) -> Result<(), Denial> {
-        let bundle = self.checks_1_to_6(candidate)?;
+        let bundle = match self.checks_1_to_6(candidate) {
+            Err(denial)
+                if denial.reason == Reason::Withdrawn && tidegate_model::withdrawal::is_superseded_healthy(&candidate.body) =>
+            {
+                self.known_bundle(&candidate.body.bundle).ok_or(denial)?
+            }
+            other => other?,
+        };
         if bundle.security_epoch < self.epoch() {
             return Err(Reason::DowngradeBlocked.into());
         }

@@ -94,6 +94,10 @@ impl Device<'_> {
         blocking.map_or(Ok(()), |(kind, until)| Err(self.denial_by(kind, until, None)))
     }
 
+    pub(crate) fn has_hard_hold_besides_freezes(&self) -> bool {
+        self.blocking(|hold| hold.kind.is_hard() && hold.kind != HoldKind::Freeze && !hold.is_limited()).is_some()
+    }
+
     /// Step 5b.
     pub(crate) fn no_hard_hold_on(&self, bundle: &BundleId) -> Result<(), Denial> {
         let blocking = self.blocking(|hold| hold.kind.is_hard() && self.is_about(hold, bundle));

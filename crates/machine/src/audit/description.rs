@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{
     BundleState, Command, DeviceState, Document, Entry, FleetLimitOverrides, FleetLimitsChange, HoldKind, HoldScope, ObjectRef,
-    Principal, SettingsChange, Spec, TokenChange, Transition, Verb,
+    Principal, Rollback, RollbackSettings, RollbackSettingsChange, SettingsChange, Spec, TokenChange, Transition, Verb,
 };
 
 use crate::lifecycle::Action;
@@ -69,6 +69,12 @@ impl Summary<'_> {
                 self.add("grant token", format!("{name} (role {})", role.as_str()));
             }
             Command::ControllerStep(step) => self.add(step.step.as_str(), step.release.to_string()),
+            Command::Rollback(rollback) => self.add("roll back", format!("{} to {}", rollback.release, rollback.to)),
+            Command::RollbackSettings(RollbackSettingsChange { product, settings }) => {
+                let RollbackSettings { is_automatic, trusts_anonymous_reports: trusts, without_review_for: window } = settings;
+                let values = format!("automatic={is_automatic} trust_anonymous_reports={trusts} without_review_for={window}");
+                self.add("set rollback settings of", format!("product {product} ({values})"));
+            }
             // A batch that contains one of these is refused.
             Command::Batch(_) | Command::Trust(_) => {}
         }
@@ -159,7 +165,12 @@ fn brief(command: &Command) -> String {
         Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
         Command::Delete(delete) => format!("delete {}", delete.object),
         Command::Batch(commands) => format!("batch {}", commands.len()),
-        Command::Settings(_) | Command::Trust(_) | Command::CascadeDelete(_) | Command::Ambiguous(_) => "settings".to_owned(),
+        Command::Settings(_)
+        | Command::Trust(_)
+        | Command::CascadeDelete(_)
+        | Command::Ambiguous(_)
+        | Command::RollbackSettings(_) => "settings".to_owned(),
+        Command::Rollback(rollback) => format!("roll back {}", rollback.release),
         Command::Token(change) if change.grant.is_none() => format!("revoke token {}", change.name),
         Command::Token(change) => format!("grant token {}", change.name),
         Command::ControllerStep(step) => format!("{} {}", step.step.as_str(), step.release),
@@ -167,8 +178,10 @@ fn brief(command: &Command) -> String {
 }
 
 fn reason(command: &Command) -> Option<String> {
-    let Command::Transition(transition) = command else { return None };
-    transition.reason.as_deref().map(shortened)
+    let (Command::Transition(Transition { reason, .. }) | Command::Rollback(Rollback { reason, .. })) = command else {
+        return None;
+    };
+    reason.as_deref().map(shortened)
 }
 
 fn shortened(text: &str) -> String {

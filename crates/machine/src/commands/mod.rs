@@ -6,6 +6,7 @@ mod control;
 mod controller_step;
 mod delete;
 mod product_trust;
+mod rollback;
 mod stage_change;
 mod tokens;
 mod transition;
@@ -13,6 +14,7 @@ mod waitlist;
 
 use tidegate_model::{Command, Entry, Invalid, TrustChange};
 
+pub(crate) use self::rollback::needs_no_review;
 pub(crate) use self::transition::progress::halt;
 pub(crate) use self::transition::withdraw::roll_back;
 use crate::edit::Edit;
@@ -30,6 +32,8 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
                 let is_nested = matches!(command, Command::Batch(_));
                 rule(!is_nested, "batch", "batch", || "must not contain batches".to_owned())?;
                 rule(command.as_trust().is_none(), "batch", "trust", || "must not contain trust changes".to_owned())?;
+                let is_rollback = matches!(command, Command::Rollback(_) | Command::RollbackSettings(_));
+                rule(!is_rollback, "batch", "rollback", || "must not contain rollbacks".to_owned())?;
                 // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
                 let is_allowed = commands.len() == 1 || !matches!(command, Command::CascadeDelete(_));
                 rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
@@ -45,6 +49,8 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
         Command::ControllerStep(command) => controller_step::execute(edit, command),
         Command::Trust(change) => change_trust(edit, change),
         Command::CascadeDelete(delete) => cascade_delete::execute(edit, delete),
+        Command::Rollback(command) => rollback::execute(edit, command),
+        Command::RollbackSettings(change) => rollback::change_settings(edit, change),
         Command::Ambiguous(change) => {
             let (field, value) =
                 change.cascade_delete.as_ref().map_or(("trust", ""), |delete| ("cascade_delete", delete.product.as_str()));

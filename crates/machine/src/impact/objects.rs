@@ -2,7 +2,7 @@
 
 use tidegate_model::{
     Bundle, BundleState, Hold, HoldKind, HoldScope, Object, ObjectRef, Policy, Ppm, Release, ReleaseId, Rollout, RolloutState,
-    Timestamp, Trigger,
+    Timestamp, Trigger, withdrawal,
 };
 
 use crate::edit::Edit;
@@ -95,7 +95,8 @@ fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
 /// Whether `new` offers a rollback that `old` does not.
 fn reverts_more(old: &Rollout, new: &Rollout) -> bool {
     let share_before = if old.revert_to == new.revert_to { old.revert_share } else { Ppm::NOBODY };
-    new.revert_to.is_some() && new.revert_share > share_before
+    let passes_freezes = withdrawal::rollback_since(new).is_some() && withdrawal::rollback_since(old).is_none();
+    new.revert_to.is_some() && (new.revert_share > share_before || passes_freezes)
 }
 
 /// Whether `wide` blocks everything that `narrow` blocks from now on.

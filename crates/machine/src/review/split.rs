@@ -13,6 +13,9 @@ use crate::edit::{BumpRevision, Edit};
 use crate::impact::{stops, widens, with_stopping_marks};
 use crate::limits::{AUDIT_NAMES_MAX, INTERIM_HOLDS_MAX};
 
+/// The reason of a rollout that is paused until its withdrawal is approved.
+pub(crate) const PAUSED_FOR_REVIEW: &str = "its withdrawal was proposed for review";
+
 /// Writes the stops among the changes of `whole` to `part`, an empty edit of the same state. The result widens nothing.
 ///
 /// Returns the interim holds, which the approval deletes.
@@ -73,8 +76,8 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
             let is_superseded = state != RolloutState::Completed && wanted.next != release.next;
             if !is_superseded && !widens(part, &old.reference(), Some(&old), Some(&new)) {
                 release = withdrawn.body;
-            } else if state == RolloutState::Active {
-                halt(part, &mut release, "its withdrawal was proposed for review".to_owned());
+            } else if state != RolloutState::Paused {
+                halt(part, &mut release, PAUSED_FOR_REVIEW.to_owned());
             }
         }
         _ => {} // It is only disabled or marked as a dead end.

@@ -14,6 +14,7 @@ pub(super) fn plan(request: &Request<'_>, stored: &Stored<Release>) -> Result<Pl
     cx.catalog.bundles().get(&release.bundle).map_or(Ok(()), |stored| bundle::require_same_files(wanted, &stored.body))?;
     let mut plan = Plan { selector: environment.selector.clone(), ..Plan::keep(release) };
     request.product_update().into_iter().for_each(|product| plan.write(product));
+    request.no_rollback_mark(&release.bundle).into_iter().for_each(|spec| plan.write(Document { spec, expected_version: None }));
     add_targets(request, stored, &mut plan)?;
     if !wanted.draft && rollout.state == RolloutState::Draft {
         let (supersede, insert_unphased) = (wanted.supersede, wanted.insert_unphased);

@@ -50,6 +50,12 @@ pub struct NewRelease {
     pub new_product: bool,
     /// Use the defaults of `release create` instead of those of `deploy`.
     pub manual: bool,
+    /// A failed gate rolls the release back.
+    pub auto_rollback: bool,
+    /// It does so even if reports are not authenticated.
+    pub trust_anonymous_reports: bool,
+    /// Why devices cannot go back from this version.
+    pub no_rollback: Option<String>,
 }
 
 impl NewRelease {
@@ -73,6 +79,9 @@ impl NewRelease {
             protocols: BTreeSet::new(),
             new_product: false,
             manual: false,
+            auto_rollback: false,
+            trust_anonymous_reports: false,
+            no_rollback: None,
         }
     }
 
@@ -84,6 +93,8 @@ impl NewRelease {
             ("insert_unphased", "must not be combined with a selector, stages, gate settings or supersede")
         } else if self.time_based && (sets_gates || self.bake.is_none()) {
             ("time_based", "needs a bake time, and must not be combined with stages or gate settings")
+        } else if self.auto_rollback && (self.no_rollback.is_some() || self.insert_unphased) {
+            ("auto_rollback", "must not be combined with no_rollback or insert_unphased")
         } else if self.supersede && self.draft {
             ("supersede", "must not be combined with draft")
         } else if self.manual && self.bake.is_none() && (self.max_failure_share.is_some() || self.min_sample.is_some()) {

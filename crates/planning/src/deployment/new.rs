@@ -31,8 +31,10 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
 
     let mut spec = release::release_spec(target, id.clone(), bundle.id.clone(), version);
     next.iter().for_each(|next| graph::insert_before(cx.catalog, next, &mut spec));
+    let mark = request.no_rollback_mark(&bundle.id);
     let own = [Spec::Bundle(bundle), Spec::Release(Box::new(spec))];
-    plan.documents = documents(request, own.into_iter().chain(policy.map(|policy| Spec::Policy(policy.of(id.clone())))));
+    plan.documents =
+        documents(request, own.into_iter().chain(mark).chain(policy.map(|policy| Spec::Policy(policy.of(id.clone())))));
     plan.push(Command::Apply(plan.documents.iter().map(|document| guarded(request, document, becomes_latest)).collect()));
     if !wanted.draft {
         let verb = Verb::Publish { supersede: wanted.supersede, insert_unphased: next.is_some() };

@@ -46,7 +46,7 @@ pub enum Notice {
     BelowHigher { version: VersionText, higher: ReleaseId, cohort: CohortId },
     #[error("devices that run {higher} do not go down to {version}; to revert them: tidegate rollout undo {higher} --revert")]
     Stranded { higher: ReleaseId, version: VersionText },
-    #[error("{next} follows {release}, and devices do not go back; to revert them: tidegate rollout undo {next} --revert")]
+    #[error("{next} follows {release}, and devices do not go back; `tidegate rollback` sends them back")]
     NotLatest { release: ReleaseId, next: ReleaseId },
     #[error("{file} is identical to a file of {other}; it may be left over from that build")]
     FileReused { file: String, other: BundleId },

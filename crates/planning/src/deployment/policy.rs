@@ -9,6 +9,18 @@ use crate::time_based;
 
 /// The policy; `None` for all devices at once.
 pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
+    let mut policy = stages(request, notices)?;
+    if request.wanted.auto_rollback {
+        let mut gates =
+            policy.iter_mut().flat_map(|policy| &mut policy.stages).filter_map(|stage| stage.gate.as_mut()).peekable();
+        gates.peek().ok_or_else(|| Invalid::new("auto_rollback", "true", "needs a policy with a gate"))?;
+        gates
+            .for_each(|gate| (gate.auto_rollback, gate.trust_anonymous_reports) = (true, request.wanted.trust_anonymous_reports));
+    }
+    Ok(policy)
+}
+
+fn stages(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
     let Request { wanted, cx, source: (source, _), .. } = request;
     let cohort = cx.catalog.cohorts().get(&(wanted.product.clone(), source.clone()));
     let default = cohort.and_then(|cohort| environment::default_policy(cx.catalog, cohort));

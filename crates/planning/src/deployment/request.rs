@@ -99,3 +99,18 @@ fn overridden(pin: &Override) -> Notice {
     };
     Notice::Overridden { id: pin.id.clone(), bundle: pin.bundle.clone(), devices }
 }
+
+impl Request<'_> {
+    /// The mark that the bundle has no way back, if it is asked for and missing.
+    pub(super) fn no_rollback_mark(&self, bundle: &tidegate_model::BundleId) -> Option<tidegate_model::Spec> {
+        let kind = tidegate_model::AttestationKind::new(tidegate_model::withdrawal::NO_ROLLBACK).expect("the name is an id");
+        let is_marked = self.cx.catalog.attestations().values().any(|it| (&it.body.bundle, &it.body.kind) == (bundle, &kind));
+        let evidence = self.wanted.no_rollback.clone().filter(|_| !is_marked)?;
+        Some(tidegate_model::Spec::Attestation(tidegate_model::AttestationSpec {
+            bundle: bundle.clone(),
+            kind,
+            by: None,
+            evidence,
+        }))
+    }
+}

@@ -100,6 +100,9 @@ fn release_out(release: &NewRelease) -> admin::NewRelease {
         protocols: release.protocols.iter().map(|protocol| protocol.as_str().to_owned()).collect(),
         new_product: release.new_product,
         manual: release.manual,
+        auto_rollback: release.auto_rollback,
+        trust_anonymous_reports: release.trust_anonymous_reports,
+        no_rollback: release.no_rollback.clone(),
     })
 }
 
@@ -125,6 +128,9 @@ fn release_in(message: admin::NewRelease) -> Result<NewRelease, Invalid> {
         protocols: message.protocols.iter().map(protocol).collect::<Result<_, _>>()?,
         new_product: message.new_product,
         manual: message.manual,
+        auto_rollback: message.auto_rollback,
+        trust_anonymous_reports: message.trust_anonymous_reports,
+        no_rollback: message.no_rollback,
     })
 }
 

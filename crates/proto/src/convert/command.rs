@@ -44,6 +44,8 @@ impl From<&Command> for wire::Command {
             Command::Ambiguous(change) => Op::Settings((&**change).into()),
             Command::Token(change) => Op::Token(change.into()),
             Command::ControllerStep(step) => Op::Steer(step.into()),
+            // See `command_out`.
+            Command::Rollback(_) | Command::RollbackSettings(_) => return Self { op: None },
         };
         Self { op: Some(op) }
     }

@@ -4789,6 +4789,15 @@ pub struct NewRelease {
     /// and no cohorts for environments.
     #[prost(bool, tag = "17")]
     pub manual: bool,
+    /// A failed gate rolls the release back. It needs device identity for reports, or the next field.
+    #[prost(bool, tag = "18")]
+    pub auto_rollback: bool,
+    /// Roll back on reports that anybody could have sent.
+    #[prost(bool, tag = "19")]
+    pub trust_anonymous_reports: bool,
+    /// Why devices cannot go back from this version. The mark is permanent.
+    #[prost(string, optional, tag = "20")]
+    pub no_rollback: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12254,6 +12263,598 @@ pub mod release_service_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "tidegate.admin.v1.ReleaseService";
     impl<T> tonic::server::NamedService for ReleaseServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RollbackRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// One of these two is needed if several cohorts have releases of their own.
+    #[prost(string, optional, tag = "2")]
+    pub environment: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "3")]
+    pub cohort: ::core::option::Option<::prost::alloc::string::String>,
+    /// The bad release, by version or ID. Defaults to the newest.
+    #[prost(string, optional, tag = "4")]
+    pub version: ::core::option::Option<::prost::alloc::string::String>,
+    /// Where devices go, by version or ID. Defaults to the last release that was healthy for them.
+    #[prost(string, optional, tag = "5")]
+    pub to: ::core::option::Option<::prost::alloc::string::String>,
+    /// Continue a rollback that was halted because the old version failed too.
+    #[prost(bool, tag = "6")]
+    pub acknowledge: bool,
+    #[prost(string, optional, tag = "7")]
+    pub reason: ::core::option::Option<::prost::alloc::string::String>,
+    /// Changes nothing. Repeat it after the rollback to follow `progress`.
+    #[prost(bool, tag = "8")]
+    pub dry_run: bool,
+    /// Idempotency key.
+    #[prost(string, tag = "9")]
+    pub request_id: ::prost::alloc::string::String,
+    /// With `dry_run`: count the devices. That reads the whole fleet in the background.
+    #[prost(bool, tag = "10")]
+    pub count_devices: bool,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RollbackResponse {
+    /// The bad release.
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cohort: ::prost::alloc::string::String,
+    /// The release that devices go back to, and its version. Absent with `refusal`.
+    #[prost(string, optional, tag = "3")]
+    pub target: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "4")]
+    pub target_version: ::core::option::Option<::prost::alloc::string::String>,
+    /// All releases whose devices go back, without their copies.
+    #[prost(string, repeated, tag = "5")]
+    pub releases: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Why devices cannot go back.
+    #[prost(string, optional, tag = "6")]
+    pub refusal: ::core::option::Option<::prost::alloc::string::String>,
+    /// The objects and warnings of the write.
+    #[prost(message, optional, tag = "7")]
+    pub outcome: ::core::option::Option<super::super::types::v1::Outcome>,
+    /// What the operator should know.
+    #[prost(string, repeated, tag = "8")]
+    pub notices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// In a dry run: whether the call would change nothing.
+    #[prost(bool, tag = "9")]
+    pub is_in_effect: bool,
+    /// With `count_devices`, if the node has the fleet state.
+    #[prost(message, optional, tag = "10")]
+    pub progress: ::core::option::Option<RollbackProgress>,
+}
+/// The active devices that have installed or attempted one of the releases.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RollbackProgress {
+    #[prost(message, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<RollbackDevices>,
+    /// The node is still counting a large fleet.
+    #[prost(bool, tag = "2")]
+    pub is_partial: bool,
+    /// When the count began.
+    #[prost(int64, tag = "3")]
+    pub as_of_ms: i64,
+}
+/// The devices in one state.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RollbackDevices {
+    /// BACK, PENDING, WINDOW, OFFLINE, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
+    #[prost(string, tag = "1")]
+    pub state: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
+    /// The first 100, unless they are back, each with the reason code of its next check.
+    #[prost(btree_map = "string, string", tag = "3")]
+    pub reasons: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetRollbackSettingsRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+}
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetRollbackSettingsRequest {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub settings: ::core::option::Option<RollbackSettings>,
+    /// Idempotency key.
+    #[prost(string, tag = "3")]
+    pub request_id: ::prost::alloc::string::String,
+}
+#[non_exhaustive]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RollbackSettings {
+    /// A failed gate rolls the release back. It needs device identity for reports, or the next field.
+    #[prost(bool, tag = "1")]
+    pub automatic: bool,
+    /// Roll back on reports that anybody could have sent.
+    #[prost(bool, tag = "2")]
+    pub trust_anonymous_reports: bool,
+    /// Under review: for how long after a release's current stage opened its default rollback needs no approval.
+    #[prost(uint64, tag = "3")]
+    pub without_review_for_ms: u64,
+}
+/// Generated client implementations.
+pub mod rollback_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Returns devices to a version that worked.
+    #[derive(Debug, Clone)]
+    pub struct RollbackServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl<T> RollbackServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> RollbackServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            RollbackServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Stops a release, and sends its devices back. If they cannot go back, it only pauses the release, and sets `refusal`.
+        /// REVIEW_REQUIRED: the release is withdrawn, and the rest is a proposal. Repeating the call never goes back further.
+        pub async fn rollback(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RollbackRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.RollbackService/Rollback",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.RollbackService", "Rollback"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reads a product's settings.
+        pub async fn get_rollback_settings(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetRollbackSettingsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackSettings>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.RollbackService/GetRollbackSettings",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "tidegate.admin.v1.RollbackService",
+                        "GetRollbackSettings",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Replaces them. It needs the role admin, and cluster version 8.
+        pub async fn set_rollback_settings(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetRollbackSettingsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackSettings>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.RollbackService/SetRollbackSettings",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "tidegate.admin.v1.RollbackService",
+                        "SetRollbackSettings",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod rollback_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with RollbackServiceServer.
+    #[async_trait]
+    pub trait RollbackService: std::marker::Send + std::marker::Sync + 'static {
+        /// Stops a release, and sends its devices back. If they cannot go back, it only pauses the release, and sets `refusal`.
+        /// REVIEW_REQUIRED: the release is withdrawn, and the rest is a proposal. Repeating the call never goes back further.
+        async fn rollback(
+            &self,
+            request: tonic::Request<super::RollbackRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackResponse>,
+            tonic::Status,
+        >;
+        /// Reads a product's settings.
+        async fn get_rollback_settings(
+            &self,
+            request: tonic::Request<super::GetRollbackSettingsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackSettings>,
+            tonic::Status,
+        >;
+        /// Replaces them. It needs the role admin, and cluster version 8.
+        async fn set_rollback_settings(
+            &self,
+            request: tonic::Request<super::SetRollbackSettingsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackSettings>,
+            tonic::Status,
+        >;
+    }
+    /// Returns devices to a version that worked.
+    #[derive(Debug)]
+    pub struct RollbackServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> RollbackServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for RollbackServiceServer<T>
+    where
+        T: RollbackService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/tidegate.admin.v1.RollbackService/Rollback" => {
+                    #[allow(non_camel_case_types)]
+                    struct RollbackSvc<T: RollbackService>(pub Arc<T>);
+                    impl<
+                        T: RollbackService,
+                    > tonic::server::UnaryService<super::RollbackRequest>
+                    for RollbackSvc<T> {
+                        type Response = super::RollbackResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RollbackRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RollbackService>::rollback(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RollbackSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.RollbackService/GetRollbackSettings" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetRollbackSettingsSvc<T: RollbackService>(pub Arc<T>);
+                    impl<
+                        T: RollbackService,
+                    > tonic::server::UnaryService<super::GetRollbackSettingsRequest>
+                    for GetRollbackSettingsSvc<T> {
+                        type Response = super::RollbackSettings;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetRollbackSettingsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RollbackService>::get_rollback_settings(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetRollbackSettingsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.RollbackService/SetRollbackSettings" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetRollbackSettingsSvc<T: RollbackService>(pub Arc<T>);
+                    impl<
+                        T: RollbackService,
+                    > tonic::server::UnaryService<super::SetRollbackSettingsRequest>
+                    for SetRollbackSettingsSvc<T> {
+                        type Response = super::RollbackSettings;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetRollbackSettingsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RollbackService>::set_rollback_settings(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetRollbackSettingsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for RollbackServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "tidegate.admin.v1.RollbackService";
+    impl<T> tonic::server::NamedService for RollbackServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

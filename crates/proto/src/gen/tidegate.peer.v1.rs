@@ -87,6 +87,9 @@ pub struct Write {
     /// The sender's remaining timeout.
     #[prost(uint64, tag = "5")]
     pub timeout_ms: u64,
+    /// Instead of `command`.
+    #[prost(message, optional, tag = "6")]
+    pub core_command: ::core::option::Option<super::super::storage::v1::CoreCommand>,
 }
 /// Writes nothing. A leader that cannot confirm refuses it as busy, and one that predates it as invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -851,6 +851,67 @@ pub struct EventBlock {
     #[prost(message, repeated, tag = "3")]
     pub events: ::prost::alloc::vec::Vec<super::super::device::v1::InstallEvent>,
 }
+/// Further fields of EntryEnvelope, encoded directly after it.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EntryExtension {
+    /// Instead of a command, from cluster version 8.
+    #[prost(message, optional, tag = "11")]
+    pub core_command: ::core::option::Option<CoreCommand>,
+}
+/// Further kinds of StateRecord, from cluster version 8. Exactly one is set.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StateExtension {
+    #[prost(message, optional, tag = "10")]
+    pub rollback_settings: ::core::option::Option<RollbackSettingsChange>,
+    #[prost(message, optional, tag = "11")]
+    pub proposed_command: ::core::option::Option<ProposedCommand>,
+}
+/// The command of an earlier proposal record that has none.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProposedCommand {
+    #[prost(uint64, tag = "1")]
+    pub proposal: u64,
+    #[prost(message, optional, tag = "2")]
+    pub command: ::core::option::Option<CoreCommand>,
+}
+/// A command that tidegate.types.v1.Command cannot hold. Exactly one is set.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CoreCommand {
+    #[prost(message, optional, tag = "1")]
+    pub rollback: ::core::option::Option<Rollback>,
+    #[prost(message, optional, tag = "2")]
+    pub rollback_settings: ::core::option::Option<RollbackSettingsChange>,
+}
+/// Withdraws a release, and sends its devices back.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Rollback {
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub to: ::prost::alloc::string::String,
+    #[prost(bool, tag = "3")]
+    pub acknowledge: bool,
+    #[prost(string, optional, tag = "4")]
+    pub reason: ::core::option::Option<::prost::alloc::string::String>,
+}
+/// Replaces the rollback settings of a product.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RollbackSettingsChange {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(bool, tag = "2")]
+    pub is_automatic: bool,
+    #[prost(bool, tag = "3")]
+    pub trusts_anonymous_reports: bool,
+    #[prost(uint64, tag = "4")]
+    pub without_review_for_ms: u64,
+}
 /// One entry of the replicated log.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EntryEnvelope {

@@ -258,6 +258,12 @@ pub struct Gate {
     /// The gate can fail, but only an operator passes the stage. Needs cluster version 6.
     #[prost(bool, tag = "15")]
     pub manual: bool,
+    /// A failure of the gate rolls the release back, if reports are authenticated. Needs cluster version 8.
+    #[prost(bool, tag = "16")]
+    pub auto_rollback: bool,
+    /// It does so even if they are not.
+    #[prost(bool, tag = "17")]
+    pub trust_anonymous_reports: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -1,6 +1,6 @@
 //! Converts the state to snapshot records and back.
 //!
-//! The order is: meta, settings, fleet limits, tokens, objects, request results, changes. Oversized records are split into parts. Reading
+//! The order is: meta, settings, fleet limits, tokens, objects, request results, changes, extensions. Oversized records are split into parts. Reading
 //! verifies the state machine's invariants and the catalog digest.
 
 use std::io;
@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use imbl::OrdMap;
+use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
 use tidegate_machine::{AuditHead, FleetLimitTable, Genesis, RequestEntry, RequestRecord, Settings, State, StateParts, Token};
 use tidegate_model::{Catalog, CatalogChange, Digest, FleetLimitsChange, Object, ObjectRef, Principal, RequestId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::state_record::Kind;
 use tidegate_proto::types::v1 as types;
-use tidegate_proto::{RecordReader, write_record};
+use tidegate_proto::{RecordError, RecordReader, write_record};
 
 use super::result::{result_in, result_out};
 
@@ -58,7 +59,7 @@ impl Frozen for FrozenState {
             let objects = names.iter().map(Into::into).collect();
             write(Kind::Change(storage::ChangeRecord { config_version: *config_version, objects }))?;
         }
-        Ok(())
+        super::trust::extensions(&parts.trust).try_for_each(|record| sink(&record.encode_to_vec()))
     }
 }
 
@@ -72,8 +73,10 @@ pub(crate) fn read_state(
     for (number, record) in (0_u64..).zip(records) {
         let record = record.map_err(InstallError::Read)?;
         let invalid = |reason: String| InstallError::Record { number, reason };
-        if let Some(kind) = reassembler.read(&record).map_err(|error| invalid(error.to_string()))? {
-            reader.add(kind).map_err(invalid)?;
+        match reassembler.read(&record) {
+            Ok(kind) => kind.map_or(Ok(()), |kind| reader.add(kind)).map_err(invalid)?,
+            Err(RecordError::UnknownKind) => reader.add_extension(&record).map_err(|error| invalid(error.to_string()))?,
+            Err(error) => return Err(invalid(error.to_string())),
         }
     }
     reassembler.finish().map_err(|error| InstallError::State { reason: error.to_string() })?;
@@ -127,6 +130,11 @@ impl Reader {
             }
         }
         Ok(())
+    }
+
+    fn add_extension(&mut self, record: &[u8]) -> Result<(), Box<dyn std::error::Error>> {
+        let parts = self.parts.as_mut().ok_or(RecordError::UnknownKind)?;
+        super::trust::add_extension(&mut parts.trust, storage::StateExtension::decode(record)?)
     }
 
     fn finish(self) -> Result<State, String> {

@@ -117,6 +117,21 @@ fn p_03_a_state_survives_its_snapshot() {
 }
 
 #[test]
+fn rollback_settings_and_a_proposed_rollback_survive_a_snapshot() {
+    let mut parts = state(2).parts();
+    let settings = tidegate_model::RollbackSettings { is_automatic: true, ..Default::default() };
+    parts.trust.rollbacks.insert(ProductId::new("os").unwrap(), settings);
+    let release = |id| tidegate_model::ReleaseId::new(id).unwrap();
+    let rollback = tidegate_model::Rollback { release: release("r1"), to: release("r0"), acknowledge: false, reason: None };
+    let stored =
+        types::Proposal { id: 7, proposer: "root".into(), role: "operate".into(), state: "open".into(), ..Default::default() };
+    let proposal = tidegate_model::Proposal { command: Some(Command::Rollback(rollback)), ..stored.try_into().unwrap() };
+    parts.trust.proposals.insert(7, proposal.into());
+    let state = State::from_parts(parts).unwrap();
+    assert_eq!(read(records(&state)).unwrap().trust(), state.trust());
+}
+
+#[test]
 fn incomplete_and_foreign_snapshots_are_refused_by_name() {
     let complete = records(&state(3));
     let check = |records: Vec<Vec<u8>>, expected: &str| {

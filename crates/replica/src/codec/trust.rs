@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_machine::Trust;
-use tidegate_model::{Digest, LoginRule, Principal, Proposal, Timestamp};
+use tidegate_model::{Digest, LoginRule, Principal, Proposal, RollbackSettingsChange, Timestamp};
+use tidegate_proto::convert::{command_in, command_out};
 use tidegate_proto::storage::v1::trust_record::Kind;
-use tidegate_proto::storage::v1::{NamedTerms, TrustRecord, UsedJwt};
-use tidegate_proto::types::v1::GuardedProduct;
+use tidegate_proto::storage::v1::{NamedTerms, ProposedCommand, StateExtension, TrustRecord, UsedJwt};
+use tidegate_proto::types::v1::{self as types, GuardedProduct};
 
 pub(super) fn records(trust: &Trust) -> impl Iterator<Item = TrustRecord> {
     let terms = trust
@@ -23,8 +24,40 @@ pub(super) fn records(trust: &Trust) -> impl Iterator<Item = TrustRecord> {
         .chain(trust.used_jwts.iter().map(jwt).map(Kind::UsedJwt))
         .chain(trust.requires_edge_role.then_some(Kind::RequiresEdgeRole(true)))
         .chain(trust.products.iter().map(|(product, trust)| Kind::Product(GuardedProduct::new(product, trust))))
-        .chain(trust.proposals.values().map(|proposal| Kind::Proposal((&**proposal).into())))
+        .chain(trust.proposals.values().map(|proposal| Kind::Proposal(proposal_out(proposal))))
         .map(|kind| TrustRecord { kind: Some(kind) })
+}
+
+fn proposal_out(proposal: &Proposal) -> types::Proposal {
+    types::Proposal { command: proposal.command.as_ref().and_then(|command| command_out(command).0), ..proposal.into() }
+}
+
+/// What the released records cannot hold. They follow those.
+pub(super) fn extensions(trust: &Trust) -> impl Iterator<Item = StateExtension> {
+    let settings = trust.rollbacks.iter().map(|(product, settings)| {
+        let mut record = StateExtension::default();
+        record.rollback_settings = Some((&RollbackSettingsChange { product: product.clone(), settings: *settings }).into());
+        record
+    });
+    let commands = trust.proposals.values().filter_map(|proposal| {
+        let (mut record, mut proposed) = (StateExtension::default(), ProposedCommand::default());
+        (proposed.proposal, proposed.command) = (proposal.id, Some(command_out(proposal.command.as_ref()?).1?));
+        record.proposed_command = Some(proposed);
+        Some(record)
+    });
+    settings.chain(commands)
+}
+
+pub(super) fn add_extension(trust: &mut Trust, record: StateExtension) -> Result<(), Box<dyn std::error::Error>> {
+    if let Some(change) = record.rollback_settings {
+        let RollbackSettingsChange { product, settings } = change.try_into()?;
+        trust.rollbacks.insert(product, settings);
+        return Ok(());
+    }
+    let proposed = record.proposed_command.ok_or(tidegate_proto::RecordError::UnknownKind)?;
+    let proposal = trust.proposals.get_mut(&proposed.proposal).ok_or("a command belongs to no proposal")?;
+    Arc::make_mut(proposal).command = Some(command_in((None, proposed.command))?);
+    Ok(())
 }
 
 pub(super) fn add(trust: &mut Trust, record: TrustRecord) -> Result<(), Box<dyn std::error::Error>> {

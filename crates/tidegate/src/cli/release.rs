@@ -118,6 +118,8 @@ pub struct ReleaseCreate {
     #[arg(long, requires = "publish")]
     pub supersede: bool,
     #[command(flatten)]
+    pub rollback: super::rollback::RollbackTerms,
+    #[command(flatten)]
     pub insert: InsertUnphased,
     #[command(flatten)]
     pub yes: Yes,

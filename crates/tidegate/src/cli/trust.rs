@@ -14,6 +14,8 @@ pub enum Trust {
     },
     /// Turn a guard on or off
     Set(SetTrust),
+    /// Show or change whether a product is rolled back automatically, or without review
+    Rollback(super::rollback::Settings),
     /// Create a product's signing keys and TUF repository. From then on, only signed bundles can be released
     Init(Roles),
     /// Sign a new root, which lasts 2 years and lists the current nodes, and optionally replace keys; needs the root and targets keys

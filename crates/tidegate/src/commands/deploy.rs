@@ -40,6 +40,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         signing: arguments.signing.clone(),
         publish: true,
         supersede: arguments.supersede,
+        rollback: arguments.rollback.clone(),
         insert: arguments.insert,
         yes: arguments.yes.clone(),
         dry_run: arguments.dry_run,
@@ -69,7 +70,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
             return Err(Failure::TimedOut(format!("interrupted, but the rollout of {release} continues; {next}")));
         }
     };
-    let summary = result::summarize(client, &reached, &selector).await;
+    let summary = result::summarize(client, &reached, &selector, arguments.insert.insert_unphased).await;
     let absent = summary.as_ref().map_or(Value::Null, |summary| Value::List(summary.absent.iter().map(text).collect()));
     wait::report(output, &reached, Some(("absent", absent)));
     let Some(problem) = summary.and_then(|summary| summary.problem) else { return Ok(()) };

@@ -141,6 +141,9 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         id: arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?,
         new_product: arguments.new_product,
         manual: caller == Caller::ReleaseCreate,
+        auto_rollback: arguments.rollback.auto_rollback,
+        trust_anonymous_reports: arguments.rollback.trust_anonymous_reports,
+        no_rollback: arguments.rollback.no_rollback.clone(),
         ..NewRelease::new(target.product.clone(), &arguments.number, contents.artifacts.clone())
     })
 }
@@ -223,7 +226,7 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
 }
 
 /// The cluster version under which the next write applies.
-async fn cluster_version(client: &Client) -> Outcome<u32> {
+pub(super) async fn cluster_version(client: &Client) -> Outcome<u32> {
     let status = client.cluster_status().await?;
     // The first write raises a new cluster to the version that its nodes support.
     Ok(if status.config_version == 0 { status.supported_version } else { status.cluster_version })

@@ -1,5 +1,6 @@
 //! `trust`: a product's guards.
 
+mod rollback;
 mod roots;
 pub mod status;
 
@@ -19,6 +20,7 @@ pub async fn trust(client: &Client, output: Output, command: &Trust) -> Outcome 
     match command {
         Trust::Status { product } => status::status(client, output, product.as_deref()).await,
         Trust::Set(flags) => set(client, flags).await,
+        Trust::Rollback(flags) => rollback::settings(client, output, flags).await,
         Trust::Init(roles) => roots::init(client, roles).await,
         Trust::Rotate { roles, replace } => roots::rotate(client, roles, replace).await,
         Trust::Renew(keys) => {

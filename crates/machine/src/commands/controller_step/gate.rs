@@ -1,13 +1,15 @@
 //! Gate steps: settle, inconclusive, pass, fail. The controller evaluates evidence; bakes and approvals are rechecked here.
 
+use tidegate_model::withdrawal::ROLLBACK_FAILED;
 use tidegate_model::{
     CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, RolloutState, Span, Stage, StageState,
 };
 
 use super::StepContext;
 use crate::commands::stage_change::{self, PassedBy};
-use crate::commands::transition;
+use crate::commands::{rollback, transition};
 use crate::edit::{BumpRevision, Edit};
+use crate::reason_code::ReasonCode;
 use crate::rejection::Cause;
 use crate::stages::{self, EMPTY_STAGE};
 
@@ -118,6 +120,9 @@ pub(super) fn fail(
     reason: &str,
     evidence: &Evidence,
 ) -> Result<(), Cause> {
+    if reason == ROLLBACK_FAILED && rollback::halt(edit, context.body()) {
+        return Ok(());
+    }
     let mut release: Release = context.body().clone();
     if reason == LATE_TROUBLE {
         // An earlier stage failed, so the current one keeps its state.
@@ -143,8 +148,13 @@ pub(super) fn fail(
         }
         OnGateFail::Withdraw => transition::roll_back(edit, &mut release, reason.to_owned()),
     }
-    edit.put(release, BumpRevision::Yes);
-    Ok(())
+    edit.put(release.clone(), BumpRevision::Yes);
+    // Devices may be silent because their network is down.
+    if ReasonCode::of(&release) == Some(ReasonCode::MoreSilent) {
+        return Ok(());
+    }
+    let gate = stages::current_stage(&release, context.policy()).and_then(|stage| stage.gate.as_ref());
+    rollback::after_failed_gate(edit, &release, gate)
 }
 
 fn require_tested_stage(context: &StepContext) -> Result<(), Cause> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_model::withdrawal::{self, Withdrawal};
 use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
 
 use super::TransitionRequest;
@@ -13,6 +14,8 @@ use crate::lifecycle::Action;
 use crate::outcome::WarningCode;
 use crate::readiness;
 use crate::rejection::{Cause, Code};
+use crate::review::split::PAUSED_FOR_REVIEW;
+use crate::settings::EXPOSURE_RULES;
 use crate::stages;
 
 /// Publishes a draft.
@@ -108,6 +111,11 @@ fn replace_latest(
     }
     let mut withdrawn = former.body.clone();
     super::withdraw::roll_back(edit, &mut withdrawn, stages::SUPERSEDED.to_owned());
+    if edit.settings.cluster_version >= EXPOSURE_RULES && withdrawal::has_passed_gates(&withdrawn.rollout) {
+        let rollout = &former.body.rollout;
+        let is_suspect = rollout.state == RolloutState::Paused && rollout.reason != PAUSED_FOR_REVIEW;
+        if is_suspect { Withdrawal::Suspect } else { Withdrawal::Healthy }.write(&mut withdrawn.rollout);
+    }
     edit.put(withdrawn, BumpRevision::Yes);
     Ok(Some(former.body.clone()))
 }

@@ -1,6 +1,6 @@
 //! Withdrawal: the permanent transition to ROLLED_BACK.
 
-use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState};
+use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState, withdrawal};
 
 use super::{TransitionRequest, progress};
 use crate::commands::stage_change;
@@ -9,6 +9,7 @@ use crate::follows;
 use crate::lifecycle::{Action, Step};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
+use crate::settings::EXPOSURE_RULES;
 
 /// Withdraws a release. Repeating it only updates the options.
 pub(super) fn withdraw(
@@ -48,6 +49,13 @@ struct Options {
 
 impl Options {
     fn write(self, release: &mut Release) {
+        let rollout = &mut release.rollout;
+        // Another revert replaces a rollback.
+        if withdrawal::rollback_since(rollout).is_some()
+            && (&rollout.revert_to, rollout.revert_share) != (&self.revert_to, self.revert_share)
+        {
+            rollout.flag = None;
+        }
         release.rollout.revert_to = self.revert_to;
         release.rollout.revert_share = self.revert_share;
         release.rollout.open_barrier = self.open_barrier;
@@ -98,7 +106,8 @@ fn check_target(edit: &mut Edit, request: &TransitionRequest, target: &ReleaseId
     if (&to.body.product, &to.body.cohort) != (&release.product, &release.cohort) {
         return refuse("must be a release of the same cohort");
     }
-    if !is_live(&to.body) {
+    let is_superseded = edit.settings.cluster_version >= EXPOSURE_RULES && withdrawal::is_superseded_healthy(&to.body);
+    if !is_live(&to.body) && !is_superseded {
         return refuse("must be COMPLETED or ACTIVE");
     }
     let epoch = |release: &Release| edit.bundle(&release.bundle).map_or(0, |bundle| bundle.body.security_epoch);

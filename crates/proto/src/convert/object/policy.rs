@@ -76,7 +76,7 @@ gate! {
     bake as bake_ms, min_sample as min_sample, max_failure_share as max_failure_ppm, max_failures as max_failures,
     min_success_share as min_success_ppm, approvals as approvals, allow_empty as allow_empty,
     fail_on_new_problem as fail_on_new_problem, deadline as deadline_ms, isolate as isolate, site as site, adaptive as adaptive,
-    manual as manual,
+    manual as manual, auto_rollback as auto_rollback, trust_anonymous_reports as trust_anonymous_reports,
 }
 
 fn sequential_test(tolerate: Option<u32>, stop: Option<u32>) -> Result<Option<SequentialTest>, Malformed> {

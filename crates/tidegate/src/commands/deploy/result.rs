@@ -5,7 +5,7 @@ use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
 use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector, Timestamp};
-use tidegate_planning::verdict::{Absence, Outcomes, Targets};
+use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance};
 use tidegate_planning::{comparison, plural};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
@@ -26,15 +26,21 @@ pub struct Summary {
 }
 
 /// Reads and prints the state of the targets. If that fails, the gates' verdict stands.
-pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector) -> Option<Summary> {
-    let summary = tokio::time::timeout(COUNT_TIMEOUT, read(client, reached, selector)).await.ok().and_then(Result::ok);
+pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector, is_inserted: bool) -> Option<Summary> {
+    let summary =
+        tokio::time::timeout(COUNT_TIMEOUT, read(client, reached, selector, is_inserted)).await.ok().and_then(Result::ok);
     if summary.is_none() {
         note("warning: cannot list the targets that do not run it; see `tidegate device versions`");
     }
     summary
 }
 
-async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reached, selector: &Selector) -> Outcome<Summary> {
+async fn read(
+    client: &Client,
+    Reached { release, policy, progress, .. }: &Reached,
+    selector: &Selector,
+    is_inserted: bool,
+) -> Outcome<Summary> {
     let (mut catalog, _) = lookup::catalog(client, &release.product).await?;
     let product = client.get(&ObjectRef::Product(release.product.clone()), Consistency::Linearizable).await?;
     catalog.apply(&CatalogChange::Put(product.value));
@@ -84,17 +90,28 @@ async fn read(client: &Client, Reached { release, policy, progress, .. }: &Reach
             release.product
         ),
         Some((KnownDevice { runs, .. }, ..)) => {
-            format!("to revert the stranded targets, which then get it: tidegate rollout undo {runs} --revert")
+            format!(
+                "to roll back the stranded targets, which then get it: tidegate rollback {} --version {runs}",
+                release.product
+            )
         }
-        None => format!("to take it back: tidegate rollout undo {} --revert", release.id),
+        None => format!("to take it back: tidegate rollback {} --version {}", release.product, release.id),
     };
-    let problem = targets.problem(policy).map(|problem| format!("{problem}\n  {advice}"));
+    let left = count(Absence::Ahead) + targets.stranded;
+    let problem = match &release.next {
+        None => targets.problem(policy).map(|problem| format!("{problem}\n  {advice}")),
+        // An inserted release is only for the devices that cannot have a later one.
+        Some(_) => (!is_inserted && exceeds_tolerance(policy, left, left + running)).then(|| {
+            let (Release { product, cohort, id, .. }, active) = (release, left + running);
+            let command = format!("tidegate rollback {product} --cohort {cohort} --to {id}");
+            format!("{left} of {active} active targets have left it for a later version\n  to send them back: {command}")
+        }),
+    };
     let absent: Vec<String> = absent.into_iter().map(|device| device.key).chain(matches.unknown).collect();
     if absent.len() > NAMES_MAX {
         note(format!("warning: {} more do not run it; -o json lists them", absent.len() - NAMES_MAX));
     }
-    // Devices have moved on from a release that is not the latest.
-    Ok(Summary { absent, problem: problem.filter(|_| release.next.is_none()) })
+    Ok(Summary { absent, problem })
 }
 
 /// The reason code that each device would get if it checked now.

@@ -1,0 +1,131 @@
+//! The rollback operation, and the settings that allow it without an operator or a reviewer.
+
+use tidegate_controller::scans::RollbackScan;
+use tidegate_eligibility::compile;
+use tidegate_model::{CohortId, Command, IdentityMode, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, Span};
+use tidegate_planning::graph;
+use tidegate_planning::rollback::{self, Options, Selection};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::{DryRun, RequestError, Result};
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::fields::id;
+use crate::scans::Demand;
+use crate::warnings;
+
+impl Admin {
+    /// Stops a release, and sends its devices back.
+    pub async fn rollback(&self, caller: &Caller, request: admin::RollbackRequest) -> Result<admin::RollbackResponse> {
+        let node = self.authorize_for(caller, Action::WriteCatalog, Some(&request.product))?;
+        let selection = Selection {
+            product: id("product", &request.product, ProductId::new)?,
+            environment: request.environment,
+            cohort: request.cohort.as_deref().map(|cohort| id("cohort", cohort, CohortId::new)).transpose()?,
+            version: request.version,
+        };
+        let published = node.replica.read_linearizable().await?;
+        let catalog = published.state.catalog();
+        let release = selection.resolve(catalog)?;
+        let options = Options { to: request.to, acknowledge: request.acknowledge, reason: request.reason };
+        let plan = rollback::plan(catalog, release, &options, node.replica.write_version());
+
+        let mut response = admin::RollbackResponse::default();
+        (response.release, response.cohort, response.notices) =
+            (release.id.to_string(), release.cohort.to_string(), plan.notices);
+        match &plan.way_back {
+            Ok(way) => {
+                let version = catalog.releases().get(&way.target).and_then(|target| graph::version_of(catalog, &target.body));
+                (response.target, response.target_version) = (Some(way.target.to_string()), version.map(ToString::to_string));
+                response.releases = way.releases.iter().map(ToString::to_string).collect();
+            }
+            Err(refusal) => response.refusal = Some(refusal.to_string()),
+        }
+        match plan.command {
+            None => response.is_in_effect = request.dry_run,
+            Some(command) if request.dry_run => {
+                let run = self.dry_run(caller, "", command).await?;
+                (response.outcome, response.is_in_effect) = (Some(warnings::dry_outcome(&run)), run.changes.is_empty());
+                if let Some(way) = plan.way_back.ok().filter(|_| request.count_devices) {
+                    response.progress = progress(node, &selection.product, &run, &way.releases).await;
+                }
+            }
+            Some(command) => response.outcome = Some(self.execute(caller, &request.request_id, command).await?),
+        }
+        Ok(response)
+    }
+
+    /// The cluster version for which a page plans a rollback.
+    pub fn write_version(&self, caller: &Caller) -> Result<u32> {
+        Ok(self.authorize(caller, Action::ReadCatalog)?.replica.write_version())
+    }
+
+    /// Reads a product's rollback settings.
+    pub async fn get_rollback_settings(
+        &self,
+        caller: &Caller,
+        request: admin::GetRollbackSettingsRequest,
+    ) -> Result<admin::RollbackSettings> {
+        let node = self.authorize_for(caller, Action::ReadCatalog, Some(&request.product))?;
+        let product = id("product", &request.product, ProductId::new)?;
+        let settings = node.replica.read_linearizable().await?.state.trust().rollback_settings(&product);
+        let mut response = admin::RollbackSettings::default();
+        (response.automatic, response.trust_anonymous_reports) = (settings.is_automatic, settings.trusts_anonymous_reports);
+        response.without_review_for_ms = settings.without_review_for.as_millis();
+        Ok(response)
+    }
+
+    /// Replaces them.
+    pub async fn set_rollback_settings(
+        &self,
+        caller: &Caller,
+        request: admin::SetRollbackSettingsRequest,
+    ) -> Result<admin::RollbackSettings> {
+        let node = self.authorize_for(caller, Action::WriteCatalog, Some(&request.product))?;
+        let (product, wanted) = (id("product", &request.product, ProductId::new)?, request.settings.unwrap_or_default());
+        if wanted.automatic && !wanted.trust_anonymous_reports {
+            require_authenticated_reports(node, "automatic", &product).await?;
+        }
+        let settings = RollbackSettings {
+            is_automatic: wanted.automatic,
+            trusts_anonymous_reports: wanted.trust_anonymous_reports,
+            without_review_for: Span::from_millis(wanted.without_review_for_ms),
+        };
+        self.execute(caller, &request.request_id, Command::RollbackSettings(RollbackSettingsChange { product, settings }))
+            .await?;
+        Ok(wanted)
+    }
+}
+
+/// Fails early, because a failed gate would only pause the release.
+pub(crate) async fn require_authenticated_reports(node: &Backends, field: &str, product: &ProductId) -> Result<()> {
+    let published = node.replica.read_linearizable().await?;
+    if published.state.trust().products.get(product).is_some_and(|trust| trust.identity >= IdentityMode::Reports) {
+        return Ok(());
+    }
+    let rule = format!(
+        "needs authenticated reports, so that invented failures cannot downgrade the fleet: run \
+         `tidegate trust set --product {product} --device-identity reports`, or add --trust-anonymous-reports"
+    );
+    Err(RequestError::field(field, "true", rule))
+}
+
+/// Counts the devices in the background. `None` if the fleet cannot be read.
+async fn progress(node: &Backends, product: &ProductId, run: &DryRun, releases: &[ReleaseId]) -> Option<admin::RollbackProgress> {
+    let bad = run.after.releases().get(releases.first()?)?;
+    // A count for the plan must not be taken for one of the rollback in progress.
+    let key = format!("rollback {} {} {:?} {}", bad.body.id, bad.version, bad.body.rollout.revert_to, run.changes.is_empty());
+    let snapshot = compile(&run.before, &run.after, &run.changes, run.before.stamp());
+    let scan = RollbackScan::new(snapshot, &bad.body.id, releases)?;
+    let rows = node.events.evidence().usage(product).devices;
+    let scanned = node.scans.get(key, (Demand::User, rows), async move { Ok(scan) }).await.ok()?;
+    let mut progress = admin::RollbackProgress::default();
+    (progress.is_partial, progress.as_of_ms) = (scanned.percent.is_some(), scanned.as_of.as_millis());
+    for (state, returns) in scanned.value.iter() {
+        let mut devices = admin::RollbackDevices::default();
+        (devices.state, devices.count) = (state.as_str().to_owned(), returns.devices);
+        devices.reasons = returns.named.iter().map(|(key, reason)| (key.to_string(), reason.as_str().to_owned())).collect();
+        progress.devices.push(devices);
+    }
+    Some(progress)
+}

@@ -1,0 +1,47 @@
+//! The rollback operation.
+
+use tidegate_model::RequestId;
+use tidegate_proto::admin::v1::rollback_service_client::RollbackServiceClient;
+use tidegate_proto::admin::v1::{
+    GetRollbackSettingsRequest, RollbackRequest, RollbackResponse, RollbackSettings, SetRollbackSettingsRequest,
+};
+
+use crate::client::{Client, Kind, rpc};
+use crate::error::Error;
+
+impl Client {
+    /// Stops a release and sends its devices back, as `tidegate rollback` does. `request_id` replaces that of the request.
+    ///
+    /// # Errors
+    /// [`Error::Refused`]: `REVIEW_REQUIRED` once the release is stopped, or `UNIMPLEMENTED` from a node that predates this call.
+    pub async fn rollback(&self, mut request: RollbackRequest, request_id: &RequestId) -> Result<RollbackResponse, Error> {
+        request.request_id = request_id.to_string();
+        let kind = if request.dry_run { Kind::Read } else { Kind::Write(request_id) };
+        self.call(kind, &request, rpc!(RollbackServiceClient::rollback)).await
+    }
+
+    /// Reads a product's rollback settings.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with `UNIMPLEMENTED` from a node that predates this call.
+    pub async fn rollback_settings(&self, product: &str) -> Result<RollbackSettings, Error> {
+        let mut request = GetRollbackSettingsRequest::default();
+        product.clone_into(&mut request.product);
+        self.call(Kind::Read, &request, rpc!(RollbackServiceClient::get_rollback_settings)).await
+    }
+
+    /// Replaces them.
+    ///
+    /// # Errors
+    /// [`Error::Refused`], also with `REVIEW_REQUIRED`.
+    pub async fn set_rollback_settings(
+        &self,
+        product: &str,
+        settings: RollbackSettings,
+        request_id: &RequestId,
+    ) -> Result<(), Error> {
+        let mut request = SetRollbackSettingsRequest::default();
+        (request.product, request.settings, request.request_id) = (product.to_owned(), Some(settings), request_id.to_string());
+        self.call(Kind::Write(request_id), &request, rpc!(RollbackServiceClient::set_rollback_settings)).await.map(drop)
+    }
+}

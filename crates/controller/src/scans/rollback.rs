@@ -1,0 +1,195 @@
+//! How far a rollback has come, and which devices cannot go back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
+use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
+use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Stage, Timestamp, named_enum};
+
+use super::{Cursor, Inputs, Scan};
+use crate::fleet::Known;
+use crate::health::Health;
+use crate::known_devices::{DeviceFilter, to_known_device};
+use crate::limits::{ROLLBACK_NAMES_MAX, ROLLBACK_PATIENCE_DEFAULT, ROLLBACK_PATIENCE_POLLS};
+use crate::rollbacks::has_failed_since;
+
+named_enum! {
+    /// Where a device stands that has installed or attempted a release which is rolled back.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Return {
+        /// It no longer has the release.
+        Back = "BACK",
+        /// It is installing, or will be offered the old version at its next check.
+        Pending = "PENDING",
+        /// It waits for its maintenance window.
+        Window = "WINDOW",
+        /// It has not been heard from since the rollback began.
+        Offline = "OFFLINE",
+        /// The old version failed on it, or it refused that.
+        Failed = "FAILED",
+        /// It was offered the old version and has not begun, as with a protocol that cannot downgrade.
+        NotStarted = "NOT_STARTED",
+        /// It has run a higher security epoch.
+        Epoch = "EPOCH",
+        /// A hold or an override keeps the old version from it, or that does not suit it.
+        Blocked = "BLOCKED",
+    }
+}
+
+/// The devices in one state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Returns {
+    /// Their number.
+    pub devices: u64,
+    /// The first few, each with the reason code of its next check.
+    pub named: Vec<(DeviceKey, Reason)>,
+}
+
+/// Counts the active devices of a rollback.
+pub struct RollbackScan {
+    cursor: Cursor,
+    subject: Subject,
+    counts: BTreeMap<Return, Returns>,
+}
+
+struct Subject {
+    /// Has the rollback in effect.
+    snapshot: Snapshot,
+    releases: BTreeSet<ReleaseId>,
+    /// The revert targets of those.
+    targets: BTreeSet<ReleaseId>,
+    /// `None` for a plain revert, whose time is not stored.
+    since: Option<Timestamp>,
+    /// For how long a device may be silent.
+    patience: Span,
+}
+
+impl Return {
+    /// Whether the device is expected to go back without help.
+    #[must_use]
+    pub fn is_awaited(self) -> bool {
+        matches!(self, Self::Pending | Self::Window)
+    }
+}
+
+impl RollbackScan {
+    /// For the rollback of `bad`, which withdraws `releases` and their copies.
+    #[must_use]
+    pub fn new(snapshot: Snapshot, bad: &ReleaseId, releases: &[ReleaseId]) -> Option<Self> {
+        let catalog = snapshot.catalog();
+        let bad = &catalog.releases().get(bad)?.body;
+        let releases: BTreeSet<_> = releases.iter().flat_map(|id| copies(catalog, id)).chain(releases.iter().cloned()).collect();
+        let targets = releases.iter().filter_map(|id| catalog.releases().get(id)?.body.rollout.revert_to.clone()).collect();
+        let (cursor, since) = (Cursor::new([bad.product.clone()]), withdrawal::rollback_since(&bad.rollout));
+        let subject = Subject { patience: patience(catalog, bad), snapshot, releases, targets, since };
+        Some(Self { cursor, subject, counts: BTreeMap::new() })
+    }
+}
+
+/// The release's bake is meant to be several check intervals, and several installations.
+fn patience(catalog: &Catalog, release: &Release) -> Span {
+    let bake = catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.iter().filter_map(Stage::period).max());
+    let poll = catalog.products().get(&release.product).and_then(|product| product.body.poll_interval);
+    bake.unwrap_or(ROLLBACK_PATIENCE_DEFAULT).max(poll.unwrap_or_default().times(ROLLBACK_PATIENCE_POLLS))
+}
+
+impl Scan for RollbackScan {
+    type Output = BTreeMap<Return, Returns>;
+
+    fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
+        self.cursor.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
+            let is_active = known.seen.is_some_and(|seen| inputs.now <= seen.at.plus(product.active_window));
+            let standing = is_active.then(|| self.subject.standing(inputs, product.id.as_str(), known, cohort));
+            let Some((state, reason)) = standing.flatten() else { return };
+            let counted = self.counts.entry(state).or_default();
+            counted.devices += 1;
+            if state != Return::Back && counted.named.len() < ROLLBACK_NAMES_MAX {
+                counted.named.push((known.key.clone(), reason));
+            }
+        })
+    }
+
+    fn output(&self) -> Self::Output {
+        self.counts.clone()
+    }
+}
+
+impl Subject {
+    /// `None` if the device never had one of the releases.
+    fn standing(
+        &self,
+        inputs: Inputs<'_>,
+        product: &str,
+        known: &Known<'_>,
+        cohort: Option<&CohortId>,
+    ) -> Option<(Return, Reason)> {
+        let (Inputs { health, now, .. }, seen) = (inputs, known.seen?);
+        let named = [seen.runs.as_ref().map(ReleaseId::as_str), known.attribute(UNHEALTHY_ATTRIBUTE)];
+        let bad = named.into_iter().flatten().find_map(|id| self.releases.get(id));
+        let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
+        let Some(bad) = bad else {
+            let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
+            let installing = trials.iter().filter(|trial| trial.is_installing()).filter_map(|trial| trial.reported_at).max();
+            // A later sighting has the old version, so the installation came to nothing.
+            if let Some(at) = installing.filter(|at| seen.at <= *at) {
+                return Some((if self.is_overdue(at, now) { Return::Offline } else { Return::Pending }, Reason::Withdrawn));
+            }
+            let was_sent_back = self.targets.iter().any(|target| seen.offer_of(target).is_some_and(is_since));
+            return (was_sent_back || !trials.is_empty()).then_some((Return::Back, Reason::UpToDate));
+        };
+        let reason = self.next_reason(product, known, cohort, now);
+        let state = match reason {
+            _ if self.has_failed(health, known.key) => Return::Failed,
+            Reason::HoldWindow => Return::Window,
+            _ if reason.is_offer() && reason != Reason::OfferOverride => {
+                let reports = self.targets.iter().filter_map(|target| health.trial(target, known.key)?.reported_at);
+                let began_at = reports.filter(|at| is_since(*at)).max();
+                let offered_at = seen.offered_at.filter(|at| is_since(*at));
+                match began_at.or(offered_at) {
+                    Some(at) if self.is_overdue(at, now) && began_at.is_none() => Return::NotStarted,
+                    at if self.is_overdue(at.unwrap_or(seen.at).max(seen.at), now) => Return::Offline,
+                    Some(_) | None => Return::Pending,
+                }
+            }
+            _ if self.lowers_epoch(bad, known) => Return::Epoch,
+            _ => Return::Blocked, // Its reason code says by what.
+        };
+        Some((state, reason))
+    }
+
+    fn is_overdue(&self, last: Timestamp, now: Timestamp) -> bool {
+        self.since.is_some_and(|since| last.max(since).plus(self.patience) < now)
+    }
+
+    fn has_failed(&self, health: &Health, device: &DeviceKey) -> bool {
+        self.since.is_some_and(|since| self.targets.iter().any(|target| has_failed_since(health, target, device, since)))
+    }
+
+    fn lowers_epoch(&self, bad: &ReleaseId, known: &Known<'_>) -> bool {
+        let catalog = self.snapshot.catalog();
+        let release = |id: &ReleaseId| catalog.releases().get(id).map(|stored| &stored.body);
+        let epoch = |release: &Release| catalog.bundles().get(&release.bundle).map_or(0, |bundle| bundle.body.security_epoch);
+        let Some((bad, target)) = release(bad).and_then(|bad| Some((bad, release(bad.rollout.revert_to.as_ref()?)?))) else {
+            return false;
+        };
+        epoch(target) < epoch(bad).max(known.record.map_or(0, |record| record.security_epoch))
+    }
+
+    fn next_reason(&self, product: &str, known: &Known<'_>, cohort: Option<&CohortId>, now: Timestamp) -> Reason {
+        let device = to_known_device(known, cohort);
+        let runs = device.runs.as_ref().and_then(|id| self.snapshot.catalog().releases().get(id)).map(|stored| &stored.body);
+        let attributes = device.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let attributes: Vec<_> = attributes.chain(device.reported_cohort.iter().map(|id| ("cohort", id.as_str()))).collect();
+        let tags: Vec<&str> = device.tags.iter().map(String::as_str).collect();
+        let request = Request {
+            product,
+            device: Some(device.key.as_str()),
+            release: runs.map(|release| release.id.as_str()),
+            bundle: runs.map(|release| release.bundle.as_str()),
+            attributes: &attributes,
+            tags: &tags,
+            ..Request::default()
+        };
+        decide(&self.snapshot, &request, now).reason
+    }
+}

@@ -1,0 +1,236 @@
+//! Where a rollback leads, whom it reaches, and when it starts or stops without an operator.
+
+use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_controller::Sighting;
+use tidegate_controller::scans::{Inputs, RollbackScan, Scan as _};
+use tidegate_controller::status::{Cause, Statuses};
+use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
+use tidegate_machine::rollback::{self, Refusal};
+use tidegate_model::withdrawal::{NO_ROLLBACK, UNHEALTHY_ATTRIBUTE};
+use tidegate_model::{
+    AttestationKind, AttestationSpec, Bundle, BundleState, Command, Exposure, HoldKind, HoldScope, HoldSpec, IdentityMode,
+    Policy, ProductChange, ReleaseSpec, Rollback, RollbackSettings, RollbackSettingsChange, RolloutState, Selector, Spec, Stage,
+    TrustChange, Verb,
+};
+
+use crate::adaptive::{built_in, play, with_fleet};
+use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, bundle, hold, key, of_env, os, release, release_id, stage, staged};
+
+const SUPERSEDE: Verb = Verb::Publish { supersede: true, insert_unphased: false };
+
+/// `r0`, `r1` and `r2` are completed.
+fn completed() -> Runner {
+    let mut runner = Runner::new();
+    for id in ["r1", "r2"] {
+        runner.act(id, PUBLISH).act_because(id, Verb::Complete, "test");
+    }
+    runner
+}
+
+fn roll_back(runner: &mut Runner, bad: &str, to: Option<&str>, acknowledge: bool) -> Result<String, Refusal> {
+    let plan = rollback::plan(runner.state.catalog(), runner.release(bad), to.map(release_id).as_ref(), acknowledge)?;
+    let command = Rollback { release: release_id(bad), to: plan.target.clone(), acknowledge, reason: None };
+    runner.propose("anonymous", Command::Rollback(command)).unwrap();
+    runner.settle();
+    Ok(plan.target.to_string())
+}
+
+fn snapshot(runner: &Runner) -> Snapshot {
+    Snapshot::of(runner.state.catalog(), Stamp { config_version: runner.state.config_version(), epoch: 1, applied_index: 1 })
+}
+
+/// The reason and the target for a device that names `runs`.
+fn next(runner: &Runner, runs: &str, attributes: &[(&str, &str)]) -> String {
+    let snapshot = snapshot(runner);
+    let request = Request { product: "os", device: Some("d1"), release: Some(runs), attributes, ..Request::default() };
+    let decision = decide(&snapshot, &request, runner.now);
+    let target = decision.target.and_then(|target| target.release).map_or("-", |id| id.as_str());
+    format!("{} {target}", decision.reason.as_str())
+}
+
+fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>) {
+    let (attributes, tags) = Default::default();
+    let (runs, offered) = (Some(release_id(runs)), offered.map(release_id));
+    let sighting = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered };
+    runner.health.record_sighting(&sighting, runner.now);
+}
+
+fn progress(runner: &Runner, bad: &str) -> String {
+    let mut scan = RollbackScan::new(snapshot(runner), &release_id(bad), &[release_id(bad)]).unwrap();
+    while scan.step(Inputs { catalog: runner.state.catalog(), health: &runner.health, now: runner.now }).is_some() {}
+    Vec::from_iter(scan.output().iter().map(|(state, returns)| format!("{} {}", state.as_str(), returns.devices))).join(", ")
+}
+
+#[test]
+fn repeating_it_changes_nothing_and_never_goes_back_further() {
+    let mut runner = completed();
+    assert_eq!(roll_back(&mut runner, "r2", None, false).unwrap(), "r1");
+    let version = runner.state.config_version();
+    assert_eq!(roll_back(runner.at(HOUR), "r2", None, false).unwrap(), "r1");
+    assert_eq!((runner.state.config_version(), next(&runner, "r2", &[]).as_str()), (version, "OFFER_REVERT r1"));
+    runner.act("r1", Verb::Pause);
+    assert_eq!(roll_back(&mut runner, "r2", None, false), Err(Refusal::Unavailable(release_id("r1"))));
+}
+
+#[test]
+fn an_older_target_takes_the_releases_in_between_along() {
+    let mut runner = completed();
+    roll_back(&mut runner, "r2", Some("r0"), false).unwrap();
+    assert_eq!(["r2", "r1", "r0"].map(|runs| next(&runner, runs, &[])), ["OFFER_REVERT r0", "OFFER_REVERT r0", "WITHDRAWN -"]);
+}
+
+#[test]
+fn rolling_back_the_target_redirects_the_devices_that_were_on_their_way_to_it() {
+    let mut runner = completed();
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    roll_back(&mut runner, "r1", None, false).unwrap();
+    assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r0");
+}
+
+#[test]
+fn it_skips_a_recalled_version_and_refuses_to_cross_a_migration() {
+    let mut runner = completed();
+    runner.apply(vec![Spec::Bundle(Bundle { state: BundleState::Recalled, ..bundle("b1") })]);
+    assert_eq!(rollback::last_healthy(runner.state.catalog(), runner.release("r2")).unwrap().id.as_str(), "r0");
+    assert_eq!(roll_back(&mut runner, "r2", Some("r1"), false), Err(Refusal::Unavailable(release_id("r1"))));
+
+    let mut runner = completed();
+    let (kind, evidence) = (AttestationKind::new(NO_ROLLBACK).unwrap(), "new schema".to_owned());
+    runner.apply(vec![Spec::Attestation(AttestationSpec { bundle: bundle("b1").id, kind, by: None, evidence })]);
+    let refusal = Refusal::NoWayBack { release: release_id("r1"), reason: "new schema".to_owned() };
+    assert_eq!(roll_back(&mut runner, "r2", Some("r0"), false), Err(refusal));
+    assert_eq!(roll_back(&mut runner, "r2", None, false).unwrap(), "r1");
+}
+
+#[test]
+fn a_superseded_release_is_the_target_only_if_it_was_healthy_for_the_same_devices() {
+    let for_devices = |id, selector| Spec::Policy(staged(id, vec![Stage { selector, ..stage("some", Exposure::All, None) }]));
+    let later = for_devices("r2", of_env("prod"));
+    for (is_paused, selector, target) in
+        [(false, of_env("prod"), "r1"), (true, of_env("prod"), "r0"), (false, of_env("test"), "r0")]
+    {
+        let mut runner = Runner::new();
+        let Spec::Policy(mut first) = for_devices("r1", selector) else { unreachable!() };
+        first.stages.push(Stage { selector: of_env("lab"), ..stage("lab", Exposure::All, None) });
+        runner.apply(vec![Spec::Policy(first), later.clone()]).act("r1", PUBLISH).act("r1", ADVANCE);
+        if is_paused {
+            runner.act("r1", Verb::Pause);
+        }
+        assert_eq!(roll_back(runner.act("r2", SUPERSEDE), "r2", None, false).unwrap(), target);
+        assert_eq!(next(&runner, "r2", &[("env", "prod")]), format!("OFFER_REVERT {target}"));
+    }
+}
+
+#[test]
+fn it_passes_a_freeze_but_no_other_hold_and_a_plain_revert_passes_none() {
+    let freeze = hold("freeze", HoldKind::Freeze, HoldScope::Product);
+    for (other, expected) in [
+        (None, "OFFER_REVERT r1"),
+        (Some(hold("other", HoldKind::Quarantine, HoldScope::Product)), "HOLD_QUARANTINE -"),
+        (Some(hold("other", HoldKind::Safeguard, HoldScope::Selector(Selector::default()))), "HOLD_FREEZE -"),
+        (Some(hold("other", HoldKind::OptOut, HoldScope::Product)), "HOLD_OPT_OUT -"),
+        (
+            Some(HoldSpec { release: Some(release_id("r1")), ..hold("other", HoldKind::Freeze, HoldScope::Product) }),
+            "HOLD_FREEZE -",
+        ),
+    ] {
+        let mut runner = completed();
+        runner.apply([freeze.clone()].into_iter().chain(other).map(Spec::Hold).collect());
+        roll_back(&mut runner, "r2", None, false).unwrap();
+        assert_eq!(next(&runner, "r2", &[]), expected);
+        assert!(next(&runner, "r0", &[]).starts_with("HOLD_"), "no other device updates");
+        let revert_share = tidegate_model::Ppm::EVERYBODY;
+        runner.act("r2", Verb::Withdraw { revert_to: Some(release_id("r0")), revert_share, open_barrier: true });
+        assert!(next(&runner, "r2", &[]).starts_with("HOLD_"));
+    }
+}
+
+#[test]
+fn a_broken_device_reinstalls_the_release_that_it_names() {
+    let mut runner = completed();
+    let broken = [(UNHEALTHY_ATTRIBUTE, "r2")];
+    assert_eq!(next(&runner, "r1", &broken), "OFFER_LATEST r2");
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!([next(&runner, "r1", &broken), next(&runner, "r1", &[])], ["OFFER_REVERT r1", "WITHDRAWN -"]);
+}
+
+#[test]
+fn the_fix_reaches_devices_that_went_back_from_a_required_release() {
+    let mut runner = Runner::new();
+    runner.apply(vec![Spec::Release(Box::new(ReleaseSpec { required: true, ..release(1) }))]);
+    roll_back(runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test"), "r1", None, false).unwrap();
+    assert_eq!(next(runner.act("r2", PUBLISH), "r0", &[]), "OFFER_LATEST r2");
+}
+
+#[test]
+fn it_halts_when_the_old_version_fails_and_continues_once_that_is_acknowledged() {
+    let mut runner = completed();
+    (0..100).for_each(|device| checks(&mut runner, device, "r2", None));
+    runner.reported(0..100, "r2", Succeeded);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    runner.at(60).reported(200..220, "r1", Failed).reported(0..4, "r1", Failed);
+    assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r1", "devices that never had r2 say nothing about its rollback");
+    runner.reported(4..5, "r1", Failed);
+    assert_eq!(next(&runner, "r2", &[]), "WITHDRAWN -");
+    assert!(Statuses::new(&runner.state, runner.now).of(runner.release("r2"), None).has(Cause::RollbackFailed));
+    assert_eq!(roll_back(&mut runner, "r2", None, false), Err(Refusal::Halted(release_id("r1"))));
+    roll_back(runner.at(120), "r2", None, true).unwrap();
+    assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r1");
+}
+
+#[test]
+fn a_few_failures_among_many_that_went_back_do_not_halt_it() {
+    let mut runner = completed();
+    (0..100).for_each(|device| checks(&mut runner, device, "r2", None));
+    runner.reported(0..100, "r2", Succeeded);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    (10..90).for_each(|device| checks(runner.at(60), device, "r1", None));
+    runner.reported(0..10, "r1", Failed);
+    assert_eq!(next(&runner, "r2", &[]), "OFFER_REVERT r1");
+    assert!(runner.state.catalog().holds().is_empty(), "obeying a rollback is no failure");
+}
+
+#[test]
+fn progress_tells_the_devices_that_are_on_their_way_from_those_that_cannot_go_back() {
+    let mut runner = completed();
+    (0..5).for_each(|device| checks(&mut runner, device, "r2", None));
+    checks(&mut runner, 5, "r1", None);
+    runner.apply(vec![Spec::Hold(hold("repair", HoldKind::Repair, HoldScope::Device(key("d4"))))]);
+    roll_back(runner.at(60), "r2", None, false).unwrap();
+    assert_eq!(progress(&runner, "r2"), "PENDING 4, BLOCKED 1");
+    (0..3).for_each(|device| checks(runner.at(70), device, "r2", Some("r1")));
+    checks(runner.at(80).reported(1..2, "r1", Failed), 0, "r1", None);
+    assert_eq!(progress(&runner, "r2"), "BACK 1, PENDING 2, FAILED 1, BLOCKED 1");
+    assert_eq!(progress(runner.at(HOUR), "r2"), "BACK 1, OFFLINE 1, FAILED 1, NOT_STARTED 1, BLOCKED 1");
+}
+
+#[test]
+fn progress_names_a_higher_security_epoch() {
+    let mut runner = Runner::new();
+    runner.apply(vec![Spec::Bundle(Bundle { security_epoch: 1, ..bundle("b3") }), Spec::Release(Box::new(release(3)))]);
+    checks(runner.act("r3", PUBLISH), 0, "r3", None);
+    roll_back(&mut runner, "r3", None, false).unwrap();
+    assert_eq!(progress(&runner, "r3"), "EPOCH 1");
+    assert_eq!(next(&runner, "r0", &[(UNHEALTHY_ATTRIBUTE, "r3")]), "WITHDRAWN -");
+}
+
+#[test]
+fn a_failed_gate_rolls_back_only_if_that_is_asked_for_and_its_reports_are_trusted() {
+    for flags in 0..16 {
+        let [by_gate, by_product, is_authenticated, trusts] = [1, 2, 4, 8].map(|bit| flags & bit != 0);
+        let mut policy: Policy = built_in();
+        for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
+            (gate.auto_rollback, gate.trust_anonymous_reports) = (by_gate, trusts);
+        }
+        let mut runner = with_fleet(policy, 100);
+        let settings = RollbackSettings { is_automatic: by_product, trusts_anonymous_reports: trusts, ..Default::default() };
+        runner.propose("anonymous", Command::RollbackSettings(RollbackSettingsChange { product: os(), settings })).unwrap();
+        let change = ProductChange::Identity(if is_authenticated { IdentityMode::Reports } else { IdentityMode::Observe });
+        runner.propose("anonymous", TrustChange::Product { product: os(), change }.into()).unwrap();
+        play(&mut runner, 0..100, 1, |_| &[Succeeded, RolledBackLocally]);
+        let is_automatic = (by_gate || by_product) && (is_authenticated || trusts);
+        let rollout = &runner.release("r1").rollout;
+        assert_eq!((rollout.state == RolloutState::RolledBack, rollout.gate_failed), (is_automatic, true), "{flags:04b}");
+        assert_eq!(next(&runner, "r1", &[]) == "OFFER_REVERT r0", is_automatic, "{flags:04b}");
+    }
+}

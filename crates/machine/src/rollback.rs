@@ -1,0 +1,153 @@
+//! Chooses where a rollback leads, and which releases it withdraws. Replaying the log depends on these rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thiserror::Error;
+use tidegate_eligibility::copies_of_paused;
+use tidegate_eligibility::targets::can_revert_to;
+use tidegate_model::{Catalog, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
+
+/// What a rollback does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// The release that devices go back to.
+    pub target: ReleaseId,
+    /// The releases whose devices go back, beginning with the bad one. Their copies follow them.
+    pub releases: Vec<ReleaseId>,
+    /// Whether the target is the [last healthy](last_healthy) release.
+    pub is_default: bool,
+}
+
+/// Why devices cannot go back.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[allow(missing_docs, reason = "the messages describe the variants")]
+pub enum Refusal {
+    #[error("no earlier release is healthy and on offer. Resume or enable one, or deploy a fix")]
+    NoTarget,
+    #[error("{0} is no published version of this cohort")]
+    Unknown(String),
+    #[error("{0} is not an earlier release of the same cohort")]
+    NotEarlier(ReleaseId),
+    #[error("{0} cannot be offered: it is paused, disabled, withdrawn or recalled. Choose another version with --to")]
+    Unavailable(ReleaseId),
+    #[error("{release} is marked as having no way back: {reason}")]
+    NoWayBack { release: ReleaseId, reason: String },
+    #[error("{0} fails on the devices that went back. Choose another version with --to, or continue with --acknowledge")]
+    Halted(ReleaseId),
+}
+
+/// Plans the rollback of a published release. Without `to`, one that has begun keeps its target, so that a repeated request never
+/// goes back further.
+///
+/// # Errors
+/// Its devices cannot go back.
+pub fn plan(catalog: &Catalog, release: &Release, to: Option<&ReleaseId>, acknowledge: bool) -> Result<Plan, Refusal> {
+    let (rollout, history) = (&release.rollout, History::of(catalog, release));
+    let healthy = history.last_healthy().map(|healthy| &healthy.id);
+    let has_begun = withdrawal::rollback_since(rollout).is_some();
+    let stored = rollout.revert_to.as_ref().filter(|id| has_begun || history.find(id).is_some_and(|it| history.is_available(it)));
+    let id = to.or(stored).or(healthy).ok_or(Refusal::NoTarget)?;
+    let target = history.find(id).ok_or_else(|| Refusal::NotEarlier(id.clone()))?;
+    let path = std::iter::successors(Some(target), |earlier| history.find(earlier.next.as_ref()?));
+    let between: Vec<&Release> = path.skip(1).collect();
+    if let Some(refusal) = [release].iter().chain(&between).find_map(|later| no_way_back(catalog, later)) {
+        return Err(refusal);
+    }
+    if !history.is_available(target) || target.bundle == release.bundle {
+        return Err(Refusal::Unavailable(id.clone()));
+    }
+    if withdrawal::is_halted(rollout) && stored == Some(id) && !acknowledge {
+        return Err(Refusal::Halted(id.clone()));
+    }
+    let is_default = healthy == Some(id);
+    // Devices would update to a release in between again, if it stayed on offer.
+    let is_on_offer = |other: &Release| other.rollout.state != RolloutState::RolledBack && history.is_available(other);
+    let skipped = between.into_iter().filter(|other| !is_default || is_on_offer(other));
+    let mut releases: Vec<ReleaseId> = [release].into_iter().chain(skipped).map(|it| it.id.clone()).collect();
+    let goes_to_one = |other: &&Release| {
+        !releases.contains(&other.id) && other.rollout.revert_to.as_ref().is_some_and(|to| releases.contains(to))
+    };
+    let redirected: Vec<&Release> = catalog.releases().values().map(|stored| &stored.body).filter(goes_to_one).collect();
+    if let Some(refusal) = redirected.iter().find_map(|later| no_way_back(catalog, later)) {
+        return Err(refusal);
+    }
+    releases.extend(redirected.into_iter().filter(|other| other.id != *id).map(|other| other.id.clone()));
+    Ok(Plan { target: id.clone(), releases, is_default })
+}
+
+/// The nearest earlier release that can be offered, and was open to all targets of this one. Among equally near ones, the last
+/// published wins.
+#[must_use]
+pub fn last_healthy<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c Release> {
+    History::of(catalog, release).last_healthy()
+}
+
+fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
+    let mut marks = catalog.attestations().values().map(|stored| &stored.body);
+    let mark = marks.find(|mark| mark.bundle == release.bundle && mark.kind.as_str() == withdrawal::NO_ROLLBACK)?;
+    Some(Refusal::NoWayBack { release: release.id.clone(), reason: mark.evidence.clone() })
+}
+
+/// The releases from which a path leads to one release.
+struct History<'c> {
+    catalog: &'c Catalog,
+    release: &'c Release,
+    /// The nearest first.
+    earlier: Vec<&'c Release>,
+    by_id: BTreeMap<&'c ReleaseId, &'c Release>,
+    paused_copies: BTreeSet<ReleaseId>,
+}
+
+impl<'c> History<'c> {
+    fn of(catalog: &'c Catalog, release: &'c Release) -> Self {
+        let mut previous: BTreeMap<&ReleaseId, Vec<&Release>> = BTreeMap::new();
+        for other in catalog.releases().values().map(|stored| &stored.body).filter(|other| other.product == release.product) {
+            other.next.iter().for_each(|next| previous.entry(next).or_default().push(other));
+        }
+        let (mut earlier, mut level) = (Vec::new(), vec![release]);
+        while !level.is_empty() {
+            level = level.iter().filter_map(|later| previous.remove(&later.id)).flatten().collect();
+            level.sort_by_key(|other| std::cmp::Reverse(other.rollout.activated_at));
+            earlier.extend(&level);
+        }
+        let by_id = earlier.iter().map(|other: &&Release| (&other.id, *other)).collect();
+        Self { catalog, release, earlier, by_id, paused_copies: copies_of_paused(catalog).into_values().flatten().collect() }
+    }
+
+    fn find(&self, id: &ReleaseId) -> Option<&'c Release> {
+        self.by_id.get(id).copied()
+    }
+
+    fn is_available(&self, other: &Release) -> bool {
+        can_revert_to(self.catalog, other) && !self.paused_copies.contains(&other.id)
+    }
+
+    fn last_healthy(&self) -> Option<&'c Release> {
+        let own = self.version(self.release);
+        let is_higher = |other| own.as_ref().zip(self.version(other)).is_some_and(|(own, other)| own.is_below(&other));
+        self.earlier.iter().copied().find(|other| {
+            self.is_available(other)
+                && other.bundle != self.release.bundle
+                && !is_higher(other)
+                && (other.rollout.state != RolloutState::RolledBack || self.was_open_to_targets(other))
+        })
+    }
+
+    /// Whether a superseded release had passed its gates for all devices that may have the bad one.
+    fn was_open_to_targets(&self, superseded: &Release) -> bool {
+        let stages = |release: &Release| self.catalog.policies().get(&release.id).map_or(&[][..], |policy| &policy.body.stages);
+        let passed = stages(superseded).iter().zip(&superseded.rollout.passed);
+        let open: Vec<_> =
+            passed.filter(|(_, passed)| passed.exposure == Exposure::All).map(|(stage, _)| &stage.selector).collect();
+        let (rollout, own) = (&self.release.rollout, stages(self.release));
+        if rollout.was_completed || own.is_empty() {
+            return open.iter().any(|open| open.is_everybody());
+        }
+        own.iter().take(rollout.stage_index as usize + 1).all(|stage| open.iter().any(|open| open.covers(&stage.selector)))
+    }
+
+    fn version(&self, release: &Release) -> Option<Version> {
+        let text = release.version.as_ref().or_else(|| self.catalog.bundles().get(&release.bundle)?.body.version.as_ref())?;
+        Version::parse(self.catalog.products().get(&release.product)?.body.version_scheme, text.as_str()).ok()
+    }
+}

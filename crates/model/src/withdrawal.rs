@@ -1,0 +1,88 @@
+//! How a release was withdrawn, beyond its revert. This is stored in the rollout's `flag`, so that edges have it too.
+
+use crate::{Exposure, Release, Rollout, RolloutState, Span, Timestamp};
+
+/// The reason of a rollout that was withdrawn by the publication of its successor.
+pub const SUPERSEDED: &str = "SUPERSEDED";
+/// The reason of the step that halts a rollback.
+pub const ROLLBACK_FAILED: &str = "ROLLBACK_FAILED";
+/// The attestation of a bundle from which devices cannot go back. Its evidence is the reason.
+pub const NO_ROLLBACK: &str = "no-rollback";
+/// The attribute by which a device names a release that it has installed, and that is not healthy.
+pub const UNHEALTHY_ATTRIBUTE: &str = "tidegate.unhealthy";
+
+/// How a release was withdrawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Withdrawal {
+    /// It was superseded after it had passed the gates for some targets, while it was on offer.
+    Healthy,
+    /// The same while it was paused.
+    Suspect,
+    /// It is being rolled back. Unlike a plain revert, that passes freezes and is watched.
+    Rollback {
+        /// When the rollback began, or its failure was last acknowledged.
+        since: Timestamp,
+        /// Whether it has stopped, because the old version fails too.
+        is_halted: bool,
+    },
+}
+
+impl Withdrawal {
+    /// `None` unless the rollout was withdrawn in one of these ways.
+    #[must_use]
+    pub fn of(rollout: &Rollout) -> Option<Self> {
+        let flag = rollout.flag.as_deref().filter(|_| rollout.state == RolloutState::RolledBack)?;
+        match flag.split_once(' ') {
+            None if flag == "SUPERSEDED_HEALTHY" => Some(Self::Healthy),
+            None if flag == "SUPERSEDED_PAUSED" => Some(Self::Suspect),
+            Some((code @ ("ROLLBACK" | ROLLBACK_FAILED), since)) => {
+                Some(Self::Rollback { since: Timestamp::from_millis(since.parse().ok()?), is_halted: code == ROLLBACK_FAILED })
+            }
+            None | Some(_) => None,
+        }
+    }
+
+    /// Stores it in a withdrawn rollout.
+    pub fn write(self, rollout: &mut Rollout) {
+        rollout.flag = Some(match self {
+            Self::Healthy => "SUPERSEDED_HEALTHY".to_owned(),
+            Self::Suspect => "SUPERSEDED_PAUSED".to_owned(),
+            Self::Rollback { since, is_halted } => {
+                format!("{} {}", if is_halted { ROLLBACK_FAILED } else { "ROLLBACK" }, since.as_millis())
+            }
+        });
+    }
+}
+
+/// When the rollback of a release began, whether or not it has been halted.
+#[must_use]
+pub fn rollback_since(rollout: &Rollout) -> Option<Timestamp> {
+    if let Withdrawal::Rollback { since, .. } = Withdrawal::of(rollout)? { Some(since) } else { None }
+}
+
+/// Whether its rollback has stopped, because the old version fails too.
+#[must_use]
+pub fn is_halted(rollout: &Rollout) -> bool {
+    matches!(Withdrawal::of(rollout), Some(Withdrawal::Rollback { is_halted: true, .. }))
+}
+
+/// Whether a stage has passed that admits all devices that it selects.
+#[must_use]
+pub fn has_passed_gates(rollout: &Rollout) -> bool {
+    rollout.passed.iter().any(|stage| stage.exposure == Exposure::All)
+}
+
+/// Whether a release was withdrawn only to make way for the next one, so that devices may go back to it.
+#[must_use]
+pub fn is_superseded_healthy(release: &Release) -> bool {
+    let rollout = &release.rollout;
+    // Earlier cluster versions did not record whether it was paused at the time.
+    let was_never_paused = || {
+        (rollout.state, rollout.reason.as_str(), rollout.paused_total) == (RolloutState::RolledBack, SUPERSEDED, Span::ZERO)
+            && release.next.is_some()
+    };
+    Withdrawal::of(rollout).map_or_else(was_never_paused, |how| how == Withdrawal::Healthy)
+        && has_passed_gates(rollout)
+        && !rollout.gate_failed
+        && rollout.revert_to.is_none()
+}

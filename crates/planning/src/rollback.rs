@@ -1,0 +1,157 @@
+//! Finds the release that an operator means by a product, and plans its rollback for the cluster's version.
+
+use std::collections::BTreeSet;
+
+use tidegate_machine::rollback::{self, Refusal};
+use tidegate_machine::settings::EXPOSURE_RULES;
+use tidegate_model::{
+    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Transition, Verb,
+    Version, environment,
+};
+
+use crate::graph;
+
+/// A release as operators name it. Only the product is needed while that has one cohort.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    /// The product.
+    pub product: ProductId,
+    /// The value of the attribute `env`.
+    pub environment: Option<String>,
+    /// The cohort, instead of an environment.
+    pub cohort: Option<CohortId>,
+    /// A version or a release ID; by default the newest release.
+    pub version: Option<String>,
+}
+
+/// What an operator asks of a rollback.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Options {
+    /// A version or a release ID; by default the last healthy release.
+    pub to: Option<String>,
+    /// Continue although the old version has failed.
+    pub acknowledge: bool,
+    /// For the rollout and the audit log.
+    pub reason: Option<String>,
+}
+
+/// A rollback, or only its stop.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// `None` if devices cannot go back, and the release is stopped already.
+    pub command: Option<Command>,
+    /// Where devices go, or why they cannot.
+    pub way_back: Result<rollback::Plan, Refusal>,
+    /// What the operator should know.
+    pub notices: Vec<String>,
+}
+
+impl Selection {
+    /// The published release that it names.
+    pub fn resolve<'c>(&self, catalog: &'c Catalog) -> Result<&'c Release, Invalid> {
+        let (product, cohort) = (&self.product, self.cohort.clone().or_else(|| self.cohort_of_environment(catalog)));
+        let releases = catalog.releases().values().map(|stored| &stored.body);
+        let mut found: Vec<&Release> = releases.filter(|release| release.linked && release.product == *product).collect();
+        if found.is_empty() {
+            return Err(Invalid::new("product", product.as_str(), "has no published release"));
+        }
+        found.retain(|release| cohort.as_ref().is_none_or(|cohort| release.cohort == *cohort));
+        found.retain(|release| self.version.as_ref().map_or(release.next.is_none(), |text| is_named(catalog, release, text)));
+        // Whatever stops a release stops its copies too.
+        let copies: BTreeSet<ReleaseId> = found.iter().flat_map(|it| tidegate_eligibility::copies(catalog, &it.id)).collect();
+        found.retain(|release| !copies.contains(&release.id));
+        if cohort.is_none() && found.iter().any(|release| !is_follower(catalog, release)) {
+            found.retain(|release| !is_follower(catalog, release));
+        }
+        match (found.as_slice(), &self.version) {
+            ([release], _) => self.require_own_environment(catalog, release).map(|()| *release),
+            ([], Some(version)) => Err(Invalid::new("version", version, "is no published release there")),
+            ([], None) => Err(Invalid::new("cohort", cohort.as_ref().map_or("", CohortId::as_str), "has no published release")),
+            (several, _) => {
+                let names: Vec<_> =
+                    several.iter().map(|release| format!("{} in cohort {}", release.id, release.cohort)).collect();
+                let rule =
+                    format!("has several such releases ({}): choose one with --env, --cohort or --version", names.join(", "));
+                Err(Invalid::new("product", product.as_str(), rule))
+            }
+        }
+    }
+
+    fn cohort_of_environment(&self, catalog: &Catalog) -> Option<CohortId> {
+        let rules = [environment::rule(self.environment.as_ref()?)];
+        let mut cohorts = catalog.cohorts().values().map(|stored| &stored.body);
+        let own = cohorts.find(|cohort| cohort.product == self.product && cohort.rules == rules).map(|cohort| cohort.id.clone());
+        own.or_else(|| catalog.products().get(&self.product)?.body.default_cohort.clone())
+    }
+
+    /// Naming one environment must not stop the release of another, as after a typo.
+    fn require_own_environment(&self, catalog: &Catalog, release: &Release) -> Result<(), Invalid> {
+        let Some(name) = &self.environment else { return Ok(()) };
+        let (rule, policy) = (environment::rule(name), graph::policy(catalog, &release.id));
+        let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
+        let is_own_cohort = cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()]);
+        if is_own_cohort || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector)) {
+            return Ok(());
+        }
+        let rule = format!(
+            "has no release of its own. {} is for other devices too; to act on it, name it with --version and omit --env",
+            release.id
+        );
+        Err(Invalid::new("environment", name, rule))
+    }
+}
+
+/// Plans the rollback of a release. If its devices cannot go back, the command only stops it.
+pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_version: u32) -> Plan {
+    let transition = |id: &ReleaseId, verb| {
+        Command::Transition(Transition { reason: options.reason.clone(), ..Transition::new(id.clone(), verb) })
+    };
+    let is_current = cluster_version >= EXPOSURE_RULES;
+    let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
+    let way_back = to.and_then(|to| {
+        let to = to.or_else(|| graph::revert_to(catalog, release, cluster_version).filter(|_| !is_current));
+        rollback::plan(catalog, release, to.as_ref(), options.acknowledge)
+    });
+    let command = match (&way_back, release.rollout.state) {
+        (Ok(plan), _) if is_current => Some(Command::Rollback(Rollback {
+            release: release.id.clone(),
+            to: plan.target.clone(),
+            acknowledge: options.acknowledge,
+            reason: options.reason.clone(),
+        })),
+        (Ok(plan), _) => {
+            let verb = Verb::Withdraw { revert_to: Some(plan.target.clone()), revert_share: Ppm::EVERYBODY, open_barrier: true };
+            Some(Command::Batch(plan.releases.iter().map(|id| transition(id, verb.clone())).collect()))
+        }
+        (Err(_), RolloutState::Completed) if !is_current => Some(transition(&release.id, Verb::Disable)),
+        (Err(_), RolloutState::Active | RolloutState::Completed) => Some(transition(&release.id, Verb::Pause)),
+        (Err(_), RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack) => None,
+    };
+    let mut notices = Vec::new();
+    if way_back.is_ok() {
+        let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
+        let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));
+        notices.extend(forward_only.map(|it| format!("{} clients may refuse a lower version; those need a fix", it.as_str())));
+        notices.extend((!is_current).then(|| {
+            format!("below cluster version {EXPOSURE_RULES}, a freeze blocks the rollback, and failures do not halt it")
+        }));
+    }
+    Plan { command, way_back, notices }
+}
+
+fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<ReleaseId, Refusal> {
+    let all = catalog.releases().values();
+    let own = all.filter(|it| it.body.linked && (&it.body.product, &it.body.cohort) == (&release.product, &release.cohort));
+    let found = own.filter(|stored| is_named(catalog, &stored.body, text)).max_by_key(|stored| stored.created);
+    found.map(|stored| stored.body.id.clone()).ok_or_else(|| Refusal::Unknown(text.to_owned()))
+}
+
+fn is_named(catalog: &Catalog, release: &Release, text: &str) -> bool {
+    let read = |text| Version::read(catalog.products().get(&release.product)?.body.version_scheme, text);
+    let own = graph::version_of(catalog, release).map(|version| version.as_str());
+    release.id.as_str() == text || own.is_some_and(|own| own == text || read(text).is_some_and(|named| Some(named) == read(own)))
+}
+
+fn is_follower(catalog: &Catalog, release: &Release) -> bool {
+    catalog.cohorts().get(&(release.product.clone(), release.cohort.clone())).is_some_and(|cohort| cohort.body.follows.is_some())
+}

@@ -1,0 +1,103 @@
+//! Arguments of `pause`, `resume` and `rollback`, which take a product instead of a release ID.
+
+use clap::Args;
+
+use super::RequestId;
+use crate::complete;
+
+/// The release that a command acts on.
+#[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("which_product").required(true))]
+pub struct Which {
+    /// Product ID
+    #[arg(id = "product_name", value_name = "PRODUCT", group = "which_product", add = complete::products())]
+    name: Option<String>,
+    /// Product ID, instead of the argument
+    #[arg(long, value_name = "PRODUCT", group = "which_product", add = complete::products())]
+    product: Option<String>,
+    /// Environment, if several have releases of their own
+    #[arg(long, value_name = "NAME")]
+    pub env: Option<String>,
+    /// Cohort, if several have releases of their own
+    #[arg(long, value_name = "COHORT", conflicts_with = "env", add = complete::cohorts())]
+    pub cohort: Option<String>,
+    /// Version or ID of the release; defaults to the newest
+    #[arg(long = "version", value_name = "VERSION")]
+    pub number: Option<String>,
+    /// Reason to record in the audit log
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub request: RequestId,
+}
+
+impl Which {
+    pub fn product(&self) -> &str {
+        self.name.as_deref().or(self.product.as_deref()).unwrap_or_default()
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct Resume {
+    #[command(flatten)]
+    pub which: Which,
+    /// Acknowledge a failed gate
+    #[arg(long)]
+    pub acknowledge: bool,
+    #[command(flatten)]
+    pub yes: super::Yes,
+}
+
+#[derive(Debug, Args)]
+pub struct Rollback {
+    #[command(flatten)]
+    pub which: Which,
+    /// Version to go back to; defaults to the last one that was healthy for these devices
+    #[arg(long, value_name = "VERSION")]
+    pub to: Option<String>,
+    /// Continue a rollback that was halted because the old version failed too
+    #[arg(long)]
+    pub acknowledge: bool,
+    /// Exit with 5 if the devices are not back after this time, e.g. 2h; by default there is no timeout
+    #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
+    pub max_wait: Option<String>,
+    /// Exit when the rollback has begun, without waiting for the devices
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Print the plan and the state of the devices without changing anything
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation; implied without a terminal
+    #[arg(short = 'y', long)]
+    pub yes: bool,
+}
+
+/// What a new release says about its rollback.
+#[derive(Clone, Debug, Args)]
+pub struct RollbackTerms {
+    /// Roll back automatically if a gate fails; needs device identity for reports, or --trust-anonymous-reports
+    #[arg(long)]
+    pub auto_rollback: bool,
+    /// Let reports without a device credential cause that rollback
+    #[arg(long, requires = "auto_rollback")]
+    pub trust_anonymous_reports: bool,
+    /// Permanently mark the version as having no way back, such as after a data migration; `rollback` then only pauses it
+    #[arg(long, value_name = "REASON", conflicts_with = "auto_rollback")]
+    pub no_rollback: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Settings {
+    /// Product
+    #[arg(long, add = complete::products())]
+    pub product: String,
+    /// Whether a failed gate rolls a release back; needs device identity for reports, or --trust-anonymous-reports
+    #[arg(long, value_name = "STATE", value_parser = ["on", "off"])]
+    pub automatic: Option<String>,
+    /// Let reports without a device credential cause that rollback
+    #[arg(long, requires = "automatic")]
+    pub trust_anonymous_reports: bool,
+    /// Under review: for how long after a release's current stage opened one person may roll it back, e.g. 24h, or off
+    #[arg(long, value_name = "DURATION")]
+    pub without_review_for: Option<String>,
+}

@@ -1,0 +1,165 @@
+//! `rollback`: prints the plan, applies it, and follows the devices until they are back.
+
+mod progress;
+
+use std::time::Duration;
+
+use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
+use tidegate_client::{Client, Error, Written};
+use tidegate_manifest::print::Value;
+
+use self::progress::Progress;
+use super::rollout::wait;
+use super::{apply, change};
+use crate::cli::Output;
+use crate::cli::rollback::Rollback;
+use crate::connect::request_id;
+use crate::exit::{Failure, Outcome};
+use crate::output::{map, note, print, text};
+use crate::{confirm, flags};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Runs the command. Repeating it follows the same rollback.
+pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
+    let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
+    let mut request = request(arguments);
+    let is_asked = !arguments.yes && confirm::is_interactive();
+    // Counting a large fleet takes a moment, which only a person who is asked has.
+    let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
+    describe(&plan);
+    if arguments.dry_run {
+        let progress = Progress::of(&plan);
+        progress.iter().for_each(Progress::name_devices);
+        report(output, &plan, progress.as_ref());
+        return plan.refusal.map_or(Ok(()), |refusal| Err(Failure::Refused(format!("NO_ROLLBACK: {refusal}"))));
+    }
+    if is_asked && !plan.is_in_effect && plan.refusal.is_none() {
+        confirm::ask("Withdrawing is permanent. Roll back?")?;
+    }
+    // A release that is published meanwhile is not the one that the plan showed.
+    (request.version, request.to) = (Some(plan.release.clone()), plan.target.clone().or(request.to));
+    let done = client.rollback(request.clone(), &request_id(client, &arguments.which.request)?).await.map_err(failure);
+    request.acknowledge = false;
+    let proposal = match done {
+        Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
+            return Err(Failure::Refused(format!("NO_ROLLBACK: {release} is stopped, but its devices keep it: {refusal}")));
+        }
+        Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => Some((id, message)),
+        done => done.map(|_| None)?,
+    };
+    if arguments.no_wait {
+        report(output, &plan, None);
+        return Ok(());
+    }
+    let mut awaited = proposal.clone();
+    let finished = async {
+        if let Some((id, message)) = proposal {
+            note(format!("{message}; waiting (it stays open if this command ends)"));
+            change::approved(client, id).await?;
+            awaited = None;
+        }
+        follow(client, &request).await
+    };
+    let progress = tokio::select! {
+        progress = finished => Ok(progress?),
+        () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err("--for has passed"),
+        _ = tokio::signal::ctrl_c() => Err("interrupted"),
+    };
+    match (progress, awaited) {
+        (Ok(progress), _) => {
+            progress.name_devices();
+            report(output, &plan, Some(&progress));
+            progress.problem().map_or(Ok(()), |problem| Err(Failure::Refused(problem)))
+        }
+        (Err(_), Some((id, message))) => Err(Failure::AwaitsReview(id, message)),
+        (Err(why), None) => Err(Failure::TimedOut(format!(
+            "{why}, but the rollback of {} continues; repeat the command to follow it",
+            plan.release
+        ))),
+    }
+}
+
+fn request(Rollback { which, to, acknowledge, .. }: &Rollback) -> RollbackRequest {
+    let mut request = RollbackRequest::default();
+    (request.product, request.environment, request.cohort) =
+        (which.product().to_owned(), which.env.clone(), which.cohort.clone());
+    (request.version, request.to) = (which.number.clone(), to.clone());
+    (request.acknowledge, request.reason) = (*acknowledge, which.reason.clone());
+    request
+}
+
+async fn dry_run(client: &Client, request: &RollbackRequest, count_devices: bool) -> Outcome<RollbackResponse> {
+    let mut request = request.clone();
+    (request.dry_run, request.count_devices) = (true, count_devices);
+    client.rollback(request, &client.request_id()).await.map_err(failure)
+}
+
+fn failure(error: Error) -> Failure {
+    if error.code() == "UNIMPLEMENTED" {
+        return Failure::Refused(format!("{error}\n  until all nodes are upgraded: tidegate rollout undo RELEASE --revert"));
+    }
+    flags::with_flag_names(error).into()
+}
+
+fn describe(plan: &RollbackResponse) {
+    let (release, cohort) = (&plan.release, &plan.cohort);
+    match &plan.target {
+        Some(target) if plan.is_in_effect => note(format!("{release} is already being rolled back to {target}")),
+        Some(target) => {
+            note(format!(
+                "plan: withdraw {} in cohort {cohort}, and send its devices back to {target}",
+                plan.releases.join(" and ")
+            ));
+        }
+        None if plan.is_in_effect => {}
+        None => note(format!("plan: only stop {release} in cohort {cohort}")),
+    }
+    plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
+    plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()).iter().for_each(apply::warn);
+    Progress::of(plan).iter().for_each(note);
+}
+
+/// Waits until no device is expected to go back any more, also through an outage of the cluster.
+async fn follow(client: &Client, request: &RollbackRequest) -> Outcome<Progress> {
+    let mut shown = String::new();
+    loop {
+        let (line, finished) = match dry_run(client, request, true).await {
+            Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
+                return Err(Failure::Refused(format!("the rollback of {release} has stopped: {refusal}")));
+            }
+            Ok(response) if !response.is_in_effect => {
+                let release = response.release;
+                return Err(Failure::Refused(format!(
+                    "the rollback of {release} was changed; see `tidegate rollout status {release}`"
+                )));
+            }
+            Ok(response) => match Progress::of(&response) {
+                Some(progress) => (progress.to_string(), Some(progress).filter(Progress::is_finished)),
+                None => ("waiting for the fleet state".to_owned(), None),
+            },
+            Err(Failure::Unreachable(_)) => ("waiting for the cluster".to_owned(), None),
+            Err(failure) => return Err(failure),
+        };
+        if line != shown {
+            note(&line);
+            shown = line;
+        }
+        match finished {
+            Some(progress) => return Ok(progress),
+            None => tokio::time::sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+fn report(output: Output, plan: &RollbackResponse, progress: Option<&Progress>) {
+    let optional = |value: &Option<String>| value.as_ref().map_or(Value::Null, text);
+    let value = map([
+        ("release", text(&plan.release)),
+        ("cohort", text(&plan.cohort)),
+        ("target", optional(&plan.target)),
+        ("target_version", optional(&plan.target_version)),
+        ("devices", progress.map_or(Value::Null, Progress::to_value)),
+    ]);
+    print(output, &value, &[("release", "release"), ("cohort", "cohort"), ("back to", "target")]);
+}

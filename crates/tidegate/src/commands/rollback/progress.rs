@@ -1,0 +1,93 @@
+//! The devices of a rollback in words, and whether it has succeeded.
+
+use std::fmt;
+
+use tidegate_client::admin::v1::{RollbackDevices, RollbackProgress, RollbackResponse};
+use tidegate_controller::scans::Return;
+use tidegate_manifest::print::Value;
+use tidegate_planning::plural;
+
+use crate::output::{map, note, number, text};
+
+/// Devices that are named for each state; `-o json` has more.
+const NAMES_MAX: usize = 10;
+
+pub struct Progress(RollbackProgress);
+
+impl Progress {
+    pub fn of(response: &RollbackResponse) -> Option<Self> {
+        response.progress.clone().map(Self)
+    }
+
+    /// Whether no device is expected to go back any more.
+    pub fn is_finished(&self) -> bool {
+        !self.0.is_partial && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
+    }
+
+    /// Why a finished rollback has not succeeded. Devices that are switched off do not fail it, unless no other is back.
+    pub fn problem(&self) -> Option<String> {
+        let [back, offline] = [Return::Back, Return::Offline].map(|wanted| self.count(|state| state == Some(wanted)));
+        match self.count(|_| true) - back - offline {
+            0 if back == 0 && offline > 0 => {
+                Some("no device has gone back: all are offline. They are offered the old version when they check".to_owned())
+            }
+            0 => None,
+            stuck => Some(format!("{} cannot go back", plural(stuck as usize, "device"))),
+        }
+    }
+
+    /// Prints those that are not expected to go back, and why.
+    pub fn name_devices(&self) {
+        for devices in &self.0.devices {
+            let Some(why) = Return::parse(&devices.state).map_or(Some(devices.state.as_str()), obstacle) else { continue };
+            for (key, reason) in devices.reasons.iter().take(NAMES_MAX) {
+                let code =
+                    if Return::parse(&devices.state) == Some(Return::Blocked) { format!(" ({reason})") } else { String::new() };
+                note(format!("warning: {key} {why}{code}"));
+            }
+            if let Some(more) = devices.count.checked_sub(NAMES_MAX as u64).filter(|more| *more > 0) {
+                note(format!("warning: and {more} more; -o json lists the first 100"));
+            }
+        }
+    }
+
+    pub fn to_value(&self) -> Value {
+        let row = |devices: &RollbackDevices| {
+            let named = devices.reasons.iter().map(|(key, reason)| map([("key", text(key)), ("reason", text(reason))]));
+            map([("state", text(&devices.state)), ("count", number(devices.count)), ("devices", Value::List(named.collect()))])
+        };
+        Value::List(self.0.devices.iter().map(row).collect())
+    }
+
+    fn count(&self, is_counted: impl Fn(Option<Return>) -> bool) -> u64 {
+        self.0.devices.iter().filter(|devices| is_counted(Return::parse(&devices.state))).map(|devices| devices.count).sum()
+    }
+}
+
+fn obstacle<'a>(state: Return) -> Option<&'a str> {
+    match state {
+        Return::Back | Return::Pending | Return::Window => None,
+        Return::Offline => Some("is offline"),
+        Return::Failed => Some("failed to install the old version, or refused it; see `tidegate device history`"),
+        Return::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
+        Return::Epoch => Some("has run a higher security epoch, so it needs a fix"),
+        Return::Blocked => Some("is not offered the old version"),
+    }
+}
+
+impl fmt::Display for Progress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let back = self.count(|state| state == Some(Return::Back));
+        write!(f, "{back} of {} back", plural(self.count(|_| true) as usize, "device"))?;
+        for RollbackDevices { state, count, .. } in
+            self.0.devices.iter().filter(|it| Return::parse(&it.state) != Some(Return::Back))
+        {
+            match Return::parse(state) {
+                Some(Return::Window) => write!(f, ", {count} waiting for a window")?,
+                Some(Return::Epoch) => write!(f, ", {count} on a higher security epoch")?,
+                _ => write!(f, ", {count} {}", state.to_lowercase().replace('_', " "))?, // The code reads well.
+            }
+        }
+        if self.0.is_partial { f.write_str(" (still counting)") } else { Ok(()) }
+    }
+}

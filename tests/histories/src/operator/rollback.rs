@@ -1,0 +1,47 @@
+//! `rollback`, as the admin call plans it.
+
+use tidegate_model::Command;
+use tidegate_planning::rollback::{self, Options};
+
+use super::Reply;
+use crate::cluster::release_id;
+use crate::device::Version;
+use crate::journal::Released;
+use crate::oracle::{Property, Verdict};
+use crate::world::World;
+
+impl World<'_> {
+    pub(super) fn roll_back(&mut self, bad: &Released, is_approved: bool) -> Verdict {
+        let (catalog, version) = (self.cluster.state.catalog(), self.cluster.state.settings().cluster_version);
+        let plan = rollback::plan(catalog, &catalog.releases()[&release_id(&bad.id)].body, &Options::default(), version);
+        let announced = plan.way_back.ok().map(|way| {
+            let target = catalog.releases()[&way.target].body.version.as_ref().expect("all releases have a version");
+            (Version::parse(target.as_str()), way.releases)
+        });
+        let Some(command) = plan.command else { return self.oracle.judge_refusal(bad) };
+        let name = if matches!(command, Command::Rollback(_)) { "rollback" } else { "pause" };
+        let details = format!("{} to {:?}", bad.id, announced.as_ref().map(|(to, _)| to.to_string()));
+        let is_done = if is_approved {
+            self.request(name, &details, command)?
+        } else {
+            let reply = self.send(name, &details, command)?;
+            Property::Rollbacks.require(reply != Reply::Refused, || format!("the rollback of {} is refused", bad.id))?;
+            reply == Reply::Done
+        };
+        Property::Rollbacks.require(is_done || !is_approved, || format!("the rollback of {} is refused", bad.id))?;
+        let journal = &mut self.oracle.journal;
+        let Some((to, releases)) = announced else {
+            journal.releases.iter_mut().filter(|release| release.id == bad.id).for_each(|release| release.is_paused = true);
+            return self.oracle.judge_refusal(bad);
+        };
+        for release in journal.releases.iter_mut().filter(|release| releases.iter().any(|id| id.as_str() == release.id)) {
+            release.is_undone = true;
+        }
+        if !is_done {
+            return Ok(());
+        }
+        self.oracle.judge_target(bad, to, &releases.iter().map(ToString::to_string).collect::<Vec<_>>())?;
+        let mut devices = self.fleet.iter().filter(|device| !device.has_window);
+        devices.try_for_each(|device| self.oracle.judge_rollback(bad, to, device, &self.cluster.probe(device)))
+    }
+}

@@ -13,8 +13,10 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use tidegate_model::limits::ATTRIBUTES_MAX;
+use tidegate_model::platform::AGENT_ATTRIBUTE;
 use tidegate_platform::freshness::offset_ms;
-use tidegate_platform::{Platform, TlsError, VfsFile};
+use tidegate_platform::{Platform, TlsError, VfsFile, causes};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -23,8 +25,8 @@ use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Downloads;
 use crate::host::Host;
 use crate::limits::{CLOCK_STEP_MS, RENEWAL_INTERVAL_MS, SLEEP_MAX};
-use crate::machine::{Batch, CheckContext, FetchFailure, Machine, Probe};
-use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target};
+use crate::machine::{Batch, CheckContext, FetchFailure, Machine, Observed, Probe};
+use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target, UNHEALTHY_ATTRIBUTE};
 use crate::process::{Owner, Running, Scope, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
 use crate::state::State;
@@ -130,12 +132,12 @@ pub async fn run(settings: Settings, platform: Platform, controls: mpsc::Receive
 pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
     let mut agent = Agent::start(host, settings).await?;
     loop {
-        let is_saved = agent.save();
         let now = agent.now();
         agent.machine.tick(now);
-        agent.run_payloads(now, is_saved).await;
+        agent.save();
+        agent.take_steps(now).await;
+        let is_saved = agent.machine.is_writable();
         if is_saved {
-            agent.run_hook(now).await;
             agent.start_work(now);
         }
         agent.start_probe(now);
@@ -171,7 +173,9 @@ impl Agent {
         let (boot, wall_ms) = platform.clock.both();
         let device = token.as_ref().and_then(token::device).or(settings.device.clone()).unwrap_or_else(|| saved.id.clone());
         let state = State { device: Some(device.clone()), ..saved.clone() };
-        let machine = Machine::restore(settings.rules.clone(), state, dir.boot_id().as_deref(), wall_ms);
+        let is_install_complete = dir.vfs().exists(&dir.completion_file()).unwrap_or(false);
+        let observed = Observed { boot: dir.boot_id(), running: Vec::new(), is_install_complete };
+        let machine = Machine::restore(settings.rules.clone(), state, &observed, wall_ms);
         tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
         host.site.iter().for_each(|site| site.files.add_dir(&dir));
         let downloads = Downloads {
@@ -225,17 +229,23 @@ impl Agent {
     }
 
     fn apply_choices(&mut self, now: i64) {
-        self.machine.apply_choices(&self.dir.choices(), now);
+        match self.dir.read_choices() {
+            Ok(choices) => self.machine.apply_choices(&choices, now),
+            Err(error) => {
+                tracing::error!(error = causes(&error), "cannot read the user's choices: updates are disabled until `opt-in`");
+                self.machine.choices_unreadable(&causes(&error), now);
+            }
+        }
     }
 
     fn is_changed(&self) -> bool {
         *self.machine.state() != self.saved
     }
 
-    /// Saves the state if it has changed. Returns `false` if the write fails.
-    fn save(&mut self) -> bool {
-        if !self.is_changed() {
-            return true;
+    /// Saves the state if it has changed, and tells the machine the result.
+    fn save(&mut self) {
+        if !self.is_changed() && self.machine.is_writable() {
+            return;
         }
         let now = self.now();
         self.machine.saving(now);
@@ -246,15 +256,17 @@ impl Agent {
                     tracing::info!(release = event.target.name(), "update succeeded");
                 }
                 self.saved = self.machine.state().clone();
-                true
+                self.machine.save_succeeded();
             }
             Err(error) => {
-                tracing::error!(%error, "cannot save the state: updates are suspended");
+                if self.machine.is_writable() {
+                    tracing::error!(%error, "cannot save the state: updates are suspended");
+                }
                 // A partial download may be what fills the disk.
                 if let Some((sha256, _)) = self.download.take() {
                     drop(self.dir.vfs().remove_file(&self.dir.file(&sha256).with_extension("part")));
                 }
-                false
+                self.machine.save_failed();
             }
         }
     }
@@ -332,11 +344,21 @@ impl Agent {
         if runs == Default::default() {
             runs.version = context.assumed_version.map(str::to_owned);
         }
+        let mut attributes = self.settings.attributes.clone();
+        if let Some(release) = &context.unhealthy {
+            // A check with too many attributes is refused, and a broken device needs its response.
+            if attributes.len() >= ATTRIBUTES_MAX {
+                attributes.remove(AGENT_ATTRIBUTE);
+            }
+            if attributes.len() < ATTRIBUTES_MAX {
+                attributes.insert(UNHEALTHY_ATTRIBUTE.to_owned(), release.clone());
+            }
+        }
         let request = CheckRequest {
             product: self.settings.product.clone(),
             device: self.identity.device.as_ref().to_owned(),
             runs,
-            attributes: self.settings.attributes.clone(),
+            attributes,
             tags: self.settings.tags.clone(),
             mode: if context.is_interactive { "interactive" } else { "background" },
             pending: context.pending.clone(),

@@ -4,6 +4,7 @@
 //! lock              held by the running agent; holds its process id
 //! state.json        the persistent state
 //! wishes.json       the user's choices: `approve`, `confirm`, `defer`, `opt-out`, `opt-in`
+//! install-complete  created by an install command that is about to be interrupted on purpose
 //! files/SHA256      a verified file;  SHA256.part, SHA256.from: a partial download and its resume point
 //! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked;  SHA256.named/NAME: a link to the file, in hook mode
 //! services/NAME/    with `--services`, the data directory of each service
@@ -50,6 +51,9 @@ pub enum DataDirError {
         /// Its format.
         found: u64,
     },
+    /// A file is not what the agent writes.
+    #[error("{} is corrupt", .0.display())]
+    Corrupt(PathBuf),
     /// No agent has ever run here.
     #[error("no agent has run in {}", .0.display())]
     Empty(PathBuf),
@@ -91,6 +95,12 @@ impl DataDir {
     #[must_use]
     pub fn app(&self, sha256: &str) -> PathBuf {
         self.path.join("apps").join(sha256)
+    }
+
+    /// The file with which an install command declares its work complete.
+    #[must_use]
+    pub fn completion_file(&self) -> PathBuf {
+        self.path.join("install-complete")
     }
 
     /// The data directory of one of several services.
@@ -141,9 +151,17 @@ impl DataDir {
         if !lock.try_lock().map_err(failed)? {
             return Err(DataDirError::Locked(self.path.clone()));
         }
+        // Overwriting in place usually works on a full disk. If not, commands must not signal the previous process id.
         let pid = std::process::id().to_string();
-        lock.set_len(0).and_then(|()| lock.write_at(0, pid.as_bytes())).map_err(failed)?;
-        self.vfs.sync_dir(&self.path).map_err(failed)?;
+        let written = lock.write_at(0, pid.as_bytes()).and_then(|()| lock.set_len(pid.len() as u64));
+        if let Err(error) = written {
+            tracing::warn!(%error, "cannot write the process id: commands take effect at the next SIGHUP");
+            drop(lock.set_len(0));
+        }
+        // A killed agent may have replaced the state without syncing it.
+        if let Err(error) = self.vfs.sync_dir(&self.path) {
+            tracing::warn!(%error, "cannot sync the data directory");
+        }
         Ok(lock)
     }
 
@@ -157,15 +175,17 @@ impl DataDir {
         }
     }
 
+    /// Whether an agent holds the lock.
+    #[must_use]
+    pub fn is_locked(&self) -> bool {
+        self.vfs.open(&self.path.join("lock"), OpenMode::Write).and_then(|lock| lock.try_lock()).is_ok_and(|is_free| !is_free)
+    }
+
     /// The process id of the agent that holds the lock.
     #[must_use]
     pub fn lock_holder(&self) -> Option<i32> {
-        let path = self.path.join("lock");
-        let lock = self.vfs.open(&path, OpenMode::Write).ok()?;
-        if lock.try_lock().ok()? {
-            return None;
-        }
-        String::from_utf8(self.read(&path).ok()??).ok()?.parse().ok()
+        let content = self.is_locked().then(|| self.read(&self.path.join("lock")))?;
+        String::from_utf8(content.ok()??).ok()?.parse().ok()
     }
 
     /// The stored state, or a new one. A corrupt file is moved aside: a device that never checks again would be worse than one
@@ -188,12 +208,11 @@ impl DataDir {
         let path = self.path.join("state.json");
         let failed = |source| DataDirError::Io { path: path.clone(), source };
         let Some(content) = self.read(&path).map_err(failed)? else { return Ok(None) };
-        match serde_json::from_slice::<State>(&content) {
-            Ok(state) if state.format == FORMAT => return Ok(Some(state)),
-            Ok(_) | Err(_) => {}
+        if let Some(state) = serde_json::from_slice(&content).ok().and_then(State::migrated) {
+            return Ok(Some(state));
         }
         let format = serde_json::from_slice::<serde_json::Value>(&content).ok().and_then(|value| value["format"].as_u64());
-        if let Some(found) = format.filter(|found| *found != u64::from(FORMAT)) {
+        if let Some(found) = format.filter(|found| !(1..=u64::from(FORMAT)).contains(found)) {
             return Err(DataDirError::Format { path, found });
         }
         tracing::error!(file = %path.display(), "corrupt state file: moving it aside and starting with an empty state");
@@ -209,10 +228,23 @@ impl DataDir {
         self.write_json(&self.path.join("state.json"), state)
     }
 
-    /// The user's choices; the defaults if the file is missing or unreadable.
+    /// The user's choices. A file that cannot be read counts as an opt-out.
     #[must_use]
     pub fn choices(&self) -> UserChoices {
-        self.read_json(&self.path.join("wishes.json")).unwrap_or_default()
+        self.read_choices().unwrap_or(UserChoices { is_opted_out: true, ..UserChoices::default() })
+    }
+
+    /// The user's choices; the defaults if there is no file.
+    ///
+    /// # Errors
+    /// The file is unreadable or corrupt.
+    pub fn read_choices(&self) -> Result<UserChoices, DataDirError> {
+        let path = self.path.join("wishes.json");
+        match self.read(&path) {
+            Ok(None) => Ok(UserChoices::default()),
+            Ok(Some(content)) => serde_json::from_slice(&content).map_err(|_| DataDirError::Corrupt(path)),
+            Err(source) => Err(DataDirError::Io { path, source }),
+        }
     }
 
     /// Stores the user's choices.
@@ -301,9 +333,9 @@ mod tests {
         std::fs::write(temp.path().join("state.json"), "{\"format\":1,").unwrap();
         assert_ne!(dir.load(&random).unwrap().id, state.id);
         assert!(temp.path().join("state.broken").exists());
-        std::fs::write(temp.path().join("state.json"), "{\"format\":2}").unwrap();
+        std::fs::write(temp.path().join("state.json"), "{\"format\":3}").unwrap();
         let refused = dir.load(&random).unwrap_err().to_string();
-        assert!(refused.ends_with("state.json has format 2, but this agent supports 1"), "{refused}");
+        assert!(refused.ends_with("state.json has format 3, but this agent supports 2"), "{refused}");
         assert!(temp.path().join("state.json").exists());
     }
 

@@ -14,6 +14,12 @@ pub const EVENT_TEXT_BYTES_MAX: usize = 512;
 /// Releases that failed here and are remembered. Beyond it the oldest is forgotten, and could be tried again.
 pub const BLOCKED_MAX: usize = 32;
 
+/// Delay of the check after a failed update, and the shortest delay of further ones while that release is still offered.
+pub const FOLLOW_UP_MS: i64 = 2_000;
+
+/// Time limit for flushing what an install command wrote. Then the installation goes on without it.
+pub const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Starts of the install command per release. If all are interrupted, the release fails.
 pub const INSTALL_STARTS_MAX: u32 = 3;
 
@@ -80,6 +86,9 @@ pub const ARCHIVE_ENTRIES_MAX: u64 = 100_000;
 
 /// Bytes that an archive unpacks to. One with more is refused.
 pub const ARCHIVE_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
+
+/// Data regions of one sparse file. An archive with more is refused.
+pub const SPARSE_REGIONS_MAX: u64 = 1_000_000;
 
 /// Trailing bytes of a child's output that are retained for failure reports.
 pub const OUTPUT_TAIL_BYTES: usize = 2_048;

@@ -3,12 +3,15 @@
 //! `agent` feeds events to a [`Machine`] and saves its [`State`] before acting on it. After a crash at any point, the agent
 //! resumes from the last saved step and repeats at most that step.
 //!
-//! `offer` handles check responses and downloads, `install` installations and rollbacks, `health` probes, `events` the report queue.
+//! Start with `steps`, which compares what runs with what should, and returns the next step. `offer` derives the desired state from
+//! check responses, `install` and `health` record what happened, `failures` decides on retries, and `events` queues reports.
 
 mod events;
+mod failures;
 mod health;
 mod install;
 mod offer;
+mod steps;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests;
@@ -22,9 +25,9 @@ pub use events::Batch;
 pub use health::Probe;
 pub use install::{Exit, ExitStatus, Wanted};
 pub use offer::{CheckContext, FailureKind, FetchFailure, is_digest};
+pub use steps::{Children, Observed, Step};
 
 use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
-use crate::messages::Target;
 use crate::state::{ErrorRecord, Phase, State, UserChoices};
 
 /// How this device installs updates.
@@ -126,12 +129,14 @@ pub struct Machine {
     checked_ms: Option<i64>,
     /// The cluster could not place this device without a version, so it reports the oldest one.
     reports_oldest: bool,
+    /// Whether the last attempt to save the state succeeded.
+    is_writable: bool,
 }
 
 impl Machine {
-    /// Resumes from a stored state. `boot` is the boot id, if known.
+    /// Resumes from a stored state, and from what is found on the machine.
     #[must_use]
-    pub fn restore(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
+    pub fn restore(rules: Rules, state: State, observed: &Observed, now: i64) -> Self {
         let mut machine = Self {
             rules,
             state,
@@ -143,13 +148,15 @@ impl Machine {
             beside_probe_ms: 0,
             checked_ms: None,
             reports_oldest: false,
+            is_writable: true,
         };
+        machine.state.is_service = machine.is_service();
         let saved = machine.state.saved_at_ms;
         // A device without a real-time clock boots in 1970. Assume that no time has passed.
         if now < saved {
             machine.clock_stepped(now - saved);
         }
-        machine.resume(boot, now);
+        machine.resume(observed, now);
         machine
     }
 
@@ -212,6 +219,9 @@ impl Machine {
             self.state.update = None;
         }
         self.expire_confirmation(now);
+        if self.recovery_due_ms().is_some_and(|due_ms| due_ms <= now) {
+            self.recovered();
+        }
         self.track_health(now);
     }
 
@@ -230,6 +240,7 @@ impl Machine {
             .chain(state.fallback.as_ref().map(|fallback| fallback.until_ms))
             .chain(self.confirmation_due_ms())
             .chain(self.probe_due_ms())
+            .chain(self.recovery_due_ms())
             .chain(self.wanted().into_iter().map(|wanted| wanted.due_ms))
             .chain([state.checks.due_ms]);
         due.filter(|due| *due > now).min().unwrap_or(i64::MAX)
@@ -266,20 +277,15 @@ impl Machine {
         }
     }
 
+    /// The user's choices cannot be read. They may hold an opt-out, so they count as one.
+    pub fn choices_unreadable(&mut self, message: &str, now: i64) {
+        self.apply_choices(&UserChoices { is_opted_out: true, ..self.state.user.applied.clone() }, now);
+        self.record_error("CHOICES_UNREADABLE", message, now);
+    }
+
     /// Records the last error, for `status`.
     pub fn record_error(&mut self, code: &str, message: &str, now: i64) {
         self.state.last_error = Some(error_record(code, message, now));
-    }
-
-    /// Blocks a release that failed on this device.
-    fn block(&mut self, target: &Target, code: &str, message: &str, now: i64) {
-        let blocked = &mut self.state.blocked;
-        let Some(key) = target.key() else { return };
-        blocked.insert(key.to_owned(), error_record(code, message, now));
-        if blocked.len() > crate::limits::BLOCKED_MAX {
-            let oldest = blocked.iter().min_by_key(|(_, last_error)| last_error.at_ms).map(|(key, _)| key.clone());
-            blocked.retain(|key, _| Some(key) != oldest.as_ref());
-        }
     }
 
     /// Schedules an immediate check if a downloaded release needs only that.
@@ -291,7 +297,7 @@ impl Machine {
 }
 
 impl Phase {
-    /// Whether installation has started. From then on, check responses do not affect the update.
+    /// Whether installation has started. From then on, a check response replaces the update only if it is failing.
     #[must_use]
     pub fn is_begun(&self) -> bool {
         match self {

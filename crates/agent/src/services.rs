@@ -41,8 +41,12 @@ pub async fn run(
     mut controls: mpsc::Receiver<Control>,
 ) -> Result<(), Error> {
     let _lock = root.lock()?;
+    let is_new = root.read_state()?.is_none();
     let state = State { device: None, ..root.load(&*platform.random)? };
-    root.save(&state)?;
+    // The id is the device key, so it must be durable. Later starts need no disk space.
+    if is_new {
+        root.save(&state)?;
+    }
     let flags = RunArguments { device: flags.device.clone().or(Some(state.id.clone())), ..flags.clone() };
     let host = Host::new(platform.clone(), &flags.upstreams()?, flags.ca.clone(), flags.sharing())
         .map_err(AgentError::from)?
@@ -58,7 +62,9 @@ pub async fn run(
     report(&root, &state, &wanted, errors);
     let services_dir = root.path().join("services");
     platform.vfs.create_dir_all(&services_dir)?;
-    [root.path(), &services_dir].into_iter().try_for_each(allow_traversal)?;
+    if let Err(error) = [root.path(), &services_dir].into_iter().try_for_each(allow_traversal) {
+        tracing::warn!(%error, "cannot let other users read unpacked archives");
+    }
     let (mut running, mut loops, mut is_stopping) = (BTreeMap::<String, Service>::new(), FuturesUnordered::new(), false);
     while !(is_stopping && running.is_empty()) {
         for (name, service) in &mut running {

@@ -8,31 +8,43 @@ use serde::{Deserialize, Serialize};
 
 use crate::messages::{Artifact, Event, Target};
 
-/// Format version of the file. Other versions are rejected.
-pub const FORMAT: u32 = 1;
+/// Format version of the file. Format 1 is migrated; a later one is rejected unless its `min_reader` allows this one.
+pub const FORMAT: u32 = 2;
+
+/// The codes with which format 1 recorded that an install command may have left a release behind.
+const INSTALL_FAILURES: [&str; 4] = ["INSTALL_FAILED", "INSTALL_TIMEOUT", "NOT_CONFIRMED", "INTERRUPTED"];
 
 /// The content of `state.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     /// [`FORMAT`].
     pub format: u32,
+    /// The lowest format that a reader must support. After a failed self-update, the previous agent reads what the new one wrote.
+    #[serde(default)]
+    pub min_reader: u32,
     /// Random; the prefix of event ids, and the default device key.
     pub id: String,
     /// Device key of the last agent, for `status`.
     pub device: Option<String>,
+    /// Whether the last agent ran the software itself, for `status`.
+    #[serde(default)]
+    pub is_service: bool,
     /// When the file was written.
     pub saved_at_ms: i64,
     /// Number of the last event.
     pub events_made: u64,
-    /// The installed software.
+    /// The last software that was confirmed healthy.
     pub installed: Option<Installed>,
+    /// The release on this machine that is known not to be healthy.
+    #[serde(default)]
+    pub unhealthy: Option<Unhealthy>,
     /// The rollback target, during probation.
     pub fallback: Option<Fallback>,
     /// The update in progress.
     pub update: Option<Update>,
-    /// Releases that failed here, by [`Target::key`]; blocked until `approve`.
+    /// Releases that failed here, by [`Target::key`]; blocked until somebody asks for a retry.
     #[serde(rename = "refused")]
-    pub blocked: BTreeMap<String, ErrorRecord>,
+    pub blocked: BTreeMap<String, Blocked>,
     /// The check schedule.
     #[serde(rename = "asking")]
     pub checks: CheckSchedule,
@@ -58,8 +70,99 @@ impl State {
     /// The state of a new device.
     #[must_use]
     pub fn new(id: String) -> Self {
-        Self { format: FORMAT, id, ..Self::default() }
+        Self { format: FORMAT, min_reader: FORMAT, id, ..Self::default() }
     }
+
+    /// This state in the current format; `None` if its format is not supported.
+    #[must_use]
+    pub fn migrated(mut self) -> Option<Self> {
+        match self.format {
+            1 => {
+                // Only a service has ever been started.
+                self.is_service = self.installed.as_ref().is_some_and(|installed| installed.run.since_ms != 0);
+                self.unhealthy = self.last_failed_installation();
+            }
+            FORMAT.. if (1..=FORMAT).contains(&self.min_reader) => {}
+            _ => return None,
+        }
+        Some(Self { format: FORMAT, min_reader: FORMAT, ..self })
+    }
+
+    /// Format 1 has no `unhealthy`, but a success cleared its last error. A service has been restored.
+    fn last_failed_installation(&self) -> Option<Unhealthy> {
+        let error = self.last_error.as_ref().filter(|error| INSTALL_FAILURES.contains(&error.code.as_str()))?;
+        let (key, _) = self.blocked.iter().find(|(_, blocked)| blocked.at_ms == error.at_ms)?;
+        let target = Target { release: Some(key.clone()), ..Target::default() };
+        (!self.is_service).then_some(Unhealthy { target, fault: Fault::Installation })
+    }
+
+    /// The release that a failed installation has left on the machine, in place of [`Self::installed`].
+    #[must_use]
+    pub fn leftover(&self) -> Option<&Target> {
+        self.unhealthy.as_ref().filter(|unhealthy| unhealthy.fault == Fault::Installation).map(|unhealthy| &unhealthy.target)
+    }
+}
+
+/// A release that is installed, fully or partly, and does not work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unhealthy {
+    /// The release.
+    pub target: Target,
+    /// When it failed.
+    pub fault: Fault,
+}
+
+/// When a release failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fault {
+    /// Before it was confirmed. Only a confirmed installation ends this: a probe cannot tell which version responds.
+    Installation,
+    /// After it was confirmed. It may recover.
+    Runtime,
+}
+
+/// A release that failed here.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Blocked {
+    /// A stable code.
+    pub code: String,
+    /// Human-readable detail.
+    pub message: String,
+    /// When.
+    pub at_ms: i64,
+    /// Why it was attempted.
+    #[serde(default)]
+    pub instruction: Instruction,
+    /// Whether the cluster holds it back too.
+    #[serde(default)]
+    pub hold: Hold,
+}
+
+/// Why the cluster offers a release.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Instruction {
+    /// It is rolled out.
+    #[default]
+    Rollout,
+    /// An operator has sent the device back to it.
+    Revert,
+    /// An operator has pinned the device to it.
+    Override,
+}
+
+/// What is known about the cluster's backoff hold on a failed release. `rollout clear` removes that hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Hold {
+    /// There may never be one.
+    #[default]
+    Unknown,
+    /// A local rollback was reported, which causes one.
+    Expected,
+    /// The cluster has withheld the release, so its next offer is a retry.
+    Seen,
 }
 
 /// Software that has passed its health check.
@@ -93,6 +196,9 @@ pub struct Fallback {
     pub software: Installed,
     /// End of the probation.
     pub until_ms: i64,
+    /// Why the version on probation was installed.
+    #[serde(default)]
+    pub instruction: Instruction,
 }
 
 /// An update in progress.
@@ -100,6 +206,9 @@ pub struct Fallback {
 pub struct Update {
     /// What is offered.
     pub target: Target,
+    /// Why it is offered.
+    #[serde(default)]
+    pub instruction: Instruction,
     /// The file that is installed.
     pub artifact: Artifact,
     /// The delta from the installed file, if offered.
@@ -143,8 +252,6 @@ pub enum Phase {
         starts: u32,
         /// Boot id at the last attempt.
         boot: Option<String>,
-        /// Whether the agent was stopped meanwhile: the command may have requested a reboot.
-        is_stopped: bool,
     },
     /// Hook mode: awaits `confirm` or the health check.
     Confirming {

@@ -1,11 +1,14 @@
 //! The output of `status`, as text or JSON.
 
+mod condition;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
+pub use self::condition::Condition;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Progress;
 use crate::messages::{Kind, Target};
@@ -19,8 +22,11 @@ pub struct Status {
     pub agent_runs: bool,
     /// Device key.
     pub device: Option<String>,
-    /// What the device runs, if the agent has installed it.
+    /// The last release that was confirmed healthy, which checks name.
     pub runs: Option<Target>,
+    /// What is installed, what runs, and whether that is healthy.
+    #[serde(flatten)]
+    pub condition: Condition,
     /// The update in progress.
     pub pending: Option<Pending>,
     /// An informational release.
@@ -42,7 +48,7 @@ pub struct Status {
     pub events_waiting: usize,
     /// The last error.
     pub error: Option<Value>,
-    /// Releases that failed here and are blocked until `approve`.
+    /// Releases that failed here and are blocked until a retry.
     #[serde(rename = "refused")]
     pub blocked: Vec<String>,
     /// Whether the pending update is installed and the machine has yet to reboot.
@@ -85,9 +91,10 @@ impl Status {
             Pending { target: update.target.clone(), is: state_name(update, &state), bytes, size: update.artifact.size }
         });
         Ok(Self {
-            agent_runs: dir.lock_holder().is_some(),
+            agent_runs: dir.is_locked(),
             device: state.device.clone(),
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
+            condition: Condition::of(&state, |_| dir.is_locked()),
             pending,
             announcement: state.checks.announcement.clone(),
             reason: state.checks.reason.clone(),
@@ -151,14 +158,17 @@ impl fmt::Display for Overview {
             let cells = [
                 Some(name.as_str()),
                 Some(if status.agent_runs { "running" } else { "not running" }),
-                status.runs.as_ref().map(Target::name),
+                status.condition.installed.as_ref().map(Target::name),
+                status.condition.running.as_ref().map(Target::name),
+                status.condition.healthy.map(yes_or_no),
                 status.pending.as_ref().map(|pending| pending.target.name()),
                 status.reason.as_deref(),
                 status.state.last_error.as_ref().map(|error| error.code.as_str()),
             ];
             cells.map(|cell| sanitize(cell.unwrap_or("-")))
         };
-        let header = ["SERVICE", "AGENT", "RUNS", "PENDING", "RESPONSE", "LAST ERROR"].map(str::to_owned);
+        let header =
+            ["SERVICE", "AGENT", "INSTALLED", "RUNNING", "HEALTHY", "PENDING", "RESPONSE", "LAST ERROR"].map(str::to_owned);
         let rows: Vec<_> = std::iter::once(header).chain(self.services.iter().map(row)).collect();
         let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0) + 2;
         rows.iter().try_for_each(|row| {
@@ -195,6 +205,10 @@ fn state_name(update: &Update, state: &State) -> &'static str {
     }
 }
 
+fn yes_or_no(is_so: bool) -> &'static str {
+    if is_so { "yes" } else { "no" }
+}
+
 fn instant(at_ms: i64) -> Option<String> {
     jiff::Timestamp::from_millisecond(at_ms).ok().map(|at| at.to_string())
 }
@@ -223,7 +237,13 @@ impl fmt::Display for Status {
         if let Some(device) = &self.device {
             line("device", sanitize(device))?;
         }
-        line("runs", self.runs.as_ref().map_or_else(|| "nothing that the agent installed".to_owned(), label))?;
+        let Condition { installed, running, healthy } = &self.condition;
+        line("installed", installed.as_ref().map_or_else(|| "nothing by this agent".to_owned(), label))?;
+        line("running", running.as_ref().map_or_else(|| "nothing known".to_owned(), label))?;
+        line("healthy", healthy.map_or("not known", yes_or_no).to_owned())?;
+        if let Some(confirmed) = self.runs.as_ref().filter(|_| self.runs != *installed) {
+            line("last good", label(confirmed))?;
+        }
         match &self.pending {
             Some(Pending { target, is, bytes, size }) if bytes < size => {
                 let percent = u128::from(*bytes) * 100 / u128::from(*size);
@@ -278,7 +298,7 @@ mod tests {
 
     use super::*;
     use crate::messages::Artifact;
-    use crate::state::{CheckSchedule, Installed, Run};
+    use crate::state::{CheckSchedule, Installed, Instruction, Run};
 
     #[test]
     fn status_is_printed_as_text_and_json() {
@@ -295,6 +315,7 @@ mod tests {
             Artifact { name: "app".to_owned(), size: 200, sha256: "ab".to_owned(), base_sha256: None, url: None, platform: None };
         let update = Update {
             target: target("os-2", "2\u{1b}[2J"),
+            instruction: Instruction::Rollout,
             artifact,
             delta: None,
             is_offered: true,
@@ -330,7 +351,9 @@ mod tests {
         let text = "\
 agent       running
 device      dev-1
-runs        os-1 (version 1)
+installed   os-1 (version 1)
+running     os-1 (version 1)
+healthy     yes
 pending     os-2 (version 2\u{fffd}[2J), downloading, 25 % of 200 bytes
 answer      OFFER_LATEST, 61 s ago
 asks again  in 4 min

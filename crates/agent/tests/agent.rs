@@ -1,6 +1,7 @@
 //! The agent against a fake upstream, with shell scripts as payloads.
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
+mod reconcile;
 mod supervision;
 mod upstream;
 
@@ -137,7 +138,7 @@ impl Device {
         let log = self.temp.path().join("log");
         format!(
             "#!/bin/sh\nexec 2>/dev/null\nlog={}\necho \"start $TIDEGATE_VERSION${{1:+ $1}}\" >>$log\n\
-            trap 'echo \"end $TIDEGATE_VERSION\" >>$log; exit 0' TERM\nwhile :; do sleep 0.02; done\n",
+            trap 'echo \"end $TIDEGATE_VERSION\" >>$log; exit 0' TERM\nwhile [ -e $log ]; do sleep 0.02; done\n",
             log.display()
         )
     }
@@ -530,11 +531,4 @@ fn help_version_and_usage_errors_are_printed() {
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(output.status.code() == Some(code) && text.contains(expected) && !text.contains("hunter2"), "{line}: {text}");
     }
-}
-
-#[test]
-fn the_frozen_state_file_is_read_and_written() {
-    let frozen = include_str!("state-v1.json");
-    let state: tidegate_agent::state::State = serde_json::from_str(frozen).unwrap();
-    assert_eq!(serde_json::to_string(&state).unwrap(), frozen);
 }

@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 use super::{Agent, RunningProbe};
 use crate::health;
-use crate::machine::{Exit, ExitStatus, Wanted};
+use crate::limits::SYNC_TIMEOUT;
+use crate::machine::{Children, Exit, ExitStatus, Step, Wanted};
 use crate::messages::Target;
 use crate::process::{ChildSpec, Running, Scope};
 use crate::settings::{Job, Payload};
@@ -19,34 +20,41 @@ use crate::settings::{Job, Payload};
 pub(super) type Stopped = Option<String>;
 
 impl Agent {
-    /// Stops unwanted payloads and starts due ones. While the state cannot be saved, only the installed version starts.
-    pub(super) async fn run_payloads(&mut self, now: i64, is_saved: bool) {
-        let wanted = self.machine.wanted();
-        let find = |sha256: &str| wanted.iter().find(|wanted| wanted.sha256 == sha256);
-        let surplus: Vec<_> =
-            self.payloads.extract_if(.., |(sha256, _)| find(sha256).is_none_or(|wanted| !wanted.is_up)).collect();
-        for (sha256, running) in surplus {
-            tracing::info!(sha256, "stopping");
-            self.begin_stop(running, find(&sha256).is_none().then_some(sha256));
-        }
-        let installed = self.machine.state().installed.as_ref().and_then(|installed| installed.sha256.clone());
-        for wanted in wanted {
-            let is_installed = installed.as_ref() == Some(&wanted.sha256);
-            let is_running = self.payloads.iter().any(|(sha256, _)| *sha256 == wanted.sha256);
-            if is_running || !self.stopping.is_empty() || wanted.due_ms > now || !(is_saved || is_installed) {
-                continue;
-            }
-            self.machine.starting(&wanted.sha256, now);
-            if !self.save() && !is_installed {
-                self.machine.stopped(&wanted.sha256, now);
-                continue;
-            }
-            tracing::info!(release = wanted.target.name(), sha256 = wanted.sha256, "starting");
-            match Running::start(&self.program(&wanted)).await {
-                Ok(running) => self.payloads.push((wanted.sha256, running)),
-                Err(exit) => self.exited(&wanted.sha256, &exit, now),
+    /// Takes the machine's steps until it has none.
+    pub(super) async fn take_steps(&mut self, now: i64) {
+        while let Some(step) = self.machine.next_step(&self.children(), now) {
+            match step {
+                Step::Stop(sha256) => self.stop_payload(&sha256, Some(sha256.clone())),
+                Step::StopFailed(sha256) => self.stop_payload(&sha256, None),
+                Step::Start(wanted) => self.start_payload(wanted, now).await,
+                Step::Install => self.run_hook(now).await,
             }
         }
+    }
+
+    fn children(&self) -> Children {
+        let running = self.payloads.iter().map(|(sha256, _)| sha256.clone()).collect();
+        Children { running, is_stopping: !self.stopping.is_empty(), is_installing: self.hook.is_some() }
+    }
+
+    async fn start_payload(&mut self, wanted: Wanted, now: i64) {
+        self.machine.starting(&wanted.sha256, now);
+        self.save();
+        if !self.machine.may_start(&wanted.sha256, now) {
+            return;
+        }
+        tracing::info!(release = wanted.target.name(), sha256 = wanted.sha256, "starting");
+        match Running::start(&self.program(&wanted)).await {
+            Ok(running) => self.payloads.push((wanted.sha256, running)),
+            Err(exit) => self.exited(&wanted.sha256, &exit, now),
+        }
+    }
+
+    fn stop_payload(&mut self, sha256: &str, stopped: Stopped) {
+        let Some(number) = self.payloads.iter().position(|(own, _)| own == sha256) else { return };
+        tracing::info!(sha256, "stopping");
+        let (_, running) = self.payloads.swap_remove(number);
+        self.begin_stop(running, stopped);
     }
 
     pub(super) fn begin_stop(&mut self, running: Running, stopped: Stopped) {
@@ -128,16 +136,21 @@ impl Agent {
         }
     }
 
-    /// Runs the install command if an update waits for it.
-    pub(super) async fn run_hook(&mut self, now: i64) {
-        let (Job::Hook { command }, None, Some(update)) = (&self.settings.job, &self.hook, self.machine.hook()) else { return };
+    async fn run_hook(&mut self, now: i64) {
+        let (Job::Hook { command }, Some(update)) = (&self.settings.job, self.machine.hook()) else { return };
         tracing::info!(release = update.target.name(), "installing");
         if let Err(error) = self.dir.link_by_name(&update.artifact.sha256, &update.artifact.name) {
             tracing::warn!(%error, "cannot give the file its name");
         }
-        let start = ChildSpec::shell(command, self.environment(&update.target, &update.artifact.sha256), &self.owner);
+        let mut environment = self.environment(&update.target, &update.artifact.sha256);
+        environment.push(("TIDEGATE_COMPLETE", self.dir.completion_file().into()));
+        let start = ChildSpec::shell(command, environment, &self.owner);
+        // The file of an earlier command must be gone before this attempt is on disk.
+        drop(self.dir.vfs().remove_file(&self.dir.completion_file()));
+        drop(self.dir.vfs().sync_dir(self.dir.path()));
         self.machine.hook_starting(self.dir.boot_id().as_deref());
-        if !self.save() {
+        self.save();
+        if !self.machine.may_run_hook() {
             return;
         }
         match Running::start(&start).await {
@@ -156,22 +169,25 @@ impl Agent {
                 Exit { status: ExitStatus::TimedOut, output: running.stop(self.settings.grace).await }
             }
         };
+        if exit.status == ExitStatus::Code(0) {
+            // After a power loss, the state must not say more than the disk holds.
+            drop(tokio::time::timeout(SYNC_TIMEOUT, self.host.platform.spawner.run_blocking("sync", rustix::fs::sync)).await);
+        }
         let now = self.now();
         self.machine.hook_exited(&exit, now);
     }
 
     pub(super) async fn stop_children(&mut self) {
         self.probe = None;
-        if let Some((mut hook, _)) = self.hook.take() {
-            let now = self.now();
-            // The hook may have requested the reboot that stops this agent.
-            match tokio::time::timeout(self.settings.grace, hook.exited()).await {
-                Ok(exit) if exit.status == ExitStatus::Code(0) => self.machine.hook_exited(&exit, now),
-                Ok(_) | Err(_) => {
-                    self.machine.hook_stopped();
-                    hook.stop(self.settings.grace).await;
-                }
-            }
+        // The hook may have requested the reboot that stops this agent. If it does not finish, the next agent runs it again.
+        if let Some((hook, _)) = &mut self.hook
+            && let Ok(exit) = tokio::time::timeout(self.settings.grace, hook.exited()).await
+            && exit.status == ExitStatus::Code(0)
+        {
+            self.hook_exited(Some(exit)).await;
+        }
+        if let Some((hook, _)) = self.hook.take() {
+            hook.stop(self.settings.grace).await;
         }
         for (sha256, running) in std::mem::take(&mut self.payloads) {
             self.begin_stop(running, Some(sha256));

@@ -1,8 +1,8 @@
 //! Schedules health probes and acts on their results.
 //!
 //! A process has a start-up allowance, which only a probe that starts at or after its deadline can end. Once it has passed, it is
-//! probed at an interval, and is unhealthy when probes have failed for two intervals. None of this is stored: a restart of the agent
-//! restarts the service too.
+//! probed at an interval, and is unhealthy when probes have failed for two intervals. Only the verdict is stored: after a restart
+//! of the agent, probing begins again.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::limits::{
     BESIDE_ALONE_MS, BESIDE_OVERLAP_MS, BESIDE_PROBE_TIMEOUT, PROBE_RETRY_MS_MAX, PROBE_RETRY_MS_MIN, UNHEALTHY_INTERVALS,
 };
 use crate::messages::Target;
-use crate::state::Phase;
+use crate::state::{Fault, Installed, Phase};
 
 /// What is probed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +37,7 @@ pub(super) struct Probing {
     /// When the first probe starts whose failure makes it unhealthy; `None` while it is healthy.
     deadline_ms: Option<i64>,
     has_passed: bool,
+    has_failed: bool,
     /// Reports since it was last healthy, in hook mode.
     reports: u32,
 }
@@ -53,7 +54,10 @@ impl Machine {
     pub fn probe(&self) -> Option<Probe> {
         let installed = self.state.installed.as_ref();
         let Some(update) = self.state.update.as_ref().filter(|update| update.phase.is_begun()) else {
-            let installed = installed.filter(|installed| installed.run.is_up || !self.is_service())?;
+            // After a failed install command, a probe would blame the confirmed release for its successor.
+            let is_there =
+                |installed: &&Installed| if self.is_service() { installed.run.is_up } else { self.state.leftover().is_none() };
+            let installed = installed.filter(is_there)?;
             let (target, sha256) = (installed.target.clone(), installed.sha256.clone()?);
             return Some(Probe { target, sha256, since_ms: installed.run.since_ms, is_beside_old: false });
         };
@@ -109,7 +113,15 @@ impl Machine {
                 // The process may have run for long, beside a version that has failed.
                 (false, _) => allowance_ms.max(now + UNHEALTHY_INTERVALS * self.rules.health_every_ms),
             };
-            Probing { probe, began_ms: now, due_ms, deadline_ms: Some(deadline_ms), has_passed: false, reports: 0 }
+            Probing {
+                probe,
+                began_ms: now,
+                due_ms,
+                deadline_ms: Some(deadline_ms),
+                has_passed: false,
+                has_failed: false,
+                reports: 0,
+            }
         });
     }
 
@@ -126,16 +138,26 @@ impl Machine {
         if self.is_updating() {
             self.succeed(now);
         }
+        self.recovered();
         let every_ms = self.rules.health_every_ms;
         let due_ms = (every_ms > 0 && self.rules.alive_ms.is_none()).then_some(now + every_ms);
-        self.probing =
-            self.probe().map(|probe| Probing { probe, began_ms: now, due_ms, deadline_ms: None, has_passed: true, reports: 0 });
+        self.probing = self.probe().map(|probe| Probing {
+            probe,
+            began_ms: now,
+            due_ms,
+            deadline_ms: None,
+            has_passed: true,
+            has_failed: false,
+            reports: 0,
+        });
     }
 
     /// A probe that started at `started_ms` failed. `output` may explain why. Returns whether that makes it unhealthy.
     pub fn probe_failed(&mut self, probe: &Probe, started_ms: i64, output: &str, now: i64) -> bool {
         let (every_ms, is_current) = (self.rules.health_every_ms, self.is_current(probe));
         let Some(probing) = self.probing.as_mut().filter(|_| is_current) else { return false };
+        probing.has_failed = true;
+        let is_overdue = started_ms >= probing.began_ms + self.rules.health_within_ms;
         let deadline_ms = *probing.deadline_ms.get_or_insert(started_ms + UNHEALTHY_INTERVALS * every_ms);
         // A probe that hangs until its timeout has failed all that time.
         if (if probing.has_passed { now } else { started_ms }) < deadline_ms {
@@ -147,6 +169,11 @@ impl Machine {
             // A starting process is probed often at first, so that a quick one is not kept waiting.
             let while_starting = ((now - probing.began_ms) / 2).clamp(PROBE_RETRY_MS_MIN, PROBE_RETRY_MS_MAX);
             probing.due_ms = Some((now + if probing.has_passed { every_ms } else { while_starting }).min(deadline_ms));
+            // An installation keeps its time to be confirmed, but the cluster learns that it is failing.
+            if is_overdue && !self.is_service() && self.is_updating() && self.state.unhealthy.is_none() {
+                self.mark_unhealthy(&probe.target, Fault::Installation);
+                self.check_by(now);
+            }
             return false;
         }
         probing.reports += 1;
@@ -158,10 +185,19 @@ impl Machine {
         } else if self.is_service() {
             self.exited(&probe.sha256, &exit, now);
         } else if is_reported {
+            self.installed_failed();
             self.report_crash(&exit, now);
             self.record_error("UNHEALTHY", &exit.message(), now);
         }
         true
+    }
+
+    /// Whether the update has failed a probe. Without probes, whether nobody has confirmed it within the start-up allowance.
+    pub(super) fn is_failing_probes(&self, now: i64) -> bool {
+        let is_unconfirmed =
+            |probing: &Probing| self.rules.alive_ms.is_some() && now >= probing.began_ms + self.rules.health_within_ms;
+        let current = self.probing.as_ref().filter(|probing| self.is_current(&probing.probe));
+        current.is_some_and(|probing| probing.has_failed || (!self.is_service() && is_unconfirmed(probing)))
     }
 
     fn is_current(&self, probe: &Probe) -> bool {

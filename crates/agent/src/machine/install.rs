@@ -1,9 +1,8 @@
 //! Installation, supervision and rollback.
 
 use super::{Machine, Mode, backoff_ms};
-use crate::limits::INSTALL_STARTS_MAX;
 use crate::messages::{Kind, Target};
-use crate::state::{Fallback, Installed, Phase, Run, Update};
+use crate::state::{Fallback, Fault, Installed, Phase, Run, Update};
 
 /// The exit code with which an install command requests a retry (`EX_TEMPFAIL`).
 const EX_TEMPFAIL: i32 = 75;
@@ -129,7 +128,7 @@ impl Machine {
             Mode::Service { .. } => {
                 update.phase = Phase::Trying { run: Run { due_ms: now, ..Run::default() }, until_ms: None };
             }
-            Mode::Hook { .. } => update.phase = Phase::Installing { starts: 0, boot: None, is_stopped: false },
+            Mode::Hook { .. } => update.phase = Phase::Installing { starts: 0, boot: None },
         }
     }
 
@@ -182,6 +181,9 @@ impl Machine {
         *run = Run { is_up: false, crashes, due_ms: now + backoff_ms(first, longest, crashes, 0), ..*run };
         let is_streak = crashes >= self.rules.crashes_max;
         let is_fatal = is_streak || exit.status == ExitStatus::NotStarted;
+        if !is_trial && exit.status != ExitStatus::Unknown {
+            self.installed_failed();
+        }
         match (is_trial, self.state.fallback.is_some()) {
             (true, _) if is_fatal => self.abort_update(exit.code(), &exit.message(), now),
             (false, true) if is_fatal => self.roll_back(exit.code(), &exit.message(), now),
@@ -192,9 +194,17 @@ impl Machine {
         }
     }
 
+    /// The confirmed version has exited, or failed its health check.
+    pub(super) fn installed_failed(&mut self) {
+        if let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) {
+            self.mark_unhealthy(&target, Fault::Runtime);
+        }
+    }
+
     pub(super) fn report_crash(&mut self, exit: &Exit, now: i64) {
         if let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) {
             self.report(Kind::Crashed, &target, exit.code(), &exit.message(), now);
+            self.check_by(now + self.rules.settle_ms);
         }
     }
 
@@ -221,7 +231,7 @@ impl Machine {
     pub(super) fn succeed(&mut self, now: i64) {
         self.report_once(Kind::Succeeded, "", "", now);
         self.is_trial_alone = false;
-        let Some(Update { target, artifact, phase, .. }) = self.state.update.take() else { return };
+        let Some(Update { target, instruction, artifact, phase, .. }) = self.state.update.take() else { return };
         let sha256 = Some(artifact.sha256);
         let old = self.state.installed.take();
         let is_same = old.as_ref().is_some_and(|old| old.sha256 == sha256);
@@ -233,58 +243,29 @@ impl Machine {
         };
         self.state.installed = Some(Installed { target, sha256, run: Run { crashes: 0, ..run } });
         let can_return = self.is_service() && !is_same;
-        self.state.fallback = old
-            .filter(|old| can_return && old.sha256.is_some())
-            .map(|old| Fallback { software: Installed { run: Run::default(), ..old }, until_ms: now + self.rules.probation_ms });
+        self.state.fallback = old.filter(|old| can_return && old.sha256.is_some()).map(|old| Fallback {
+            software: Installed { run: Run::default(), ..old },
+            until_ms: now + self.rules.probation_ms,
+            instruction,
+        });
+        self.state.unhealthy = None;
         self.state.user.approved_until_ms = None;
         self.state.last_error = None;
-        self.state.checks.due_ms = self.state.checks.due_ms.min(now + self.rules.settle_ms);
-    }
-
-    /// Aborts the installation. The previous version restarts if it was stopped.
-    pub(super) fn abort_update(&mut self, code: &str, message: &str, now: i64) {
-        let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
-        self.is_trial_alone = false;
-        let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
-        let is_rolled_back = was_started && self.state.installed.is_some();
-        self.record_failure(&update.target, is_rolled_back, code, message, now);
-    }
-
-    /// Rolls a version on probation back to the last good one.
-    fn roll_back(&mut self, code: &str, message: &str, now: i64) {
-        let Some(fallback) = self.state.fallback.take() else { return };
-        if let Some(failed) = self.state.installed.replace(fallback.software) {
-            self.record_failure(&failed.target, true, code, message, now);
-        }
-    }
-
-    /// Reports a failed release and blocks it.
-    fn record_failure(&mut self, target: &Target, is_rolled_back: bool, code: &str, message: &str, now: i64) {
-        if let Some(installed) = &mut self.state.installed {
-            installed.run = Run { crashes: 0, due_ms: now, ..installed.run };
-        }
-        self.report(Kind::Failed, target, code, message, now);
-        if is_rolled_back {
-            self.report(Kind::RolledBackLocally, target, code, "", now);
-        }
-        self.record_error(code, &format!("{}: {message}", target.name()), now);
-        self.block(target, code, message, now);
-        self.state.user.approved_until_ms = None;
+        self.check_by(now + self.rules.settle_ms);
     }
 
     /// The install command is about to be run.
     pub fn hook_starting(&mut self, in_boot: Option<&str>) {
-        if let Some(Phase::Installing { starts, boot, is_stopped }) = self.state.update.as_mut().map(|update| &mut update.phase) {
+        if let Some(Phase::Installing { starts, boot }) = self.state.update.as_mut().map(|update| &mut update.phase) {
             *starts += 1;
             *boot = in_boot.map(str::to_owned);
-            *is_stopped = false;
         }
     }
 
     /// The install command exited.
     pub fn hook_exited(&mut self, exit: &Exit, now: i64) {
         let Some(update) = self.state.update.as_mut() else { return };
-        let Phase::Installing { boot, .. } = &update.phase else { return };
+        let Phase::Installing { starts, boot } = &update.phase else { return };
         match exit.status {
             ExitStatus::Code(0) => {
                 let until_ms = now + self.rules.confirm_within_ms;
@@ -294,7 +275,10 @@ impl Machine {
                 }
             }
             ExitStatus::Code(EX_TEMPFAIL) => {
+                // An earlier attempt was interrupted, and the release may be withdrawn before the next.
+                let partly_installed = (*starts > 1).then(|| update.target.clone());
                 update.phase = Phase::Ready;
+                partly_installed.iter().for_each(|target| self.mark_unhealthy(target, Fault::Installation));
                 self.state.checks.due_ms = now + self.rules.restart_ms_max;
                 self.report_once(Kind::Deferred, "INSTALLER_BUSY", &exit.output, now);
             }
@@ -304,13 +288,6 @@ impl Machine {
             | ExitStatus::DaemonExited
             | ExitStatus::Unhealthy
             | ExitStatus::Unknown => self.abort_update("INSTALL_FAILED", &exit.message(), now),
-        }
-    }
-
-    /// The install command was stopped because the agent shuts down.
-    pub fn hook_stopped(&mut self) {
-        if let Some(Phase::Installing { is_stopped, .. }) = self.state.update.as_mut().map(|update| &mut update.phase) {
-            *is_stopped = true;
         }
     }
 
@@ -325,50 +302,6 @@ impl Machine {
     pub(super) fn expire_confirmation(&mut self, now: i64) {
         if self.confirmation_due_ms().is_some_and(|until| until <= now) {
             self.abort_update("NOT_CONFIRMED", "the installation was not confirmed in time", now);
-        }
-    }
-
-    /// Resumes an installation after a restart.
-    pub(super) fn resume(&mut self, boot: Option<&str>, now: i64) {
-        let is_another = |begun: &Option<String>| begun.as_deref().is_some_and(|begun| boot.is_some_and(|boot| boot != begun));
-        let until_ms = now + self.rules.confirm_within_ms;
-        let soonest_ms = now + self.rules.health_within_ms;
-        let Some(update) = &mut self.state.update else { return self.resume_payloads(now) };
-        // A device that was off for long still gets time for its health check.
-        if let Phase::Confirming { until_ms, .. } = &mut update.phase {
-            *until_ms = soonest_ms.max(*until_ms);
-        }
-        match &mut update.phase {
-            Phase::Installing { boot: begun, is_stopped: true, .. } if is_another(begun) => {
-                update.phase = Phase::Confirming { until_ms, boot: begun.clone(), has_rebooted: true };
-                self.report_once(Kind::Rebooting, "", "", now);
-            }
-            Phase::Installing { starts, .. } if *starts >= INSTALL_STARTS_MAX => {
-                self.abort_update("INTERRUPTED", "the agent or the device went down during every installation attempt", now);
-            }
-            Phase::Confirming { boot: begun, has_rebooted, .. } if is_another(begun) => {
-                *has_rebooted = true;
-                self.report_once(Kind::Rebooting, "", "", now);
-            }
-            Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } | Phase::Confirming { .. } => {}
-        }
-        self.resume_payloads(now);
-    }
-
-    /// A new payload that was running when the agent or device went down may be the cause, so that counts as a crash.
-    fn resume_payloads(&mut self, now: i64) {
-        let exit = Exit { status: ExitStatus::Unknown, output: String::new() };
-        for wanted in self.wanted() {
-            let is_new = self.is_trial(&wanted.sha256) || self.state.fallback.is_some();
-            let was_up = self.run_of(&wanted.sha256).is_some_and(|run| run.is_up);
-            if is_new && was_up {
-                self.exited(&wanted.sha256, &exit, now);
-            }
-            self.stopped(&wanted.sha256, now);
-        }
-        // An interrupted trial gets its full time again.
-        if let Some(Phase::Trying { until_ms, .. }) = self.state.update.as_mut().map(|update| &mut update.phase) {
-            *until_ms = None;
         }
     }
 }

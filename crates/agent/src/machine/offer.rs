@@ -7,7 +7,7 @@ use tidegate_model::platform::Platform;
 use super::{Machine, backoff_ms};
 use crate::limits::{CHECK_INTERVAL_MS_MAX, FETCH_FAILURES_QUIET_MAX, UNKNOWN_PRODUCT_FAILURES_MAX};
 use crate::messages::{Artifact, CheckResponse, Kind, Target};
-use crate::state::{CheckSchedule, Phase, Update};
+use crate::state::{CheckSchedule, Hold, Instruction, Phase, Update};
 
 /// Reason codes that decide nothing: a download continues, and nothing is installed.
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
@@ -23,8 +23,10 @@ const OLDEST: &str = "0";
 /// The part of a check request that depends on the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckContext {
-    /// What the device runs, if the agent installed it.
+    /// The last release that was confirmed healthy, if the agent installed one.
     pub runs: Option<Target>,
+    /// The release on the device that is known not to be healthy.
+    pub unhealthy: Option<String>,
     /// The version to report if the device knows of none.
     pub assumed_version: Option<&'static str>,
     /// Whether the user initiated the check.
@@ -76,6 +78,7 @@ impl Machine {
         let ready = state.update.as_ref().filter(|update| update.phase == Phase::Ready);
         CheckContext {
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
+            unhealthy: state.unhealthy.as_ref().and_then(|unhealthy| unhealthy.target.key().map(str::to_owned)),
             assumed_version: self.reports_oldest.then_some(OLDEST),
             is_interactive: state.user.approved_until_ms.is_some(),
             pending: ready.and_then(|update| update.target.key().map(str::to_owned)),
@@ -158,8 +161,15 @@ impl Machine {
         if response.reason == "POSITION_UNKNOWN" && context.runs.is_none() && !std::mem::replace(&mut self.reports_oldest, true) {
             self.state.checks.due_ms = now;
         }
-        let is_undecided = UNDECIDED.contains(&response.reason.as_str());
-        if is_undecided || self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
+        if UNDECIDED.contains(&response.reason.as_str()) {
+            return;
+        }
+        self.track_retries(response, now);
+        if self.is_superseded(response, now) {
+            let successor = response.target().map_or(response.reason.clone(), |target| format!("an offer of {}", target.name()));
+            self.abort_update("SUPERSEDED", &format!("it was not healthy when the cluster responded with {successor}"), now);
+        }
+        if self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
             return;
         }
         match response.target() {
@@ -172,10 +182,11 @@ impl Machine {
         }
     }
 
-    /// Whether an offer is neither installed already nor known to fail here.
+    /// Whether an offer is neither on the machine nor known to fail here. A failed installation has displaced the confirmed release.
     fn is_wanted(&self, target: &Target) -> bool {
-        let installed = self.state.installed.as_ref().and_then(|installed| installed.target.key());
-        target.key() != installed && target.key().is_some_and(|key| !self.state.blocked.contains_key(key))
+        let installed = self.state.installed.as_ref().filter(|_| self.state.leftover().is_none());
+        target.key() != installed.and_then(|installed| installed.target.key())
+            && target.key().is_some_and(|key| !self.state.blocked.contains_key(key))
     }
 
     /// The download is retained for a while, but not installed.
@@ -186,13 +197,14 @@ impl Machine {
     }
 
     fn offered(&mut self, context: &CheckContext, response: &CheckResponse, target: Target, now: i64) {
+        let instruction = Instruction::of(response);
         let artifact = match choose(&response.artifacts, self.rules.artifact.as_deref(), Platform::parse(&self.rules.platform)) {
             Ok(artifact) => artifact.clone(),
             Err((code, message)) => {
                 self.state.update = None;
                 self.report(Kind::Failed, &target, code, &message, now);
                 self.record_error(code, &message, now);
-                return self.block(&target, code, &message, now);
+                return self.block(&target, (instruction, Hold::Unknown), code, &message, now);
             }
         };
         let is_same = |update: &Update| update.target.key() == target.key() && update.artifact.sha256 == artifact.sha256;
@@ -200,6 +212,7 @@ impl Machine {
         let is_recheck = context.pending.is_some() && context.pending.as_deref() == target.key();
         let fresh = Update {
             target,
+            instruction,
             delta: self.delta(&response.artifacts, &artifact),
             artifact,
             is_offered: true,
@@ -242,7 +255,11 @@ impl Machine {
         let user = &self.state.user;
         let Some(update) = &self.state.update else { return false };
         let is_approved = !update.needs_approval || user.approved_until_ms.is_some();
-        update.is_offered && is_approved && !user.applied.is_opted_out && user.deferred_until_ms.is_none()
+        update.is_offered && is_approved && self.user_allows_updates()
+    }
+
+    pub(super) fn user_allows_updates(&self) -> bool {
+        !self.state.user.applied.is_opted_out && self.state.user.deferred_until_ms.is_none()
     }
 
     /// Reports once that the user has deferred the update or opted out.
@@ -288,13 +305,13 @@ impl Machine {
         update.fetch_failures = if *has_progressed { 1 } else { update.fetch_failures.saturating_add(1) };
         update.fetch_due_ms = now + backoff_ms(first, longest, update.fetch_failures, random);
         let is_reported = *kind != FailureKind::Transient || update.fetch_failures >= FETCH_FAILURES_QUIET_MAX;
-        let target = update.target.clone();
+        let (target, instruction) = (update.target.clone(), update.instruction);
         self.record_error(code, message, now);
         if is_reported {
             self.report_once(Kind::Failed, code, message, now);
         }
         if *kind == FailureKind::Permanent {
-            self.block(&target, code, message, now);
+            self.block(&target, (instruction, Hold::Unknown), code, message, now);
             self.state.update = None;
         }
     }

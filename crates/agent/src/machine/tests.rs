@@ -1,16 +1,11 @@
 //! The state machine, without I/O.
 
 mod health;
-
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-
-use tidegate_platform::{SeededRandom, Vfs};
-use tidegate_store::testing::FaultVfs;
+mod interruptions;
+mod reconcile;
 
 use super::*;
-use crate::data_dir::DataDir;
-use crate::messages::{Artifact, CheckResponse, Event, Kind};
+use crate::messages::{Artifact, CheckResponse, Event, Kind, Target};
 
 const SERVICE: Mode = Mode::Service { is_beside: false };
 const HOOK: Mode = Mode::Hook { awaits_reboot: false };
@@ -59,13 +54,17 @@ struct Device {
 
 impl Device {
     fn new(mode: Mode) -> Self {
-        Self { machine: Machine::restore(Rules::new(mode), State::new("d".to_owned()), None, 1_000), now: 1_000 }
+        Self { machine: Machine::restore(Rules::new(mode), State::new("d".to_owned()), &Observed::default(), 1_000), now: 1_000 }
     }
 
     /// Restarts from the saved state.
     fn restarted(self, boot: Option<&str>) -> Self {
+        self.restarted_with(&Observed { boot: boot.map(str::to_owned), ..Observed::default() })
+    }
+
+    fn restarted_with(self, observed: &Observed) -> Self {
         let Self { machine, now } = self;
-        Self { machine: Machine::restore(machine.rules.clone(), machine.state, boot, now), now }
+        Self { machine: Machine::restore(machine.rules.clone(), machine.state, observed, now), now }
     }
 
     fn pass(&mut self, ms: i64) -> &mut Self {
@@ -441,11 +440,12 @@ fn a_command_may_reboot_the_machine_that_it_runs_on() {
     device.passes_probe();
     assert_eq!(device.events()[2..], ["Rebooting r1", "Succeeded r1"]);
 
-    // The reboot came before the command had ended.
-    let mut device = begin(HOOK);
-    device.machine.hook_stopped();
-    let device = device.restarted(Some("tuesday"));
-    assert!(device.machine.hook().is_none() && device.machine.probe().is_some());
+    // The reboot came before the command had ended. That is a success only if the command has said so.
+    for (mode, is_install_complete) in [(HOOK, false), (reboots, false), (HOOK, true), (reboots, true)] {
+        let observed = Observed { boot: Some("tuesday".to_owned()), is_install_complete, ..Observed::default() };
+        let machine = begin(mode).restarted_with(&observed).machine;
+        assert_eq!((machine.hook().is_none(), machine.probe().is_some()), (is_install_complete, is_install_complete));
+    }
 
     // The power was cut: the command is retried a limited number of times.
     let mut device = begin(HOOK);
@@ -660,97 +660,4 @@ fn clock_steps_preserve_delays() {
 fn backoff_doubles_within_its_bounds() {
     assert_eq!([1, 2, 3, 9].map(|failures| backoff_ms(10, 100, failures, 0)), [10, 20, 40, 100]);
     assert_eq!([0, u32::MAX].map(|failures| backoff_ms(10, 100, failures, u64::MAX)), [5, 50]);
-}
-
-/// A device whose disk loses power.
-struct FaultyDevice {
-    vfs: FaultVfs,
-    dir: DataDir,
-    machine: Machine,
-    saved: State,
-    now: i64,
-}
-
-impl FaultyDevice {
-    fn begin(vfs: FaultVfs, now: i64) -> Self {
-        let dir = DataDir::new(Arc::new(vfs.clone()), PathBuf::from("/agent"));
-        let saved = dir.load(&SeededRandom::new(7)).unwrap();
-        let machine = Machine::restore(Rules::new(SERVICE), saved.clone(), None, now);
-        Self { vfs, dir, machine, saved, now }
-    }
-
-    /// One iteration of the event loop; `false` once the power is off.
-    fn round(&mut self, release: &str, reported: &mut Vec<Event>) -> bool {
-        self.now = self.machine.due_ms(self.now).min(self.now + 1_000);
-        self.machine.tick(self.now);
-        for wanted in self.machine.wanted() {
-            if wanted.due_ms <= self.now && !self.machine.run_of(&wanted.sha256).is_some_and(|run| run.is_up) {
-                self.machine.starting(&wanted.sha256, self.now);
-            }
-        }
-        if !self.save() {
-            return false;
-        }
-        if let Some(probe) = self.machine.probe().filter(|_| self.machine.probe_due_ms().is_some_and(|due| due <= self.now)) {
-            self.machine.probe_passed(&probe, self.now);
-        } else if let Some(update) = self.machine.download() {
-            let sha256 = update.artifact.sha256.clone();
-            self.machine.download_begins(self.now);
-            self.machine.downloaded(&sha256, self.now);
-        } else if let Some(batch) = self.machine.batch(self.now) {
-            reported.extend(batch.0.iter().cloned());
-            self.machine.report_succeeded(&batch);
-        } else if let Some(context) = self.machine.due_check(self.now) {
-            self.machine.check_succeeded(&context, &offer(release), self.now);
-        }
-        self.save()
-    }
-
-    fn save(&mut self) -> bool {
-        if self.machine.state != self.saved {
-            if self.dir.save(&self.machine.state).is_err() {
-                assert!(self.vfs.is_off());
-                return false;
-            }
-            self.saved = self.machine.state.clone();
-        }
-        true
-    }
-}
-
-#[test]
-fn power_may_fail_at_every_step() {
-    let mut cuts = 0;
-    for cut in 1..400 {
-        let vfs = FaultVfs::new();
-        vfs.create_dir_all(Path::new("/agent")).unwrap();
-        vfs.sync_dir(Path::new("/")).unwrap();
-        let (mut life, mut reported) = (FaultyDevice::begin(vfs, 1_000), Vec::new());
-        life.vfs.cut_power_after(cut);
-        let mut release = "r1";
-        for _ in 0..200 {
-            if !life.round(release, &mut reported) {
-                cuts += 1;
-                life = FaultyDevice::begin(life.vfs.crash(cut), life.now);
-            }
-            let installed = life.machine.state.installed.as_ref().map(|installed| installed.target.name().to_owned());
-            if installed.as_deref() == Some("r1") {
-                release = "r2";
-            }
-        }
-        let state = &life.machine.state;
-        assert_eq!(state.installed.as_ref().unwrap().target.name(), "r2", "cut at {cut}");
-        assert!(state.blocked.is_empty() && state.update.is_none(), "cut at {cut}: {state:?}");
-        // Resent events must be identical.
-        reported.sort_by(|a, b| a.event_id.cmp(&b.event_id));
-        reported.dedup();
-        let count = reported.len();
-        reported.dedup_by(|a, b| a.event_id == b.event_id);
-        assert_eq!(reported.len(), count, "cut at {cut}: one id for two events");
-        for release in ["r1", "r2"] {
-            let succeeded = reported.iter().filter(|event| event.kind == Kind::Succeeded && event.target.name() == release);
-            assert_eq!(succeeded.count(), 1, "cut at {cut}: {reported:?}");
-        }
-    }
-    assert!(cuts > 50, "{cuts}");
 }

@@ -17,7 +17,7 @@ async fn terminate(mut agent: tokio::process::Child) {
 }
 
 impl Device {
-    fn has_reported(&self, event: &str) -> bool {
+    pub(crate) fn has_reported(&self, event: &str) -> bool {
         self.upstream.events().iter().any(|reported| reported == event)
     }
 

@@ -1,15 +1,20 @@
 //! Unpacks archives, rejecting path traversal.
 //!
-//! Links are created last, so that no file is ever written through a link. A symbolic link may therefore point anywhere, as that of
-//! a Python virtual environment does.
+//! Entries take effect in their order, as with `tar`. Only symbolic links are created last, so that no file is ever written through
+//! one. A symbolic link may therefore point anywhere, as that of a Python virtual environment does.
 
 mod formats;
+mod sparse;
+mod times;
 
+use std::collections::BTreeMap;
 // past the seam: `Vfs` has neither links nor permissions
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
+
+use jiff::Timestamp;
 
 use self::formats::Format;
 use crate::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
@@ -47,11 +52,13 @@ pub enum Error {
     NoEntry(PathBuf),
 }
 
-/// A link to create after all files.
+/// A symbolic link to create after all files.
+#[derive(Clone)]
 struct Link {
-    at: PathBuf,
+    /// The number of its entry. Hard links to it have the same.
+    entry: u64,
     target: PathBuf,
-    is_hard: bool,
+    modified: Option<Timestamp>,
 }
 
 /// Unpacks `archive` atomically to the directory `into`, in which `entry` must be a file. If only a single top directory has
@@ -138,8 +145,14 @@ fn classify_error(error: Error) -> Error {
 
 fn extract(archive: &Path, root: &Path) -> Result<(), Error> {
     let format = Format::of(archive)?.ok_or(Error::UnknownFormat)?;
-    let mut unpacker =
-        Unpacker { root, links: Vec::new(), entries: 0, bytes_left: ARCHIVE_BYTES_MAX, programs: Some(Vec::new()) };
+    let mut unpacker = Unpacker {
+        root,
+        links: BTreeMap::new(),
+        directories: BTreeMap::new(),
+        entries: 0,
+        bytes_left: ARCHIVE_BYTES_MAX,
+        programs: Some(Vec::new()),
+    };
     format.read(BufReader::new(File::open(archive)?), &mut unpacker)?;
     unpacker.finish()
 }
@@ -164,7 +177,10 @@ enum Kind {
 /// Writes entries, of whatever format, below `root`.
 struct Unpacker<'a> {
     root: &'a Path,
-    links: Vec<Link>,
+    /// By their path below `root`.
+    links: BTreeMap<PathBuf, Link>,
+    /// Modification times to set when nothing is added any more.
+    directories: BTreeMap<PathBuf, Option<Timestamp>>,
     entries: u64,
     /// Bytes that may still be written.
     bytes_left: u64,
@@ -173,7 +189,7 @@ struct Unpacker<'a> {
 }
 
 impl Unpacker<'_> {
-    fn add(&mut self, name: &Path, kind: Kind, content: &mut dyn Read) -> Result<(), Error> {
+    fn add(&mut self, name: &Path, kind: Kind, modified: Option<Timestamp>, content: &mut dyn Read) -> Result<(), Error> {
         self.entries += 1;
         if self.entries > ARCHIVE_ENTRIES_MAX {
             return Err(Error::TooLarge);
@@ -182,32 +198,70 @@ impl Unpacker<'_> {
         let at = self.root.join(&inside);
         match kind {
             Kind::Directory { mode } => {
+                if !at.is_dir() {
+                    self.make_way(&inside);
+                }
+                self.links.remove(&inside);
                 create_dirs(&at)?;
+                self.directories.insert(at.clone(), modified);
                 // The mode of `./` is that of the build directory, which is often private.
                 Ok(set_mode(&at, if at == self.root { KEPT_BITS } else { mode & KEPT_BITS | 0o700 })?)
             }
             Kind::File { mode } => {
+                self.make_way(&inside);
                 at.parent().map_or(Ok(()), create_dirs)?;
-                // For duplicate names the last entry wins, as with `tar`.
-                drop(fs::remove_file(&at));
                 let file = OpenOptions::new().write(true).create_new(true).open(&at)?;
                 set_mode(&at, mode & KEPT_BITS | 0o400)?;
                 let mut magic = Vec::new();
                 content.take(4).read_to_end(&mut magic).map_err(Error::Unreadable)?;
                 self.programs = self.programs.take().filter(|_| mode & 0o111 == 0);
                 if let (Some(programs), [b'#', b'!', ..] | b"\x7fELF") = (&mut self.programs, magic.as_slice()) {
-                    programs.push(at);
+                    programs.push(at.clone());
                 }
-                self.copy(&mut magic.as_slice().chain(content), file)
+                self.copy(&mut magic.as_slice().chain(content), file)?;
+                Ok(times::set_modified(&at, modified)?)
             }
-            Kind::Link { target, is_hard } => {
-                self.links.push(Link { at: inside, target, is_hard });
+            Kind::Link { target, is_hard: true } => self.add_hard_link(inside, &self::inside(&target)?),
+            Kind::Link { target, is_hard: false } => {
+                self.make_way(&inside);
+                self.links.insert(inside, Link { entry: self.entries, target, modified });
                 Ok(())
             }
             Kind::Other => {
                 Err(Error::Refused { name: name.display().to_string(), rule: "must be a file, a directory or a link" })
             }
         }
+    }
+
+    /// Removes an earlier entry of this name: the last one wins. A directory must be empty.
+    fn make_way(&mut self, name: &Path) {
+        let at = self.root.join(name);
+        self.links.remove(name);
+        if at != self.root && fs::remove_file(&at).is_err() && fs::remove_dir(&at).is_ok() {
+            self.directories.remove(&at);
+        }
+    }
+
+    /// Links to what `target` is now. No symbolic link exists yet, so neither path can lead outside.
+    fn add_hard_link(&mut self, name: PathBuf, target: &Path) -> Result<(), Error> {
+        // `tar` stores a file that is named twice as a link to itself.
+        if name == target {
+            return Ok(());
+        }
+        self.make_way(&name);
+        if let Some(link) = self.links.get(target).cloned() {
+            self.links.insert(name, link);
+            return Ok(());
+        }
+        if target.ancestors().any(|above| self.links.contains_key(above)) {
+            return Err(outside(&name));
+        }
+        let (at, target) = (self.root.join(name), self.root.join(target));
+        if target.is_dir() {
+            return Err(Error::Unreadable(io::ErrorKind::IsADirectory.into()));
+        }
+        at.parent().map_or(Ok(()), create_dirs)?;
+        Ok(fs::hard_link(target, at)?)
     }
 
     /// Distinguishes read errors from write errors, and counts actual bytes: declared sizes are untrusted.
@@ -223,10 +277,25 @@ impl Unpacker<'_> {
         }
     }
 
-    /// Makes programs executable if necessary, and then creates the links.
+    /// Makes programs executable if necessary, creates the symbolic links, and dates the directories.
     fn finish(self) -> Result<(), Error> {
-        self.programs.iter().flatten().try_for_each(|program| add_mode(program, 0o111))?;
-        self.links.iter().try_for_each(|link| create_link(link, self.root))
+        self.programs.iter().flatten().filter(|program| program.is_file()).try_for_each(|program| add_mode(program, 0o111))?;
+        let mut created = BTreeMap::new();
+        for (name, link) in &self.links {
+            // A link may not be made through another one.
+            if name.ancestors().skip(1).any(|above| self.root.join(above).is_symlink()) {
+                return Err(outside(name));
+            }
+            let at = self.root.join(name);
+            at.parent().map_or(Ok(()), create_dirs)?;
+            match created.get(&link.entry) {
+                Some(first) => fs::hard_link(first, &at)?,
+                None => symlink(&link.target, &at)?,
+            }
+            times::set_modified(&at, link.modified)?;
+            created.insert(link.entry, at);
+        }
+        Ok(self.directories.iter().try_for_each(|(at, modified)| times::set_modified(at, *modified))?)
     }
 }
 
@@ -245,26 +314,6 @@ fn inside(name: &Path) -> Result<PathBuf, Error> {
         }
     }
     Ok(inside)
-}
-
-fn create_link(link: &Link, root: &Path) -> Result<(), Error> {
-    let at = root.join(&link.at);
-    let dir = link.at.parent().unwrap_or(Path::new(""));
-    // A link may not be made through another one.
-    let is_through_link = dir.ancestors().any(|above| root.join(above) != *root && root.join(above).is_symlink());
-    if is_through_link {
-        return Err(outside(&link.at));
-    }
-    create_dirs(&root.join(dir))?;
-    drop(fs::remove_file(&at));
-    if link.is_hard {
-        let target = root.join(inside(&link.target)?);
-        if target.symlink_metadata()?.is_symlink() || !target.canonicalize()?.starts_with(root.canonicalize()?) {
-            return Err(outside(&link.at));
-        }
-        return Ok(fs::hard_link(target, at)?);
-    }
-    Ok(symlink(&link.target, at)?)
 }
 
 #[cfg(test)]

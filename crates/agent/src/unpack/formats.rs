@@ -1,17 +1,22 @@
 //! Detects the format of an archive, and reads tar and zip.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 // past the seam: the decoders need streams
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek};
+use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use bzip2::bufread::MultiBzDecoder;
 use flate2::bufread::MultiGzDecoder;
+use jiff::Timestamp;
 use lzma_rust2::XzReader;
-use tar::{Archive, EntryType};
+use tar::{Archive, Entry, EntryType};
 use zip::ZipArchive;
 
-use super::{Error, Kind, Unpacker};
+use super::sparse::Sparse;
+use super::{Error, Kind, Unpacker, times};
 
 /// Longest target of a link in a zip archive, where it is the content of a file.
 const LINK_BYTES_MAX: u64 = 4_096;
@@ -68,7 +73,14 @@ fn tar(from: &mut dyn Read, unpacker: &mut Unpacker<'_>) -> Result<(), Error> {
     for entry in Archive::new(from).entries().map_err(Error::Unreadable)? {
         let mut entry = entry.map_err(Error::Unreadable)?;
         let name = entry.path().map_err(Error::Unreadable)?.into_owned();
+        let mut pax = pax_records(&mut entry).map_err(Error::Unreadable)?;
+        let seconds = entry.header().mtime().ok().and_then(|seconds| Timestamp::from_second(seconds.cast_signed()).ok());
+        let modified = pax.get("mtime").and_then(|text| times::of_pax(text)).or(seconds);
         let kind = match entry.header().entry_type() {
+            // Old archives mark a directory by its name only.
+            EntryType::Regular if entry.path_bytes().ends_with(b"/") => {
+                Kind::Directory { mode: mode_or(entry.header().mode().ok(), 0o755) }
+            }
             EntryType::Directory => Kind::Directory { mode: mode_or(entry.header().mode().ok(), 0o755) },
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 Kind::File { mode: mode_or(entry.header().mode().ok(), 0o644) }
@@ -81,15 +93,27 @@ fn tar(from: &mut dyn Read, unpacker: &mut Unpacker<'_>) -> Result<(), Error> {
             EntryType::XGlobalHeader => continue,
             _ => Kind::Other,
         };
-        unpacker.add(&name, kind, &mut entry)?;
+        if pax.keys().any(|key| key.starts_with("GNU.sparse.")) {
+            let name = pax.remove("GNU.sparse.name").map_or(name, |name| OsString::from_vec(name).into());
+            unpacker.add(&name, kind, modified, &mut Sparse::new(&name, &pax, entry)?)?;
+        } else {
+            unpacker.add(&name, kind, modified, &mut entry)?;
+        }
     }
     Ok(())
+}
+
+/// The records of an entry's pax header. The library cannot parse a binary value, such as an extended attribute; it is skipped.
+fn pax_records(entry: &mut Entry<'_, impl Read>) -> io::Result<BTreeMap<String, Vec<u8>>> {
+    let records = entry.pax_extensions()?.into_iter().flatten().flatten();
+    Ok(records.filter_map(|record| Some((record.key().ok()?.to_owned(), record.value_bytes().to_vec()))).collect())
 }
 
 /// Unpacks a zip archive.
 fn zip(from: impl Read + Seek, unpacker: &mut Unpacker<'_>) -> Result<(), Error> {
     let unreadable = |error: zip::result::ZipError| Error::Unreadable(error.into());
     let mut archive = ZipArchive::new(from).map_err(unreadable)?;
+    let zone = times::local_zone();
     for number in 0..archive.len() {
         let mut file = archive.by_index(number).map_err(unreadable)?;
         // PowerShell and .NET write backslashes.
@@ -98,13 +122,14 @@ fn zip(from: impl Read + Seek, unpacker: &mut Unpacker<'_>) -> Result<(), Error>
             // Archives from Windows may give a directory the mode of a file.
             Kind::Directory { mode: mode_or(file.unix_mode().filter(|mode| mode & 0o100 != 0), 0o755) }
         } else if file.is_symlink() {
-            let mut target = String::new();
-            (&mut file).take(LINK_BYTES_MAX).read_to_string(&mut target).map_err(Error::Unreadable)?;
-            Kind::Link { target: PathBuf::from(target), is_hard: false }
+            let mut target = Vec::new();
+            (&mut file).take(LINK_BYTES_MAX).read_to_end(&mut target).map_err(Error::Unreadable)?;
+            Kind::Link { target: PathBuf::from(OsString::from_vec(target)), is_hard: false }
         } else {
             Kind::File { mode: mode_or(file.unix_mode(), 0o644) }
         };
-        unpacker.add(Path::new(&name), kind, &mut file)?;
+        let modified = times::of_zip(file.extra_data_fields(), file.last_modified(), &zone);
+        unpacker.add(Path::new(&name), kind, modified, &mut file)?;
     }
     Ok(())
 }

@@ -1,5 +1,7 @@
 //! Archives as people make them, and as they must not be.
 
+mod like_tar;
+
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use tar::{Builder, EntryType, Header};

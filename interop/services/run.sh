@@ -132,16 +132,15 @@ eventually "production is reverted" serves app 2.0.0 2.0.0
 
 # The main process of each service on machine 3.
 processes() { echo "$(cat m3/root/nginx.pid) $(pgrep -f 'redis-server 127.0.1.3:')"; }
-is_replaced() {
-  local pid
-  for pid in $before; do [[ $(ps -o stat= -p "$pid") != [^Z]* ]] || return 1; done
-  all_serve 2.0.0 2.0.0
+is_adopted() {
+  tidegate agent status --dir m3/agent --output json | grep -c '"agent_runs": true' | grep -x 4 && [ "$(processes)" = "$before" ] &&
+    all_serve 2.0.0 2.0.0
 }
 for _ in 1 2; do
   before=$(processes)
   stop agent-3 KILL
   start_agent 3
-  eventually "after kill -9 of an agent, its services are replaced" is_replaced
+  eventually "after kill -9 of an agent, its services are adopted" is_adopted
   expect "each machine runs one nginx" '^5$' pgrep -cf '^nginx: master'
   expect "and one Redis" '^5$' pgrep -cf '^redis-server 127'
   expect "and one gunicorn with its worker" '^10$' pgrep -cf 'gunicorn app:app|^gunicorn:'

@@ -3,6 +3,7 @@
 //! Each iteration saves changes, starts due work, and waits for the next event. No work starts before the state that led to it is
 //! on disk.
 
+mod adoption;
 mod children;
 mod identity;
 
@@ -27,12 +28,12 @@ use crate::host::Host;
 use crate::limits::{CLOCK_STEP_MS, RENEWAL_INTERVAL_MS, SLEEP_MAX};
 use crate::machine::{Batch, CheckContext, FetchFailure, Machine, Observed, Probe};
 use crate::messages::{CheckRequest, CheckResponse, Event, Kind, Target, UNHEALTHY_ATTRIBUTE};
-use crate::process::{Owner, Running, Scope, stop_orphans};
+use crate::process::{Owner, Running};
 use crate::settings::{Job, Payload, Settings};
 use crate::state::State;
 use crate::token::{self, TokenError};
 use crate::upstreams::{Check, ErrorKind, Identity, Receipt, UpstreamError, UpstreamResult};
-use crate::{trust, unpack};
+use crate::{self_update, trust, unpack};
 
 /// Delay before a failed state write is retried.
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -44,6 +45,8 @@ pub enum Control {
     Reload,
     /// Stop the payload and exit.
     Stop,
+    /// Exit, and leave the payload running for the next agent.
+    HandOver,
 }
 
 /// Why an agent cannot start.
@@ -125,11 +128,11 @@ struct Agent {
 /// The directory is locked or unwritable, or the CA or token file cannot be read.
 pub async fn run(settings: Settings, platform: Platform, controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
     let host = Host::new(platform, &settings.upstreams, settings.ca.clone(), settings.sharing.clone())?;
-    run_on(host, settings, controls).await
+    run_on(host, settings, controls).await.map(drop)
 }
 
-/// As [`run`], with connections that other services may share.
-pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
+/// As [`run`], with connections that other services may share. Returns the message that ended it.
+pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::Receiver<Control>) -> Result<Control, AgentError> {
     let mut agent = Agent::start(host, settings).await?;
     loop {
         let now = agent.now();
@@ -144,9 +147,13 @@ pub(crate) async fn run_on(host: Host, settings: Settings, mut controls: mpsc::R
         if is_saved && agent.is_changed() {
             continue;
         }
-        if agent.wait(&mut controls, is_saved, now).await == Some(Control::Stop) {
-            agent.stop().await;
-            return Ok(());
+        match agent.wait(&mut controls, is_saved, now).await {
+            Some(control @ (Control::Stop | Control::HandOver)) => {
+                agent.stop(control).await;
+                return Ok(control);
+            }
+            Some(Control::Reload) => agent.reload_launched(),
+            None => {}
         }
     }
 }
@@ -160,21 +167,22 @@ impl Agent {
         settings.root.iter().try_for_each(|path| trust::read_root(&*platform.vfs, path, &settings.product).map(drop))?;
         let saved = dir.load(&*platform.random)?;
         let (owner, payload) = (Owner::new(&saved.id), settings.job.payload());
-        let scope = if matches!(settings.job, Job::Hook { .. }) { Scope::Command } else { Scope::Service };
-        let orphans = stop_orphans(&owner, scope, settings.grace).await;
-        if orphans > 0 {
-            tracing::warn!(orphans, "stopped orphaned processes of a previous agent");
-        }
-        if matches!(payload, Payload::Archive(_))
-            && let Err(error) = [dir.path(), &dir.path().join("apps")].into_iter().try_for_each(unpack::allow_traversal)
+        let payloads = adoption::adopt(&dir, &settings, &owner).await;
+        let shared = match payload {
+            Payload::Archive(_) => Some("apps"),
+            Payload::Executable | Payload::File => settings.user.as_ref().map(|_| "files"),
+        };
+        if let Some(shared) = shared
+            && let Err(error) = [dir.path(), &dir.path().join(shared)].into_iter().try_for_each(unpack::allow_traversal)
         {
-            tracing::warn!(%error, "cannot let other users read unpacked archives");
+            tracing::warn!(%error, "cannot let other users reach the service's files");
         }
         let (boot, wall_ms) = platform.clock.both();
         let device = token.as_ref().and_then(token::device).or(settings.device.clone()).unwrap_or_else(|| saved.id.clone());
         let state = State { device: Some(device.clone()), ..saved.clone() };
+        let running = payloads.iter().map(|(sha256, _)| sha256.clone()).collect();
         let is_install_complete = dir.vfs().exists(&dir.completion_file()).unwrap_or(false);
-        let observed = Observed { boot: dir.boot_id(), running: Vec::new(), is_install_complete };
+        let observed = Observed { boot: dir.boot_id(), running, is_install_complete };
         let machine = Machine::restore(settings.rules.clone(), state, &observed, wall_ms);
         tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
         host.site.iter().for_each(|site| site.files.add_dir(&dir));
@@ -205,13 +213,17 @@ impl Agent {
             download: None,
             probe: None,
             owner,
-            payloads: Vec::new(),
+            payloads,
             stopping: FuturesUnordered::new(),
             hook: None,
             retained: vec![String::new()],
             _lock: lock,
         };
         agent.apply_choices(wall_ms);
+        agent.restart_changed();
+        if agent.settings.check_in_file.is_some() {
+            agent.machine.check_by(wall_ms);
+        }
         Ok(agent)
     }
 
@@ -450,6 +462,11 @@ impl Agent {
                 Ok((response, upstream)) => {
                     tracing::debug!(reason = response.reason, "check completed");
                     self.upstream = upstream;
+                    self.check_in();
+                    if let Job::Agent { dir, .. } = &self.settings.job {
+                        self.machine
+                            .postpone(self_update::must_wait(&DataDir::new(Arc::clone(&self.host.platform.vfs), dir.clone())));
+                    }
                     if let Some(Err(error)) = verdict {
                         tracing::warn!(code = error.code, error = error.message, "verification failed; nothing is installed");
                         self.refreshed.1 = 0;
@@ -464,6 +481,9 @@ impl Agent {
                 }
                 Err(error) => {
                     tracing::warn!(error = error.message, "check failed");
+                    if error.kind == ErrorKind::UnknownProduct {
+                        self.check_in();
+                    }
                     self.check_failed(&error, now, random);
                 }
             },
@@ -485,9 +505,15 @@ impl Agent {
         }
     }
 
+    fn check_in(&mut self) {
+        if self_update::check_in(self.dir.vfs(), self.settings.check_in_file.as_deref()) {
+            self.settings.check_in_file = None;
+        }
+    }
+
     /// Shuts down gracefully, so that the next start counts no crash.
-    async fn stop(mut self) {
-        self.stop_children().await;
+    async fn stop(mut self, control: Control) {
+        self.stop_children(control).await;
         self.save();
         tracing::info!("agent stopped");
     }

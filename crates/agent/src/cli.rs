@@ -15,9 +15,10 @@ use crate::agent::{self, Control};
 use crate::commands::UserCommand;
 use crate::data_dir::DataDir;
 use crate::error::Error;
-use crate::flags::{RunArguments, duration};
-use crate::services;
+use crate::flags::{RunArguments, check_in_file, duration};
+use crate::process::HANDOVER_SIGNAL;
 use crate::status::{Overview, Status};
+use crate::{self_update, services};
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail.
 #[derive(Debug, Clone, Args)]
@@ -65,7 +66,7 @@ pub enum Command {
     Version,
 }
 
-/// Executes a command; `is_json` selects the format of `status`. The agent runs until SIGTERM or SIGINT. The caller installs the
+/// Executes a command; `is_json` selects the format of `status`. The agent runs until SIGTERM, SIGINT or SIGUSR2. The caller installs the
 /// `tracing` subscriber.
 ///
 /// # Errors
@@ -130,11 +131,13 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hangup = signal(SignalKind::hangup())?;
+    let mut handover = signal(SignalKind::from_raw(HANDOVER_SIGNAL.as_raw()))?;
     let signals = async {
         loop {
             let message = tokio::select! {
                 _ = terminate.recv() => Control::Stop,
                 _ = interrupt.recv() => Control::Stop,
+                _ = handover.recv() => Control::HandOver,
                 _ = hangup.recv() => Control::Reload,
             };
             if control.send(message).await.is_err() {
@@ -143,16 +146,17 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
         }
     };
     let running = async {
-        let Some(directory) = &run.services else {
-            return Ok(agent::run(run.settings(arguments.dir.clone())?, platform, controls).await?);
-        };
-        if run.root.is_some() || run.enrol_token_file.is_some() {
+        if run.services.is_some() && (run.root.is_some() || run.enrol_token_file.is_some()) {
             return Err(Error::Usage(
                 "with --services, set `root` and `enrol_token_file` in the file of each service".to_owned(),
             ));
         }
         let root = DataDir::new(Arc::clone(&platform.vfs), std::path::absolute(&arguments.dir)?);
-        services::run(&std::path::absolute(directory)?, run, root, platform, controls).await
+        match (&run.self_update, &run.services) {
+            (Some(file), _) if check_in_file().is_none() => self_update::launch(file, run, root, platform, controls).await,
+            (_, Some(directory)) => services::run(&std::path::absolute(directory)?, run, root, platform, controls).await,
+            (_, None) => Ok(agent::run(run.settings(arguments.dir.clone())?, platform, controls).await?),
+        }
     };
     tokio::select! {
         exited = running => exited,

@@ -7,11 +7,14 @@
 //! install-complete  created by an install command that is about to be interrupted on purpose
 //! files/SHA256      a verified file;  SHA256.part, SHA256.from: a partial download and its resume point
 //! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked;  SHA256.named/NAME: a link to the file, in hook mode
+//! run/SHA256.json   the processes of a payload, for the next agent;  SHA256.out: the named pipe of its output
+//! self/             with `--self-update`, the data directory of the launcher
 //! services/NAME/    with `--services`, the data directory of each service
 //! ```
 //!
 //! Only digests become paths, and for the link the last component of a file name.
 
+use std::collections::BTreeMap;
 // past the seam: `Vfs` has no links
 use std::fs::hard_link;
 use std::io;
@@ -23,6 +26,7 @@ use serde::de::DeserializeOwned;
 use tidegate_platform::{OpenMode, Random, Vfs, VfsFile};
 
 use crate::limits::STATE_BYTES_MAX;
+use crate::process::Slot;
 use crate::state::{FORMAT, State, UserChoices};
 
 /// Path and length of the kernel's boot id.
@@ -97,6 +101,17 @@ impl DataDir {
         self.path.join("apps").join(sha256)
     }
 
+    /// Where the processes of a payload are recorded.
+    pub(crate) fn slot(&self, sha256: &str) -> Slot {
+        Slot { stem: self.path.join("run").join(sha256), boot: self.boot_id() }
+    }
+
+    /// The slots that have files, by the digest of their payload.
+    pub(crate) fn slots(&self) -> BTreeMap<String, Slot> {
+        let names = self.vfs.read_dir(&self.path.join("run")).unwrap_or_default();
+        names.iter().filter_map(|name| name.split('.').next()).map(|sha256| (sha256.to_owned(), self.slot(sha256))).collect()
+    }
+
     /// The file with which an install command declares its work complete.
     #[must_use]
     pub fn completion_file(&self) -> PathBuf {
@@ -107,6 +122,12 @@ impl DataDir {
     #[must_use]
     pub fn service(&self, name: &str) -> Self {
         Self::new(Arc::clone(&self.vfs), self.path.join("services").join(name))
+    }
+
+    /// The data directory of the launcher.
+    #[must_use]
+    pub fn launcher(&self) -> Self {
+        Self::new(Arc::clone(&self.vfs), self.path.join("self"))
     }
 
     /// The sorted names of the services that have run here; none if the agent last ran a single one.
@@ -145,6 +166,8 @@ impl DataDir {
             let dir = self.path.join(dir);
             self.vfs.create_dir_all(&dir).map_err(|source| DataDirError::Io { path: dir, source })?;
         }
+        // Services also start without it, on a full disk.
+        drop(self.vfs.create_dir_all(&self.path.join("run")));
         let path = self.path.join("lock");
         let failed = |source| DataDirError::Io { path: path.clone(), source };
         let lock = self.open_or_create(&path).map_err(failed)?;

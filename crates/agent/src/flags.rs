@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::env::consts::{ARCH, OS};
 use std::ffi::OsString;
+// past the seam: reads the accounts of this machine
+use std::fs::read_to_string;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,13 +20,13 @@ use crate::error::Error;
 use crate::limits::SHARED_BYTES_MIN;
 use crate::machine::{Mode, Rules};
 use crate::messages::Target;
-use crate::settings::{Health, Job, Settings, Sharing};
+use crate::settings::{CHECK_IN_VARIABLE, Health, Job, Settings, Sharing, User};
 
 /// The longest time limit.
 const NEVER: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 
 /// The flags that belong into the file of a service.
-const SERVICE_FLAGS: [&str; 20] = [
+const SERVICE_FLAGS: [&str; 22] = [
     "product",
     "from_release",
     "from_version",
@@ -33,6 +35,8 @@ const SERVICE_FLAGS: [&str; 20] = [
     "install",
     "install_within",
     "entry",
+    "user",
+    "environment",
     "beside",
     "reboots",
     "health",
@@ -56,6 +60,9 @@ pub struct RunArguments {
     /// Run many services: one per NAME.toml in this directory, with flags such as `run = true` as keys; SIGHUP reloads it
     #[arg(long, value_name = "DIR", conflicts_with_all = SERVICE_FLAGS, help_heading = "Installation")]
     pub services: Option<PathBuf>,
+    /// Update the agent itself from the product that this NAME.toml describes; the file may be empty
+    #[arg(long, value_name = "FILE", help_heading = "Installation")]
+    pub self_update: Option<PathBuf>,
     /// Device URLs of nodes or edges, in failover order
     #[arg(long, required = true, value_delimiter = ',', value_name = "URL[,URL...]", help_heading = "Connection")]
     pub upstream: Vec<String>,
@@ -98,6 +105,12 @@ pub struct RunArguments {
     /// Unpack the file as an archive and run this executable in it
     #[arg(long, value_name = "PATH", conflicts_with = "install", help_heading = "Installation")]
     pub entry: Option<PathBuf>,
+    /// Run the service and its health command as this user
+    #[arg(long, value_name = "USER[:GROUP]", conflicts_with = "install", help_heading = "Installation")]
+    pub user: Option<String>,
+    /// Environment variable for the service, the install command and the health command (repeatable)
+    #[arg(long = "env", value_name = "NAME=VALUE", value_parser = variable, help_heading = "Installation")]
+    pub environment: Vec<(String, OsString)>,
     /// Keep the old version running until the new one is healthy
     #[arg(long, conflicts_with_all = ["install", "health_port"], help_heading = "Installation")]
     pub beside: bool,
@@ -211,6 +224,9 @@ impl RunArguments {
             runs: Target { release: self.from_release.clone(), bundle: None, version },
             rules,
             job,
+            user: self.user.as_deref().map(user).transpose()?,
+            environment: self.environment.iter().cloned().collect(),
+            check_in_file: check_in_file(),
             health,
             health_timeout: self.health_timeout.max(Duration::from_millis(1)),
             install_within: if self.install_within.is_zero() { NEVER } else { self.install_within.min(NEVER) },
@@ -239,6 +255,27 @@ impl RunArguments {
     pub(crate) fn sharing(&self) -> Option<Sharing> {
         self.share.zip(self.site.clone()).map(|(address, site)| Sharing { site, address, bytes_min: SHARED_BYTES_MIN })
     }
+}
+
+/// Set if a launcher has started this agent.
+pub(crate) fn check_in_file() -> Option<PathBuf> {
+    std::env::var_os(CHECK_IN_VARIABLE).map(PathBuf::from)
+}
+
+/// Resolves `--user` now: a wrong one must not count as a failure of each release.
+fn user(text: &str) -> Result<User, Error> {
+    let [passwd, groups] = ["/etc/passwd", "/etc/group"].map(|path| read_to_string(path).unwrap_or_default());
+    let user = User::resolve(text, &passwd, &groups).map_err(|error| Error::Usage(format!("--user: {error}")))?;
+    let own = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    if own.0 != 0 && own != (user.uid, user.gid) {
+        return Err(Error::Usage(format!("--user {text} needs an agent that runs as root")));
+    }
+    Ok(user)
+}
+
+fn variable(text: &str) -> Result<(String, OsString), String> {
+    let pair = text.split_once('=').filter(|(name, _)| !name.is_empty() && !text.contains('\0'));
+    pair.map(|(name, value)| (name.to_owned(), value.into())).ok_or_else(|| "must be NAME=VALUE".to_owned())
 }
 
 fn attributes(text: &str) -> Result<Attributes, String> {

@@ -19,6 +19,7 @@ pub mod messages;
 mod patch;
 mod peers;
 mod process;
+mod self_update;
 mod services;
 pub mod settings;
 mod share;

@@ -28,7 +28,11 @@ pub use offer::{CheckContext, FailureKind, FetchFailure, is_digest};
 pub use steps::{Children, Observed, Step};
 
 use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
+use crate::messages::Target;
 use crate::state::{ErrorRecord, Phase, State, UserChoices};
+
+/// Stands for the digest of [`Rules::built_in`], which has no file in the data directory.
+pub const BUILT_IN: &str = "built-in";
 
 /// How this device installs updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +80,8 @@ pub struct Rules {
     pub retry_ms_max: i64,
     /// Delay of the check that follows an installation.
     pub settle_ms: i64,
+    /// A payload that is always there. It runs until a release is installed, and is the rollback target of last resort.
+    pub built_in: Option<Target>,
 }
 
 impl Rules {
@@ -97,6 +103,7 @@ impl Rules {
             retry_ms: 30_000,
             retry_ms_max: 3_600_000,
             settle_ms: 60_000,
+            built_in: None,
         }
     }
 }
@@ -122,7 +129,7 @@ pub struct Machine {
     /// With `is_beside`: the new version has failed alone, so it is next probed at the end of its allowance.
     has_failed_alone: bool,
     /// The last release and code that failed verification.
-    untrusted: Option<(Option<crate::messages::Target>, &'static str)>,
+    untrusted: Option<(Option<Target>, &'static str)>,
     /// With `is_beside`: how long the last probe beside the old version took to pass.
     beside_probe_ms: u64,
     /// When the last check ended.
@@ -131,6 +138,8 @@ pub struct Machine {
     reports_oldest: bool,
     /// Whether the last attempt to save the state succeeded.
     is_writable: bool,
+    /// See [`Self::postpone`].
+    is_postponed: bool,
 }
 
 impl Machine {
@@ -149,6 +158,7 @@ impl Machine {
             checked_ms: None,
             reports_oldest: false,
             is_writable: true,
+            is_postponed: false,
         };
         machine.state.is_service = machine.is_service();
         let saved = machine.state.saved_at_ms;
@@ -156,6 +166,7 @@ impl Machine {
         if now < saved {
             machine.clock_stepped(now - saved);
         }
+        machine.assume_built_in();
         machine.resume(observed, now);
         machine
     }
@@ -281,6 +292,11 @@ impl Machine {
     pub fn choices_unreadable(&mut self, message: &str, now: i64) {
         self.apply_choices(&UserChoices { is_opted_out: true, ..self.state.user.applied.clone() }, now);
         self.record_error("CHOICES_UNREADABLE", message, now);
+    }
+
+    /// Keeps the next check response from starting an installation, or allows that again.
+    pub fn postpone(&mut self, is_postponed: bool) {
+        self.is_postponed = is_postponed;
     }
 
     /// Records the last error, for `status`.

@@ -1,9 +1,11 @@
 //! Child processes: the payload, the install command and the health command. `platform` has no seam for them.
 //!
 //! Each child leads its own process group, and has a mark that its descendants inherit. So a service stops with all of its processes,
-//! may detach as a daemon, and is found by the next agent if this one is killed.
+//! may detach as a daemon, and is found by the next agent, which adopts it if it has a `record`.
 
 mod marks;
+mod record;
+mod user;
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -17,14 +19,21 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 pub use self::marks::Owner;
 use self::marks::{Mark, Process};
+pub use self::record::Slot;
+pub use self::user::User;
 use crate::limits::OUTPUT_TAIL_BYTES;
 use crate::machine::{Exit, ExitStatus};
+use crate::settings::CHECK_IN_VARIABLE;
+
+/// Makes an agent exit and leave its services to the next one.
+pub const HANDOVER_SIGNAL: Signal = Signal::USR2;
 
 /// Time limit for draining the output of an exited child. Its background processes may hold the pipe open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_millis(200);
@@ -32,7 +41,7 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_millis(200);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How long a daemon may take to leave the session and to fork for the last time, after its first process has exited.
 const DETACH_DELAY: Duration = Duration::from_millis(500);
-/// Poll interval for a daemon, which is not our child.
+/// Poll interval for a process that is not our child, on kernels without `pidfd_open`.
 const DAEMON_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time limit for processes to exit after SIGKILL. One that waits for a dead disk never does.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,7 +58,11 @@ pub struct ChildSpec {
     /// Working directory; by default the agent's.
     pub dir: Option<PathBuf>,
     /// Variables added to the agent's environment.
-    pub environment: Vec<(&'static str, OsString)>,
+    pub environment: Vec<(String, OsString)>,
+    /// Its account; by default the agent's.
+    pub user: Option<User>,
+    /// For a payload: where it is recorded for the next agent, and the digest of its settings.
+    pub record: Option<(Slot, String)>,
     /// The agent that starts it.
     pub owner: Owner,
     /// Which processes belong to it.
@@ -65,18 +78,31 @@ pub enum Scope {
     Service,
     /// Not the daemons that it has started: an installer may restart a service.
     Command,
+    /// Only its process group: the children of an agent outlive it.
+    Agent,
+}
+
+impl Scope {
+    fn retire_signal(self) -> Signal {
+        match self {
+            Self::Service | Self::Command => Signal::TERM,
+            Self::Agent => HANDOVER_SIGNAL,
+        }
+    }
 }
 
 impl ChildSpec {
     /// A shell command.
     #[must_use]
-    pub fn shell(command: &str, environment: Vec<(&'static str, OsString)>, owner: &Owner) -> Self {
+    pub fn shell(command: &str, environment: Vec<(String, OsString)>, owner: &Owner) -> Self {
         let arguments = vec!["-c".into(), command.into()];
         Self {
             program: PathBuf::from("/bin/sh"),
             arguments,
             dir: None,
             environment,
+            user: None,
+            record: None,
             owner: owner.clone(),
             scope: Scope::Command,
             is_quiet: false,
@@ -84,14 +110,16 @@ impl ChildSpec {
     }
 }
 
-/// A child that was started.
+/// A child that was started or adopted.
 #[derive(Debug)]
 pub struct Running {
-    child: Child,
+    /// `None` if it was adopted.
+    child: Option<Child>,
+    record: Option<(Slot, String)>,
     group: Option<Pid>,
     mark: Mark,
     scope: Scope,
-    /// The main processes of a service that has detached.
+    /// The main processes of a service that has detached, or was adopted.
     daemons: Vec<Process>,
     /// When to look for them.
     detached_at: Option<Instant>,
@@ -108,8 +136,17 @@ impl Running {
         let failed = |error: String| Exit { status: ExitStatus::NotStarted, output: error };
         check_executable(&start.program).map_err(failed)?;
         let (mut command, mark) = (Command::new(&start.program), start.owner.new_mark());
-        command.args(&start.arguments).envs(start.environment.iter().cloned()).envs(mark.variables());
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).kill_on_drop(true);
+        if let Some(user) = &start.user {
+            command.uid(user.uid).gid(user.gid).envs(user.variables());
+        }
+        command
+            .args(&start.arguments)
+            .env_remove(CHECK_IN_VARIABLE)
+            .envs(start.environment.iter().cloned())
+            .envs(mark.variables());
+        // A payload outlives an agent that panics.
+        command.stdin(Stdio::null()).process_group(0).kill_on_drop(start.scope == Scope::Command);
+        let named_pipe = connect_output(&mut command, start);
         if let Some(dir) = &start.dir {
             command.current_dir(dir);
         }
@@ -121,21 +158,55 @@ impl Running {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         };
-        let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-        let output = Arc::new(Mutex::new(VecDeque::new()));
+        let pid = child.id().and_then(|id| i32::try_from(id).ok());
+        let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
+        let record = start.record.clone().filter(|_| named_pipe.is_some());
+        let mut running = Self::new(mark, start.scope, pid, record);
+        running.child = Some(child);
+        running.write_record(pid.and_then(Process::read).into_iter().collect());
+        running.forward(named_pipe, start.is_quiet);
+        running.forward(stdout, start.is_quiet);
+        running.forward(stderr, start.is_quiet);
+        Ok(running)
+    }
+
+    /// Takes over the payload that an earlier agent has recorded in `slot`. Removes the record if it does not run any more.
+    pub fn adopt(slot: Slot, owner: &Owner, scope: Scope) -> Option<Self> {
+        let Some(record) = slot.read() else {
+            slot.remove();
+            return None;
+        };
+        let pipe = slot.open_pipe().inspect_err(|error| tracing::warn!(%error, "cannot read the output of an adopted service"));
+        let mut running = Self::new(owner.adopt_mark(record.mark), scope, record.group, Some((slot, record.launch)));
+        running.daemons = record.mains;
+        running.forward(pipe.ok(), false);
+        Some(running)
+    }
+
+    fn new(mark: Mark, scope: Scope, group: Option<i32>, record: Option<(Slot, String)>) -> Self {
+        let (group, output) = (group.and_then(Pid::from_raw), Arc::default());
+        Self { child: None, record, group, mark, scope, daemons: Vec::new(), detached_at: None, output, readers: Vec::new() }
+    }
+
+    fn forward(&mut self, pipe: Option<impl AsyncRead + Unpin + Send + 'static>, is_quiet: bool) {
         // past the seam: these tasks only forward output, and end with the child
-        let stdout = child.stdout.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output), start.is_quiet)));
-        let stderr = child.stderr.take().map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&output), start.is_quiet)));
-        Ok(Self {
-            child,
-            group,
-            mark,
-            scope: start.scope,
-            daemons: Vec::new(),
-            detached_at: None,
-            output,
-            readers: stdout.into_iter().chain(stderr).collect(),
-        })
+        self.readers.extend(pipe.map(|pipe| tokio::spawn(forward_output(pipe, Arc::clone(&self.output), is_quiet))));
+    }
+
+    fn write_record(&self, mains: Vec<Process>) {
+        if let Some((slot, launch)) = &self.record {
+            slot.write(launch, self.mark.value, self.group.map(|group| group.as_raw_nonzero().get()), mains);
+        }
+    }
+
+    /// The digest of the settings with which it was started, if a later agent can adopt it.
+    pub fn launch(&self) -> Option<&str> {
+        self.record.as_ref().map(|(_, launch)| launch.as_str())
+    }
+
+    /// Sends a signal to its main process.
+    pub fn signal(&self, signal: Signal) {
+        let _was_there = self.pid().and_then(Pid::from_raw).is_some_and(|pid| kill_process(pid, signal).is_ok());
     }
 
     /// Its process id, or that of its daemon.
@@ -147,7 +218,7 @@ impl Running {
     pub async fn exited(&mut self) -> Exit {
         if self.daemons.is_empty() {
             let exit = self.child_exited().await;
-            if self.scope == Scope::Command || exit.status != ExitStatus::Code(0) || self.processes().is_empty() {
+            if self.scope != Scope::Service || exit.status != ExitStatus::Code(0) || self.processes().is_empty() {
                 return exit;
             }
             let detached_at = *self.detached_at.get_or_insert_with(|| Instant::now() + DETACH_DELAY);
@@ -159,16 +230,20 @@ impl Running {
             if self.daemons.is_empty() {
                 return exit;
             }
+            // The id of a daemon's first group is free for reuse.
+            self.group = None;
+            self.write_record(self.daemons.clone());
         }
-        while self.daemons.iter().any(Process::is_alive) {
-            tokio::time::sleep(DAEMON_POLL_INTERVAL).await;
+        for daemon in &self.daemons {
+            daemon.exited().await;
         }
         Exit { status: ExitStatus::DaemonExited, output: self.output() }
     }
 
     async fn child_exited(&mut self) -> Exit {
         use std::os::unix::process::ExitStatusExt as _;
-        let status = self.child.wait().await;
+        let Some(child) = &mut self.child else { return Exit { status: ExitStatus::Unknown, output: self.output() } };
+        let status = child.wait().await;
         let status = match status {
             Ok(status) => match (status.code(), status.signal()) {
                 (Some(code), _) => ExitStatus::Code(code),
@@ -194,24 +269,49 @@ impl Running {
     }
 
     /// Sends SIGTERM to all of its processes, and SIGKILL to those that remain after `grace`. Returns the tail of its output.
-    pub async fn stop(mut self, grace: Duration) -> String {
-        stop_all(|| self.processes(), grace).await;
+    pub async fn stop(self, grace: Duration) -> String {
+        self.stop_with(Signal::TERM, grace).await
+    }
+
+    /// As [`Self::stop`], for a payload that another one replaces: an agent leaves its services running.
+    pub async fn retire(self, grace: Duration) {
+        let signal = self.scope.retire_signal();
+        self.stop_with(signal, grace).await;
+    }
+
+    async fn stop_with(mut self, signal: Signal, grace: Duration) -> String {
+        stop_all(|| self.processes(), signal, grace).await;
         // Without `/proc`, only the group can be reached.
-        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
-            self.signal_group(Signal::TERM);
-            drop(tokio::time::timeout(grace, self.child.wait()).await);
+        if self.is_child_alive() {
+            self.signal_group(signal);
+            drop(tokio::time::timeout(grace, self.child_exited()).await);
         }
+        if self.is_child_alive() {
+            self.signal_group(Signal::KILL);
+        }
+        self.record.iter().for_each(|(slot, _)| slot.remove());
         self.output()
     }
 
+    fn is_child_alive(&mut self) -> bool {
+        self.child.as_mut().is_some_and(|child| child.try_wait().is_ok_and(|status| status.is_none()))
+    }
+
     fn processes(&self) -> Vec<Process> {
-        let all = Process::all();
-        // The id of a daemon's first group is free for reuse.
-        let group = self.group.filter(|_| self.daemons.is_empty()).map(|group| group.as_raw_nonzero().get());
+        self.processes_among(Process::all())
+    }
+
+    fn processes_among(&self, mut all: Vec<Process>) -> Vec<Process> {
+        let group = self.group.map(|group| group.as_raw_nonzero().get());
         let tree = Process::trees(&all, group.as_slice());
-        all.into_iter()
-            .filter(|process| tree.contains(process) || (self.scope == Scope::Service && self.mark.is_on(process)))
-            .collect()
+        all.retain(|process| match self.scope {
+            Scope::Service => {
+                tree.contains(process) || self.daemons.iter().any(|daemon| daemon.is(process)) || self.mark.is_on(process)
+            }
+            Scope::Command => tree.contains(process),
+            Scope::Agent => Some(process.group) == group,
+        });
+        all
     }
 
     fn signal_group(&self, signal: Signal) {
@@ -223,34 +323,42 @@ impl Running {
 impl Drop for Running {
     /// A cancelled probe must leave nothing behind.
     fn drop(&mut self) {
-        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
+        if self.scope == Scope::Command && self.is_child_alive() {
             self.signal_group(Signal::KILL);
         }
     }
 }
 
-/// Stops the orphans of a killed agent, so that nothing runs twice, and returns their number. Finds nothing without `/proc`.
-pub async fn stop_orphans(owner: &Owner, scope: Scope, grace: Duration) -> usize {
+/// Stops the orphans of a killed agent that were not adopted, so that nothing runs twice, and returns their number. Finds nothing
+/// without `/proc`.
+pub async fn stop_orphans(owner: &Owner, scope: Scope, adopted: &[(String, Running)], grace: Duration) -> usize {
     let owned = || Process::all().into_iter().filter(|process| owner.owns(process));
     match scope {
-        Scope::Service => stop_all(|| owned().collect(), grace).await,
+        Scope::Service | Scope::Agent => {
+            let find = || {
+                let all = Process::all();
+                let kept: Vec<Process> = adopted.iter().flat_map(|(_, running)| running.processes_among(all.clone())).collect();
+                all.into_iter().filter(|process| !kept.contains(process) && owner.owns(process)).collect()
+            };
+            stop_all(find, scope.retire_signal(), grace).await
+        }
         Scope::Command => {
             // A command leads its group. A daemon that does so leads its session too.
             let is_command = |process: &Process| process.pid == process.group && process.pid != process.session;
             let all = Process::all();
             let is_orphan = |process: &Process| all.iter().all(|parent| parent.pid != process.parent || !owner.owns(parent));
             let groups: Vec<i32> = owned().filter(is_command).filter(is_orphan).map(|process| process.group).collect();
-            stop_all(|| Process::trees(&Process::all(), &groups), grace).await
+            stop_all(|| Process::trees(&Process::all(), &groups), Signal::TERM, grace).await
         }
     }
 }
 
 /// Stops the processes that `find` returns, also those that are forked meanwhile. Returns how many there were at first.
-async fn stop_all(find: impl Fn() -> Vec<Process>, grace: Duration) -> usize {
+async fn stop_all(find: impl Fn() -> Vec<Process>, first: Signal, grace: Duration) -> usize {
     let mut remaining = find();
     let count = remaining.len();
     // A stopped process handles SIGTERM only after SIGCONT.
-    for (signals, limit) in [(&[Signal::TERM, Signal::CONT][..], grace), (&[Signal::KILL], KILL_TIMEOUT)] {
+    for (signals, limit) in [(&[first, Signal::CONT][..], grace), (&[Signal::KILL], KILL_TIMEOUT)] {
         let deadline = Instant::now() + limit;
         while !remaining.is_empty() {
             for (process, signal) in remaining.iter().flat_map(|process| signals.iter().map(move |signal| (process, signal))) {
@@ -269,6 +377,18 @@ async fn stop_all(find: impl Fn() -> Vec<Process>, grace: Duration) -> usize {
         }
     }
     count
+}
+
+/// Directs the output of a payload to its named pipe, and returns the agent's end. Otherwise the child gets ordinary pipes.
+fn connect_output(command: &mut Command, start: &ChildSpec) -> Option<pipe::Receiver> {
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let (slot, _) = start.record.as_ref()?;
+    let opened = slot.create_pipe(start.user.as_ref()).and_then(|file| Ok((file.try_clone()?, file, slot.open_pipe()?)));
+    let (stdout, stderr, receiver) = opened
+        .inspect_err(|error| tracing::warn!(%error, "cannot create a named pipe: the service restarts with the agent"))
+        .ok()?;
+    command.stdout(stdout).stderr(stderr);
+    Some(receiver)
 }
 
 /// Copies a child's output to stderr, and retains its tail.

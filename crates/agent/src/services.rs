@@ -1,11 +1,12 @@
 //! `--services`: runs one event loop per file of a directory, with shared connections. SIGHUP reloads the directory.
 
-mod config;
+pub(crate) mod config;
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use tidegate_platform::{Platform, causes};
@@ -17,7 +18,7 @@ use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::flags::RunArguments;
 use crate::host::Host;
-use crate::process::{Owner, Scope, stop_orphans};
+use crate::process::{Owner, Running, Scope, stop_orphans};
 use crate::settings::Settings;
 use crate::state::{Phase, State};
 use crate::unpack::allow_traversal;
@@ -54,7 +55,13 @@ pub async fn run(
     let load = |wanted: &BTreeMap<String, Settings>| config::load(&*platform.vfs, directory, &flags, &root, wanted);
     let (mut wanted, errors) = load(&BTreeMap::new());
     for name in root.service_names().iter().filter(|name| !wanted.contains_key(*name)) {
-        stop_abandoned(name, &root, flags.grace).await;
+        if stop_abandoned(&root.service(name), flags.grace).await {
+            tracing::warn!(service = name, "stopped an orphaned service that has no valid file");
+        }
+    }
+    if wanted.is_empty() && errors.is_empty() {
+        // Nothing would ever check in.
+        crate::self_update::check_in(&*platform.vfs, crate::flags::check_in_file().as_deref());
     }
     if wanted.is_empty() && !errors.is_empty() {
         return Err(Error::Usage(errors.join("\n")));
@@ -88,6 +95,10 @@ pub async fn run(
             control = controls.recv(), if !is_stopping => {
                 is_stopping = control != Some(Control::Reload);
                 if is_stopping {
+                    // The message follows any reload in the channel. The loops run meanwhile.
+                    for control in running.values_mut().filter_map(|service| service.control.take()).filter(|_| control == Some(Control::HandOver)) {
+                        platform.spawner.spawn("handover", Box::pin(async move { control.send(Control::HandOver).await.unwrap_or_default() }));
+                    }
                     wanted.clear();
                     continue;
                 }
@@ -102,14 +113,15 @@ pub async fn run(
     Ok(())
 }
 
-/// Stops a service that a killed agent has left running, and whose file is now invalid or gone.
-async fn stop_abandoned(name: &str, root: &DataDir, grace: Duration) {
-    let Ok(Some(state)) = root.service(name).read_state() else { return };
+/// Stops the service of a data directory that no agent will adopt. Returns whether it was running.
+pub(crate) async fn stop_abandoned(dir: &DataDir, grace: Duration) -> bool {
+    let Ok(Some(state)) = dir.read_state() else { return false };
+    let owner = Owner::new(&state.id);
+    let recorded: Vec<_> = dir.slots().into_values().filter_map(|slot| Running::adopt(slot, &owner, Scope::Service)).collect();
+    let was_recorded = !join_all(recorded.into_iter().map(|running| running.stop(grace))).await.is_empty();
     let is_on_trial = state.update.is_some_and(|update| matches!(update.phase, Phase::Trying { .. }));
     let was_running = is_on_trial || state.installed.is_some_and(|installed| installed.run.is_up);
-    if was_running && stop_orphans(&Owner::new(&state.id), Scope::Service, grace).await > 0 {
-        tracing::warn!(service = name, "stopped an orphaned service that has no valid file");
-    }
+    (was_running && stop_orphans(&owner, Scope::Service, &[], grace).await > 0) || was_recorded
 }
 
 /// Logs the result of a load, and saves its errors for `status`.

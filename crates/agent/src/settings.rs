@@ -6,10 +6,15 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use sha2::{Digest as _, Sha256};
 use tidegate_http::Url;
 
 use crate::machine::Rules;
 use crate::messages::Target;
+pub use crate::process::User;
+
+/// Tells an agent that a launcher has started it, and names the file that it creates once an upstream has responded.
+pub const CHECK_IN_VARIABLE: &str = "TIDEGATE_CHECK_IN_FILE";
 
 /// Validated settings of one service.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +43,12 @@ pub struct Settings {
     pub rules: Rules,
     /// How updates are installed.
     pub job: Job,
+    /// The account of the service and its health command; by default the agent's.
+    pub user: Option<User>,
+    /// Variables for the service and all commands.
+    pub environment: BTreeMap<String, OsString>,
+    /// See [`CHECK_IN_VARIABLE`].
+    pub check_in_file: Option<PathBuf>,
     /// The health check.
     pub health: Health,
     /// Time limit of one probe.
@@ -80,6 +91,37 @@ pub enum Job {
         /// The command.
         command: String,
     },
+    /// The payload is the agent itself, and this process its launcher.
+    Agent {
+        /// The binary that runs until a release is installed.
+        built_in: PathBuf,
+        /// The agent's arguments.
+        arguments: Vec<OsString>,
+        /// The agent's data directory.
+        dir: PathBuf,
+    },
+}
+
+impl Settings {
+    /// A digest of what a payload is started with. One that was started otherwise is restarted, not adopted. Later agents compare
+    /// it, so a change to its input restarts every service once.
+    #[must_use]
+    pub fn launch_digest(&self) -> String {
+        let (entry, arguments) = match &self.job {
+            Job::Service { entry, arguments } => (entry.clone(), arguments.as_slice()),
+            Job::Agent { arguments, .. } => (None, arguments.as_slice()),
+            Job::Hook { .. } => (None, [].as_slice()),
+        };
+        let user = self.user.as_ref().map(|user| format!("{}:{}", user.uid, user.gid)).unwrap_or_default();
+        let head = [entry.unwrap_or_default().into_os_string(), user.into(), arguments.len().to_string().into()];
+        let variables = self.environment.iter().flat_map(|(name, value)| [name.into(), value.clone()]);
+        let mut digest = Sha256::new();
+        for part in head.into_iter().chain(arguments.iter().cloned()).chain(variables) {
+            digest.update(part.as_encoded_bytes());
+            digest.update([0]);
+        }
+        hex::encode(digest.finalize())
+    }
 }
 
 impl Job {
@@ -88,7 +130,7 @@ impl Job {
     pub fn payload(&self) -> Payload {
         match self {
             Self::Service { entry: Some(entry), .. } => Payload::Archive(entry.clone()),
-            Self::Service { entry: None, .. } => Payload::Executable,
+            Self::Service { entry: None, .. } | Self::Agent { .. } => Payload::Executable,
             Self::Hook { .. } => Payload::File,
         }
     }
@@ -112,6 +154,8 @@ pub enum Health {
     Command(String),
     /// A local port accepts a connection.
     Port(u16),
+    /// The launched agent has created this file.
+    CheckIn(PathBuf),
     /// There is no probe; see [`Rules::alive_ms`]. In hook mode, only `confirm` counts.
     None,
 }

@@ -12,6 +12,7 @@ pub use self::condition::Condition;
 use crate::data_dir::{DataDir, DataDirError};
 use crate::download::Progress;
 use crate::messages::{Kind, Target};
+use crate::process::{Owner, Slot};
 use crate::state::{ErrorRecord, Phase, State, Update};
 use crate::text::sanitize;
 
@@ -94,7 +95,7 @@ impl Status {
             agent_runs: dir.is_locked(),
             device: state.device.clone(),
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
-            condition: Condition::of(&state, |_| dir.is_locked()),
+            condition: Condition::of(&state, |sha256| is_running(dir, &state, sha256)),
             pending,
             announcement: state.checks.announcement.clone(),
             reason: state.checks.reason.clone(),
@@ -185,6 +186,13 @@ pub(crate) fn invalid_file(root: &DataDir, service: &str) -> Option<String> {
     root.read_state().ok()??.invalid_files.into_iter().find(|error| error.to_lowercase().contains(&file))
 }
 
+/// Whether a payload has a process. On a full disk it has no record, and is the confirmed version.
+fn is_running(dir: &DataDir, state: &State, sha256: &str) -> bool {
+    let is_confirmed = state.installed.as_ref().is_some_and(|installed| installed.sha256.as_deref() == Some(sha256));
+    let is_any_recorded = dir.slots().values().any(Slot::is_running);
+    if is_any_recorded { dir.slot(sha256).is_running() } else { is_confirmed && Owner::new(&state.id).has_processes() }
+}
+
 fn awaits_reboot(update: &Update) -> bool {
     matches!(update.phase, Phase::Confirming { has_rebooted: false, .. })
         && update.reported.contains(&format!("{:?}", Kind::Rebooting))
@@ -226,7 +234,8 @@ fn relative_time(ms: i64) -> String {
 }
 
 fn label(target: &Target) -> String {
-    let version = target.version.as_ref().map(|version| format!(" (version {version})")).unwrap_or_default();
+    // Without an id, the name is the version.
+    let version = target.key().and(target.version.as_ref()).map(|version| format!(" (version {version})")).unwrap_or_default();
     sanitize(&format!("{}{version}", target.name()))
 }
 

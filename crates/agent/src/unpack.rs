@@ -101,6 +101,14 @@ pub fn allow_traversal(dir: &Path) -> io::Result<()> {
     add_mode(dir, 0o011)
 }
 
+/// Lets other users run a program.
+///
+/// # Errors
+/// An I/O error.
+pub fn allow_execution(path: &Path) -> io::Result<()> {
+    add_mode(path, 0o555)
+}
+
 /// The only directory in `dir`, if there is no other visible entry.
 fn top_directory(dir: &Path) -> Option<PathBuf> {
     let is_visible =

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
 mod reconcile;
+mod self_update;
 mod supervision;
 mod upstream;
 
@@ -47,7 +48,7 @@ impl Device {
         let (temp, upstream) = (tempfile::tempdir().unwrap(), Upstream::start().await);
         let broken = upstream::start_broken().await;
         let mode = match job {
-            Job::Service { .. } => Mode::Service { is_beside: false },
+            Job::Service { .. } | Job::Agent { .. } => Mode::Service { is_beside: false },
             Job::Hook { .. } => Mode::Hook { awaits_reboot: false },
         };
         let settings = Settings {
@@ -60,6 +61,9 @@ impl Device {
             runs: Target::default(),
             rules: Rules { restart_ms: 5, retry_ms: 5, settle_ms: 5, alive_ms: Some(100), ..Rules::new(mode) },
             job,
+            user: None,
+            environment: Default::default(),
+            check_in_file: None,
             health: Health::None,
             health_timeout: TIMEOUT,
             install_within: TIMEOUT,

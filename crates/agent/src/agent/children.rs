@@ -2,19 +2,20 @@
 
 use std::ffi::OsString;
 use std::future::pending;
-use std::sync::Arc;
 
-use futures_util::StreamExt as _;
 use futures_util::future::select_all;
+use futures_util::{FutureExt as _, StreamExt as _};
+use rustix::process::Signal;
 use tokio::time::Instant;
 
-use super::{Agent, RunningProbe};
-use crate::health;
+use super::adoption::payload_scope;
+use super::{Agent, Control, RunningProbe};
 use crate::limits::SYNC_TIMEOUT;
-use crate::machine::{Children, Exit, ExitStatus, Step, Wanted};
+use crate::machine::{BUILT_IN, Children, Exit, ExitStatus, Step, Wanted};
 use crate::messages::Target;
-use crate::process::{ChildSpec, Running, Scope};
-use crate::settings::{Job, Payload};
+use crate::process::{ChildSpec, Running};
+use crate::settings::{Health, Job, Payload};
+use crate::{health, unpack};
 
 /// The digest of a payload that was stopped on purpose. `None` if the machine already knows that it has failed.
 pub(super) type Stopped = Option<String>;
@@ -38,6 +39,14 @@ impl Agent {
     }
 
     async fn start_payload(&mut self, wanted: Wanted, now: i64) {
+        if let Health::CheckIn(file) = &self.settings.health {
+            // Each agent checks in for itself.
+            drop(self.dir.vfs().remove_file(file));
+        }
+        if self.settings.user.is_some() && self.settings.job.payload() == Payload::Executable {
+            // If this fails, so does the start.
+            drop(unpack::allow_execution(&self.dir.file(&wanted.sha256)));
+        }
         self.machine.starting(&wanted.sha256, now);
         self.save();
         if !self.machine.may_start(&wanted.sha256, now) {
@@ -60,7 +69,7 @@ impl Agent {
     pub(super) fn begin_stop(&mut self, running: Running, stopped: Stopped) {
         let grace = self.settings.grace;
         self.stopping.push(Box::pin(async move {
-            running.stop(grace).await;
+            running.retire(grace).await;
             stopped
         }));
     }
@@ -77,20 +86,34 @@ impl Agent {
 
     fn program(&self, wanted: &Wanted) -> ChildSpec {
         let (file, app) = (self.dir.file(&wanted.sha256), self.dir.app(&wanted.sha256));
-        let (program, dir) = match self.settings.job.payload() {
-            Payload::Archive(entry) => (app.join(entry), Some(app)),
-            Payload::Executable | Payload::File => (file, None),
+        let (program, dir, arguments) = match &self.settings.job {
+            Job::Service { entry: Some(entry), arguments } => (app.join(entry), Some(app), arguments.clone()),
+            Job::Agent { built_in, arguments, .. } if wanted.sha256 == BUILT_IN => (built_in.clone(), None, arguments.clone()),
+            Job::Service { entry: None, arguments } | Job::Agent { arguments, .. } => (file, None, arguments.clone()),
+            Job::Hook { .. } => (file, None, Vec::new()),
         };
-        let arguments = match &self.settings.job {
-            Job::Service { arguments, .. } => arguments.clone(),
-            Job::Hook { .. } => Vec::new(),
-        };
-        let environment = self.environment(&wanted.target, &wanted.sha256);
-        ChildSpec { program, arguments, dir, environment, owner: self.owner.clone(), scope: Scope::Service, is_quiet: false }
+        ChildSpec {
+            program,
+            arguments,
+            dir,
+            environment: self.environment(&wanted.target, &wanted.sha256),
+            user: self.settings.user.clone(),
+            record: Some((self.dir.slot(&wanted.sha256), self.settings.launch_digest())),
+            owner: self.owner.clone(),
+            scope: payload_scope(&self.settings.job),
+            is_quiet: false,
+        }
+    }
+
+    /// Passes a reload on to the agent that this launcher runs.
+    pub(super) fn reload_launched(&self) {
+        if matches!(self.settings.job, Job::Agent { .. }) {
+            self.payloads.iter().for_each(|(_, running)| running.signal(Signal::HUP));
+        }
     }
 
     /// The variables that describe a release to child processes.
-    fn environment(&self, target: &Target, sha256: &str) -> Vec<(&'static str, OsString)> {
+    fn environment(&self, target: &Target, sha256: &str) -> Vec<(String, OsString)> {
         let mut environment = vec![
             ("TIDEGATE_DIR", self.dir.path().into()),
             ("TIDEGATE_RELEASE", target.key().unwrap_or_default().into()),
@@ -99,7 +122,7 @@ impl Agent {
             ("TIDEGATE_FILE", self.dir.named_file(sha256).into()),
         ];
         environment.extend(self.payload(sha256).and_then(Running::pid).map(|pid| ("TIDEGATE_PID", pid.to_string().into())));
-        environment
+        environment.into_iter().map(|(name, value)| (name.to_owned(), value)).chain(self.settings.environment.clone()).collect()
     }
 
     fn payload(&self, sha256: &str) -> Option<&Running> {
@@ -112,13 +135,13 @@ impl Agent {
         self.probe = self.probe.take().filter(|running| Some(&running.probe) == subject.as_ref());
         let is_due = self.probe.is_none() && self.machine.probe_due_ms().is_some_and(|due_ms| due_ms <= now);
         let Some(probe) = subject.filter(|_| is_due) else { return };
-        let (environment, network) = (self.environment(&probe.target, &probe.sha256), Arc::clone(&self.host.platform.network));
         let work = health::probe(
             self.settings.health.clone(),
             self.machine.probe_timeout(self.settings.health_timeout),
-            environment,
+            self.environment(&probe.target, &probe.sha256),
+            self.settings.user.clone(),
             self.owner.clone(),
-            network,
+            self.host.platform.clone(),
         );
         self.probe = Some(RunningProbe { probe, started_ms: now, work: Box::pin(work) });
     }
@@ -143,7 +166,7 @@ impl Agent {
             tracing::warn!(%error, "cannot give the file its name");
         }
         let mut environment = self.environment(&update.target, &update.artifact.sha256);
-        environment.push(("TIDEGATE_COMPLETE", self.dir.completion_file().into()));
+        environment.push(("TIDEGATE_COMPLETE".to_owned(), self.dir.completion_file().into()));
         let start = ChildSpec::shell(command, environment, &self.owner);
         // The file of an earlier command must be gone before this attempt is on disk.
         drop(self.dir.vfs().remove_file(&self.dir.completion_file()));
@@ -177,7 +200,7 @@ impl Agent {
         self.machine.hook_exited(&exit, now);
     }
 
-    pub(super) async fn stop_children(&mut self) {
+    pub(super) async fn stop_children(&mut self, control: Control) {
         self.probe = None;
         // The hook may have requested the reboot that stops this agent. If it does not finish, the next agent runs it again.
         if let Some((hook, _)) = &mut self.hook
@@ -190,7 +213,15 @@ impl Agent {
             hook.stop(self.settings.grace).await;
         }
         for (sha256, running) in std::mem::take(&mut self.payloads) {
-            self.begin_stop(running, Some(sha256));
+            match (control, &self.settings.job) {
+                // The next launcher starts its own agent, from a binary that may have been upgraded.
+                (Control::HandOver, Job::Agent { .. }) => self.begin_stop(running, Some(sha256)),
+                (Control::HandOver, Job::Service { .. } | Job::Hook { .. }) if running.launch().is_some() => drop(running),
+                (Control::Stop | Control::HandOver | Control::Reload, _) => {
+                    let grace = self.settings.grace;
+                    self.stopping.push(Box::pin(running.stop(grace).map(|_| Some(sha256))));
+                }
+            }
         }
         while let Some(stopped) = self.stopping.next().await {
             self.stopped(stopped);

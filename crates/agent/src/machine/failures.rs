@@ -1,9 +1,9 @@
 //! Failed releases: which one is still on the machine, when a failing attempt gives way, and when a release is tried again.
 
-use super::{Machine, error_record};
+use super::{BUILT_IN, Machine, error_record};
 use crate::limits::{BLOCKED_MAX, FOLLOW_UP_MS};
 use crate::messages::{CheckResponse, Kind, Target};
-use crate::state::{Blocked, ErrorRecord, Fault, Hold, Instruction, Phase, Run, Unhealthy};
+use crate::state::{Blocked, ErrorRecord, Fault, Hold, Installed, Instruction, Phase, Run, Unhealthy};
 
 /// Reason codes with which the cluster wants the device to stay on its confirmed release. A pause is not one: it may end.
 const ABANDONED: [&str; 4] = ["WITHDRAWN", "RECALLED", "UP_TO_DATE", "UP_TO_DATE_OVERRIDE"];
@@ -39,6 +39,21 @@ impl Machine {
         self.state.update.take_if(|update| update.target.key() == fallback.software.target.key());
         if let Some(failed) = self.state.installed.replace(fallback.software) {
             self.record_failure(&failed.target, (fallback.instruction, Hold::Expected), code, message, now);
+        }
+    }
+
+    /// The built-in payload, if there is one.
+    pub(super) fn built_in(&self) -> Option<Installed> {
+        let target = self.rules.built_in.clone()?;
+        Some(Installed { target, sha256: Some(BUILT_IN.to_owned()), run: Run::default() })
+    }
+
+    /// Makes the built-in payload the installed one if there is no other. Its version changes when its package is upgraded.
+    pub(super) fn assume_built_in(&mut self) {
+        let Some(built_in) = self.built_in() else { return };
+        let installed = self.state.installed.get_or_insert_with(|| built_in.clone());
+        if installed.sha256 == built_in.sha256 {
+            installed.target = built_in.target;
         }
     }
 
@@ -127,7 +142,8 @@ impl Machine {
         run.is_up.then(|| run.since_ms + self.rules.alive_ms.unwrap_or(self.rules.health_within_ms))
     }
 
-    pub(super) fn check_by(&mut self, due_ms: i64) {
+    /// Brings the next check forward to this time.
+    pub fn check_by(&mut self, due_ms: i64) {
         self.state.checks.due_ms = self.state.checks.due_ms.min(due_ms);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Machine, Mode, backoff_ms};
 use crate::messages::{Kind, Target};
-use crate::state::{Fallback, Fault, Installed, Phase, Run, Update};
+use crate::state::{Fallback, Fault, Installed, Instruction, Phase, Run, Update};
 
 /// The exit code with which an install command requests a retry (`EX_TEMPFAIL`).
 const EX_TEMPFAIL: i32 = 75;
@@ -38,7 +38,7 @@ pub enum ExitStatus {
     Signal(i32),
     /// It could not be started at all.
     NotStarted,
-    /// It had detached as a daemon, so its status is not known.
+    /// It had detached as a daemon or was adopted, so its status is not known.
     DaemonExited,
     /// It failed its health check.
     Unhealthy,
@@ -67,7 +67,7 @@ impl Exit {
             ExitStatus::Code(code) => format!("exit code {code}"),
             ExitStatus::Signal(signal) => format!("signal {signal}"),
             ExitStatus::NotStarted => "not started".to_owned(),
-            ExitStatus::DaemonExited => "the daemon exited".to_owned(),
+            ExitStatus::DaemonExited => "the process exited".to_owned(),
             ExitStatus::Unhealthy => "health check failed".to_owned(),
             ExitStatus::TimedOut => "timed out".to_owned(),
             ExitStatus::Unknown => "the agent or the device went down while it was running".to_owned(),
@@ -215,7 +215,13 @@ impl Machine {
             self.report_crash(exit, now);
             self.record_error(exit.code(), &exit.message(), now);
         }
-        if is_streak && exit.status == ExitStatus::NotStarted {
+        if let Some(software) = self.built_in().filter(|_| is_streak) {
+            // Without an agent, nothing supervises the services.
+            if self.state.installed.as_ref().is_some_and(|installed| installed.sha256 != software.sha256) {
+                self.state.fallback = Some(Fallback { software, until_ms: now, instruction: Instruction::Rollout });
+                self.roll_back(exit.code(), &exit.message(), now);
+            }
+        } else if is_streak && exit.status == ExitStatus::NotStarted {
             self.state.installed = None;
             self.state.checks.due_ms = now;
         }

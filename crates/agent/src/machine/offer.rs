@@ -232,7 +232,7 @@ impl Machine {
         self.report_deferred(now);
         // Only a check that was sent after the download is fresh enough.
         let is_ready = self.state.update.as_ref().is_some_and(|update| update.phase == Phase::Ready);
-        if is_ready && is_recheck && response.eligible && self.may_install() {
+        if is_ready && is_recheck && response.eligible && self.may_install() && !self.is_postponed {
             self.install(now);
         }
     }

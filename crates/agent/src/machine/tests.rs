@@ -46,6 +46,10 @@ fn exit(code: i32) -> Exit {
     Exit { status: ExitStatus::Code(code), output: "the last line".to_owned() }
 }
 
+fn launcher_rules() -> Rules {
+    crate::self_update::rules(Rules::new(SERVICE), Target { version: Some("0.1.0".to_owned()), ..Target::default() })
+}
+
 /// A machine with a clock, driven as the event loop would.
 struct Device {
     machine: Machine,

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 /// The variable with the id of the agent. It is the only mark that older agents set.
@@ -18,6 +19,9 @@ const AGENT_VARIABLE: &str = "TIDEGATE_AGENT";
 const MARK_VARIABLE: &str = "TIDEGATE_MARK";
 /// The low bits of a mark number the children of one agent.
 const CHILD_BITS: u32 = 24;
+
+/// The number of the next child.
+static CHILDREN: AtomicU64 = AtomicU64::new(0);
 
 /// The agent that owns a child.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +34,11 @@ pub struct Owner {
 #[derive(Clone, Debug)]
 pub(super) struct Mark {
     owner: Owner,
-    value: u64,
+    pub(super) value: u64,
 }
 
 /// A live process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     pub(super) pid: i32,
     pub(super) parent: i32,
@@ -53,12 +57,23 @@ impl Owner {
         Self { id: id.to_owned(), hash: hash | 1 << 37 }
     }
 
+    /// Whether any child of this agent, or a descendant of one, is alive.
+    #[must_use]
+    pub fn has_processes(&self) -> bool {
+        Process::all().iter().any(|process| self.owns(process))
+    }
+
     pub(super) fn new_mark(&self) -> Mark {
-        static CHILDREN: AtomicU64 = AtomicU64::new(0);
         Mark {
             owner: self.clone(),
             value: self.hash << CHILD_BITS | (CHILDREN.fetch_add(1, Ordering::Relaxed) % (1 << CHILD_BITS)),
         }
+    }
+
+    /// The mark of a child that an earlier agent started. New children get other numbers.
+    pub(super) fn adopt_mark(&self, value: u64) -> Mark {
+        CHILDREN.fetch_max(value % (1 << CHILD_BITS) + 1, Ordering::Relaxed);
+        Mark { owner: self.clone(), value }
     }
 
     pub(super) fn owns(&self, process: &Process) -> bool {
@@ -114,10 +129,32 @@ impl Process {
     }
 
     pub(super) fn is_alive(&self) -> bool {
-        Self::read(self.pid).is_some_and(|now| now.started == self.started)
+        Self::read(self.pid).is_some_and(|now| self.is(&now))
     }
 
-    fn read(pid: i32) -> Option<Self> {
+    /// Whether both are the same process, whose parent or group may have changed.
+    pub(super) fn is(&self, other: &Self) -> bool {
+        (self.pid, self.started) == (other.pid, other.started)
+    }
+
+    /// Waits until a process that is not our child has exited.
+    #[allow(deprecated, reason = "the replacement is unsafe, and an `OwnedFd` is sound")]
+    pub(super) async fn exited(&self) {
+        // The descriptor is of this process only if that is still alive after it was opened.
+        #[cfg(target_os = "linux")]
+        if let Some(pid) = rustix::process::Pid::from_raw(self.pid)
+            && let Ok(descriptor) = rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty())
+            && let Ok(descriptor) = tokio::io::unix::AsyncFd::with_interest(descriptor, tokio::io::Interest::READABLE)
+            && self.is_alive()
+        {
+            drop(descriptor.readable().await);
+        }
+        while self.is_alive() {
+            tokio::time::sleep(super::DAEMON_POLL_INTERVAL).await;
+        }
+    }
+
+    pub(super) fn read(pid: i32) -> Option<Self> {
         let stat = fs::read(format!("/proc/{pid}/stat")).ok()?;
         let stat = String::from_utf8_lossy(&stat);
         // The fields after the name, which may hold anything.

@@ -13,9 +13,9 @@ use crate::limits::{SERVICE_FILE_BYTES_MAX, SERVICES_MAX};
 use crate::settings::Settings;
 
 /// Flags that hold for the entire agent.
-const AGENT_FLAGS: [&str; 7] = ["upstream", "ca", "share", "site", "services", "dir", "log-level"];
+const AGENT_FLAGS: [&str; 8] = ["upstream", "ca", "share", "site", "services", "self-update", "dir", "log-level"];
 /// Keys that may have several values.
-const LISTS: [&str; 3] = ["with", "tag", "arguments"];
+const LISTS: [&str; 4] = ["with", "tag", "env", "arguments"];
 
 #[derive(Parser)]
 #[command(no_binary_name = true, disable_help_flag = true)]
@@ -63,16 +63,34 @@ pub(super) fn load(
 }
 
 fn parse(name: &str, content: &[u8], directory: &Path, flags: &RunArguments, root: &DataDir) -> Result<Settings, String> {
+    settings(name, table(content)?, directory, flags, &root.service(name))
+}
+
+/// The keys of a file, spelled as flags.
+pub(crate) fn table(content: &[u8]) -> Result<Table, String> {
     let text = text::decode_utf16(content).or_else(|| String::from_utf8(content.to_vec()).ok()).ok_or("must be UTF-8 text")?;
-    let mut table: Table = text.trim_start_matches('\u{feff}').parse().map_err(|error: toml::de::Error| {
+    let table: Table = text.trim_start_matches('\u{feff}').parse().map_err(|error: toml::de::Error| {
         let line = error.span().map_or(1, |span| text.bytes().take(span.start).filter(|byte| *byte == b'\n').count() + 1);
         format!("line {line}: {}", error.message())
     })?;
+    let count = table.len();
+    let table: Table = table.into_iter().map(|(key, value)| (key.replace('_', "-"), value)).collect();
+    if table.len() < count { Err("a key is set twice, with - and with _".to_owned()) } else { Ok(table) }
+}
+
+/// The settings of the file `name` in `directory`, with the defaults of the command line.
+pub(crate) fn settings(
+    name: &str,
+    mut table: Table,
+    directory: &Path,
+    flags: &RunArguments,
+    dir: &DataDir,
+) -> Result<Settings, String> {
     table.entry("product").or_insert_with(|| name.into());
     let arguments = table.remove("arguments").map(|arguments| texts("arguments", &arguments)).transpose()?;
     let mut line = vec!["--upstream=inherited".to_owned()];
     for (key, value) in &table {
-        line.extend(flag(&key.replace('_', "-"), value)?);
+        line.extend(flag(key, value)?);
     }
     line.extend(arguments.into_iter().flat_map(|arguments| std::iter::once("--".to_owned()).chain(arguments)));
     if !line.iter().any(|flag| flag == "--run" || flag.starts_with("--install=")) {
@@ -94,7 +112,7 @@ fn parse(name: &str, content: &[u8], directory: &Path, flags: &RunArguments, roo
         tags: [flags.tags.clone(), own.tags].concat(),
         ..own
     };
-    merged.settings(root.service(name).path().to_owned()).map_err(|error| error.to_string())
+    merged.settings(dir.path().to_owned()).map_err(|error| error.to_string())
 }
 
 /// The command-line form of one key.
@@ -126,6 +144,9 @@ fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
     match value {
         Value::Array(items) if LISTS.contains(&key) => items.iter().map(scalar).collect(),
         Value::Table(pairs) if key == "with" => pairs.iter().map(pair).collect(),
+        Value::Table(pairs) if key == "env" => {
+            pairs.iter().map(|(name, value)| Ok(format!("{name}={}", scalar(value)?))).collect()
+        }
         _ if key == "arguments" => Err("arguments must be a list, such as [\"--port\", \"8080\"]".to_owned()),
         _ => scalar(value).map(|text| vec![text]),
     }
@@ -174,6 +195,8 @@ mod tests {
             ("run = \"yes\"", "run must be true or false"),
             ("run = true\nhelth = \"true\"", "unknown key \"helth\"; the keys are product, "),
             ("run = true\nupstream = \"http://b\"", "upstream applies to all services"),
+            ("run = true\nuser = \"no-such-user\"", "--user: user \"no-such-user\" is not in /etc/passwd"),
+            ("run = true\nenv = [\"PORT\"]", "invalid value 'PORT' for '--env <NAME=VALUE>'"),
             ("run = true\ngrace = 5", "invalid value '5' for '--grace <TIME>'"),
             ("run = true\ninstall = \"x\"", "the argument"),
             ("run = true\narguments = \"-p 80\"", "arguments must be a list"),

@@ -5,13 +5,13 @@ use tidegate_agent::status::Overview;
 
 use super::*;
 
-const RUN: [&str; 5] = ["--product", "os", "--run", "--health-within", "2s"];
+pub const RUN: [&str; 5] = ["--product", "os", "--run", "--health-within", "2s"];
 
-fn signal(agent: &tokio::process::Child, signal: Signal) {
+pub fn signal(agent: &tokio::process::Child, signal: Signal) {
     kill_process(Pid::from_raw(agent.id().unwrap().try_into().unwrap()).unwrap(), signal).unwrap();
 }
 
-async fn terminate(mut agent: tokio::process::Child) {
+pub async fn terminate(mut agent: tokio::process::Child) {
     signal(&agent, Signal::TERM);
     assert!(agent.wait().await.unwrap().success());
 }
@@ -19,6 +19,13 @@ async fn terminate(mut agent: tokio::process::Child) {
 impl Device {
     pub(crate) fn has_reported(&self, event: &str) -> bool {
         self.upstream.events().iter().any(|reported| reported == event)
+    }
+
+    /// Waits for a check that is sent from now on.
+    pub(crate) async fn until_checked(&self) {
+        let checks = |device: &Self| device.upstream.recorded.lock().unwrap().checks.len();
+        let before = checks(self);
+        self.until("it checks", |device| checks(device) > before).await;
     }
 
     /// A script that runs [`Self::payload`] with an empty environment, after `launcher`.
@@ -31,19 +38,72 @@ impl Device {
 
 /// Servers that set their process title lose their environment, and daemons leave their process group.
 #[tokio::test]
-async fn a_service_never_runs_twice_after_the_agent_is_killed() {
+async fn a_service_outlives_its_agent_and_stops_with_the_next() {
     for launcher in ["exec", "setsid --fork"] {
         let device = Device::service().await;
-        device.upstream.offers("1", device.launching(launcher, "").as_bytes());
+        let script = device.launching(launcher, "");
+        // Its output must not depend on the agent.
+        let inner = device.temp.path().join("inner");
+        std::fs::write(&inner, std::fs::read_to_string(&inner).unwrap().replace("sleep 0.02", "printf '\\r'; sleep 0.02"))
+            .unwrap();
+        device.upstream.offers("1", script.as_bytes());
         let mut agent = device.spawn(&RUN);
         device.until("v1 is installed", |device| device.runs().is_some() && !device.log().is_empty()).await;
-        agent.kill().await.unwrap();
+        for ending in [Signal::KILL, Signal::USR2] {
+            signal(&agent, ending);
+            agent.wait().await.unwrap();
+            assert!(device.status().unwrap().condition.running.is_some(), "{launcher}");
+            agent = device.spawn(&RUN);
+            device.until_checked().await;
+        }
         assert_eq!(device.log(), ["start 1"], "{launcher}");
-        let agent = device.spawn(&RUN);
-        device.until("v1 runs again", |device| device.log().len() == 3).await;
         terminate(agent).await;
-        assert_eq!(device.log(), ["start 1", "end 1", "start 1", "end 1"], "{launcher}");
+        assert_eq!(device.log(), ["start 1", "end 1"], "{launcher}");
     }
+}
+
+#[tokio::test]
+async fn an_adopted_service_restarts_if_it_exits_or_its_settings_or_record_differ() {
+    let device = Device::service().await;
+    let pid_file = device.temp.path().join("pid");
+    device.upstream.offers("1", device.payload().replace("trap", &format!("echo $$ >{}\ntrap", pid_file.display())).as_bytes());
+    let mut agent = device.spawn(&RUN);
+    device.until("v1 is installed", |device| device.runs().is_some()).await;
+    agent.kill().await.unwrap();
+    let mut agent = device.spawn(&RUN);
+    device.until_checked().await;
+    kill_process(Pid::from_raw(std::fs::read_to_string(pid_file).unwrap().trim().parse().unwrap()).unwrap(), Signal::KILL)
+        .unwrap();
+    device.until("it is restarted", |device| device.has_reported("crashed 1 CRASHED") && device.log().len() == 2).await;
+
+    agent.kill().await.unwrap();
+    let changed = [&RUN[..], &["--", "new"]].concat();
+    let mut agent = device.spawn(&changed);
+    device.until("it has its new argument", |device| device.log().len() == 4).await;
+
+    // Released agents write no record.
+    agent.kill().await.unwrap();
+    std::fs::remove_dir_all(device.settings.dir.join("run")).unwrap();
+    let agent = device.spawn(&changed);
+    device.until("it is replaced", |device| device.log().len() == 6).await;
+    terminate(agent).await;
+    assert_eq!(device.log()[2..], ["end 1", "start 1 new", "end 1", "start 1 new", "end 1"]);
+}
+
+#[tokio::test]
+async fn a_service_has_its_own_user_and_environment() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let device = Device::service().await;
+    std::fs::set_permissions(&device.temp, std::fs::Permissions::from_mode(0o777)).unwrap();
+    // Only root can become somebody else.
+    let own = format!("{}:{}", rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
+    let user = if rustix::process::geteuid().is_root() { "65534:65533" } else { &own };
+    device.upstream.offers("1", device.payload().replace("start $TIDEGATE_VERSION", "$(id -u):$(id -g) $GREETING").as_bytes());
+    let health = format!("test $(id -u):$(id -g) = {user} && test -n \"$GREETING\"");
+    let agent = device.spawn(&[&RUN[..], &["--user", user, "--env", "GREETING=a=b, c", "--health", &health]].concat());
+    device.until("v1 is installed", |device| device.runs().is_some() && !device.log().is_empty()).await;
+    terminate(agent).await;
+    assert_eq!(device.log()[0], format!("{user} a=b, c"));
 }
 
 #[tokio::test]
@@ -126,9 +186,15 @@ async fn many_services_share_one_check_and_are_reloaded() {
 
         // The next agent cannot run that service, and must not leave it orphaned.
         agent.kill().await.unwrap();
+        let mut agent = device.spawn(&["--services", services.to_str().unwrap()]);
+        device.until("that orphan is stopped", |device| device.log().len() == 7).await;
+        device.until("the other is adopted", |device| device.dir().service("b").is_locked()).await;
+        signal(&agent, Signal::USR2);
+        assert!(agent.wait().await.unwrap().success());
+        assert_eq!(device.log().len(), 7);
         let agent = device.spawn(&["--services", services.to_str().unwrap()]);
-        device.until("both orphans are stopped, and one is replaced", |device| device.log().len() == 9).await;
+        device.until("it is adopted again", |device| device.dir().service("b").is_locked()).await;
         terminate(agent).await;
-        assert_eq!(device.log().len(), 10);
+        assert_eq!(device.log().len(), 8);
     }
 }

@@ -356,3 +356,8 @@ fn a_service_that_starts_beside_the_old_one_ends_on_a_working_version() {
 fn an_install_command_ends_on_a_working_version() {
     check(&Rules::new(HOOK));
 }
+
+#[test]
+fn a_self_update_ends_on_a_working_agent() {
+    check(&launcher_rules());
+}

@@ -212,3 +212,32 @@ fn unreadable_choices_count_as_an_opt_out_and_repeat_no_command() {
     device.machine.apply_choices(&readable, device.now);
     assert_eq!(device.runs(), "r1", "the old confirmation is not applied again");
 }
+
+#[test]
+fn an_adopted_service_is_neither_restarted_nor_counted_as_crashed() {
+    let mut device = Device::new(SERVICE);
+    device.installs("r1").installs("r2");
+    for _ in 0..5 {
+        device = device.restarted_with(&Observed { running: vec![sha("r2")], ..Observed::default() });
+        assert_eq!((device.step(&["r2"]), device.runs()), (None, "r2"));
+    }
+    assert_eq!(device.step(&["r2", "r1"]), Some(Step::Stop(sha("r1"))));
+}
+
+#[test]
+fn an_agent_that_keeps_crashing_after_probation_gives_way_to_the_built_in_one() {
+    let mut device = Device::new(SERVICE);
+    device.machine.rules = launcher_rules();
+    let mut device = device.restarted(None);
+    assert_eq!(device.starts(), "0.1.0");
+    device.machine.postpone(true);
+    assert_eq!(device.receives(&offer("r1")).fetches().receives(&offer("r1")).starts(), "0.1.0");
+    device.machine.postpone(false);
+    device.receives(&offer("r1")).stops_surplus().starts();
+    assert_eq!(device.passes_probe().pass(600_000).runs(), "r1");
+    for _ in 0..3 {
+        device.ends("r1", &exit(1)).starts();
+    }
+    assert_eq!(device.events().last().unwrap(), "RolledBackLocally r1 CRASHED");
+    assert_eq!(device.names(), ("0.1.0".to_owned(), None));
+}

@@ -34,6 +34,9 @@ use crate::state::{ErrorRecord, Phase, State, UserChoices};
 /// Stands for the digest of [`Rules::built_in`], which has no file in the data directory.
 pub const BUILT_IN: &str = "built-in";
 
+/// The error code of a `wishes.json` that cannot be read; cleared when it can.
+const CHOICES_UNREADABLE: &str = "CHOICES_UNREADABLE";
+
 /// How this device installs updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -259,6 +262,7 @@ impl Machine {
 
     /// Applies the user's choices that changed since the last call.
     pub fn apply_choices(&mut self, choices: &UserChoices, now: i64) {
+        self.state.last_error.take_if(|error| error.code == CHOICES_UNREADABLE);
         let applied = std::mem::replace(&mut self.state.user.applied, choices.clone());
         if applied == *choices {
             return;
@@ -291,7 +295,7 @@ impl Machine {
     /// The user's choices cannot be read. They may hold an opt-out, so they count as one.
     pub fn choices_unreadable(&mut self, message: &str, now: i64) {
         self.apply_choices(&UserChoices { is_opted_out: true, ..self.state.user.applied.clone() }, now);
-        self.record_error("CHOICES_UNREADABLE", message, now);
+        self.record_error(CHOICES_UNREADABLE, message, now);
     }
 
     /// Keeps the next check response from starting an installation, or allows that again.

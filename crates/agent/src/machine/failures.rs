@@ -21,6 +21,17 @@ impl Instruction {
 impl Machine {
     /// Aborts the installation. The previous version of a service restarts; what a command has installed stays.
     pub(super) fn abort_update(&mut self, code: &str, message: &str, now: i64) {
+        self.end_attempt(None, code, message, now);
+    }
+
+    /// Aborts a failing installation that the cluster no longer offers. It did not get all its time, so another offer retries it.
+    pub(super) fn supersede(&mut self, response: &CheckResponse, now: i64) {
+        let successor = response.target().map_or(response.reason.clone(), |target| format!("an offer of {}", target.name()));
+        let message = format!("it was not healthy when the cluster responded with {successor}");
+        self.end_attempt(Some(Hold::Seen), "SUPERSEDED", &message, now);
+    }
+
+    fn end_attempt(&mut self, hold: Option<Hold>, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         self.is_trial_alone = false;
         let is_restored = self.is_service() && self.state.installed.is_some();
@@ -28,7 +39,7 @@ impl Machine {
             self.mark_unhealthy(&update.target, Fault::Installation);
         }
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
-        let hold = if is_restored && was_started { Hold::Expected } else { Hold::Unknown };
+        let hold = hold.unwrap_or(if is_restored && was_started { Hold::Expected } else { Hold::Unknown });
         self.record_failure(&update.target, (update.instruction, hold), code, message, now);
     }
 

@@ -166,8 +166,7 @@ impl Machine {
         }
         self.track_retries(response, now);
         if self.is_superseded(response, now) {
-            let successor = response.target().map_or(response.reason.clone(), |target| format!("an offer of {}", target.name()));
-            self.abort_update("SUPERSEDED", &format!("it was not healthy when the cluster responded with {successor}"), now);
+            self.supersede(response, now);
         }
         if self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
             return;

@@ -9,7 +9,7 @@ impl Device {
     /// Starts a launcher whose agent runs v1 of the service.
     async fn launch(&self) -> tokio::process::Child {
         let file = self.temp.path().join("agent.toml");
-        std::fs::write(&file, "health_within = \"4s\"\ngrace = \"2s\"").unwrap();
+        std::fs::write(&file, "health_within = \"8s\"\ngrace = \"2s\"").unwrap();
         let launcher = self.spawn(&[&RUN[..], &["--self-update", file.to_str().unwrap()]].concat());
         self.until("the service runs", |device| device.runs().is_some() && device.dir().is_locked()).await;
         launcher

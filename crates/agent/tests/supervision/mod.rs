@@ -184,6 +184,13 @@ async fn many_services_share_one_check_and_are_reloaded() {
         changes.sort();
         assert_eq!(changes, ["end 1", "end 1", "start 1 changed"]);
 
+        // A service starts before it is recorded.
+        let is_recorded = |device: &Device| {
+            let files = std::fs::read_dir(device.settings.dir.join("services/b/run")).unwrap();
+            files.flatten().any(|file| file.metadata().is_ok_and(|found| found.len() > 0))
+        };
+        device.until("the changed service is recorded", is_recorded).await;
+
         // The next agent cannot run that service, and must not leave it orphaned.
         agent.kill().await.unwrap();
         let mut agent = device.spawn(&["--services", services.to_str().unwrap()]);

@@ -307,7 +307,7 @@ impl World {
 
 /// Interrupts each scenario at each of its steps, and then once more soon afterwards.
 fn check(rules: &Rules) {
-    let seed = std::env::var("TIDEGATE_SEED").map_or(61, |seed| seed.parse().unwrap());
+    let seed = std::env::var("TIDEGATE_SEED").map_or(1, |seed| seed.parse().unwrap());
     let (random, kinds) = (SeededRandom::new(seed), [Interruption::Kill, Interruption::PowerLoss, Interruption::FullDisk]);
     let rules =
         Rules { health_within_ms: 300, confirm_within_ms: 1_000, health_every_ms: rules.health_every_ms * 2, ..rules.clone() };

@@ -146,6 +146,14 @@ fn a_newer_instruction_replaces_a_failing_attempt() {
 }
 
 #[test]
+fn a_superseded_attempt_causes_no_hold_and_is_retried_if_it_is_offered_again() {
+    let mut device = Device::new(SERVICE);
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2")).stops_surplus().starts();
+    assert_eq!(device.fails_probe().receives(&nothing("WITHDRAWN")).events()[2..], ["Failed r2 SUPERSEDED"]);
+    assert!(device.takes(&offer("r2")));
+}
+
+#[test]
 fn an_install_command_and_a_pending_reboot_are_not_safe_points() {
     let mut device = Device::new(Mode::Hook { awaits_reboot: true });
     device.receives(&offer("r1")).fetches().receives(&offer("r1")).machine.hook_starting(None);
@@ -211,6 +219,7 @@ fn unreadable_choices_count_as_an_opt_out_and_repeat_no_command() {
     assert!(device.machine.state.user.applied.is_opted_out);
     device.machine.apply_choices(&readable, device.now);
     assert_eq!(device.runs(), "r1", "the old confirmation is not applied again");
+    assert_eq!(device.machine.state.last_error, None);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use prost::Message as _;
 use tidegate_controller::{RolloutView, has_counters};
-use tidegate_model::{Catalog, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Stored};
+use tidegate_model::{Catalog, ObjectRef, ProductId, Release, ReleaseId, Stored};
 use tidegate_planning::status::summary;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
@@ -71,7 +71,7 @@ fn select<'a>(caller: &Caller, catalog: &'a Catalog, request: &admin::ListRollou
         token => Bound::Included(ReleaseId::new(token).map_err(|_| invalid_page_token(token))?),
     };
     let matches = |Stored { body, .. }: &&Stored<Release>| {
-        let is_in_progress = matches!(body.rollout.state, RolloutState::Active | RolloutState::Paused);
+        let is_in_progress = tidegate_model::waitlist::is_watched(catalog, body);
         (request.all || is_in_progress) && is_of_product(body) && caller.sees(Some(&body.product))
     };
     let releases = catalog.releases().range((start, Bound::Unbounded)).map(|(_, stored)| &**stored);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StepAction, Timestamp, waitlist};
+use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StageState, StepAction, Timestamp, waitlist};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
@@ -49,7 +49,10 @@ pub enum Lookup {
 /// Whether the command passes a gate on reports that one person could have invented.
 fn needs_operator(state: &State, command: &Command) -> bool {
     let Command::ControllerStep(ControllerStep { release, step: StepAction::Pass { .. }, .. }) = command else { return false };
-    state.catalog().releases().get(release).is_some_and(|release| state.trust().distrusts_gates(&release.body.product))
+    state.catalog().releases().get(release).is_some_and(|release| {
+        // After the last gate, it only ends the waitlist.
+        release.body.rollout.stage_state != StageState::Passed && state.trust().distrusts_gates(&release.body.product)
+    })
 }
 
 impl Controller {

@@ -6,10 +6,14 @@ use std::ops::Range;
 use tidegate_controller::EventKind::{self, Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
-use tidegate_model::{HoldKind, HoldScope, HoldSpec, Policy, RolloutState, Selector, Spec, Verb, Window};
+use tidegate_model::{
+    Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Verb, Window,
+};
 
 use crate::adaptive::{built_in, play, with_fleet};
-use crate::support::{ADVANCE, HOUR, PUBLISH, Runner, START, bundle, hold, key, release, release_id};
+use crate::support::{
+    ADVANCE, HOUR, PUBLISH, Runner, START, bundle, cohort, cohort_id, hold, key, of_env, os, release, release_id,
+};
 
 /// Two devices have completed the rollout, and `offline` more were away.
 fn completed_without(offline: usize) -> Runner {
@@ -114,6 +118,45 @@ fn a_newer_release_takes_over_the_waitlist_and_its_devices_get_no_earlier_one() 
     assert_eq!((has_waitlist(&runner, "r1"), has_waitlist(&runner, "r2")), (false, true));
     assert!(runner.offered(202, "r1").split_off(&2).is_empty());
     assert!(runner.act("r2", Verb::Pause).offered(202, "r1").split_off(&2).is_empty());
+    runner.act("r2", Verb::Withdraw { revert_to: None, revert_share: Ppm::EVERYBODY, open_barrier: false });
+    assert!(has_waitlist(&runner, "r1"), "it comes back");
+    assert!((1..=10 + 3 * 2).contains(&comes_back(&mut runner, 2..202, &[Rebooting]).len()));
+}
+
+#[test]
+fn the_copy_in_a_new_environment_keeps_the_waitlist() {
+    let mut runner = Runner::with(built_in());
+    play(runner.sees(0..202, &[("env", "prod")]), 0..2, 24, |_| &[Succeeded]);
+    let copy = |number| {
+        let (id, previous) = (release_id(&format!("r{number}@prod")), (number > 0).then(|| release_id("r0@prod")));
+        let spec = ReleaseSpec {
+            id,
+            cohort: cohort_id("prod"),
+            adopt: true,
+            previous: previous.into_iter().collect(),
+            ..release(number)
+        };
+        Spec::Release(Box::new(spec))
+    };
+    runner.apply(vec![Spec::Cohort(Cohort { rules: vec![of_env("prod")], ..cohort("prod") }), copy(0), copy(1)]);
+    assert_eq!((has_waitlist(&runner, "r1"), has_waitlist(&runner, "r1@prod")), (false, true));
+    (2..202).for_each(|device| runner.at(25 * HOUR).refresh(device));
+    runner.settle();
+    let snapshot = snapshot(&runner);
+    let is_offered = |key: &String| {
+        let request = Request { bundle: Some("b0"), attributes: &[("env", "prod")], ..request(Some(key)) };
+        decide(&snapshot, &request, runner.now).target.is_some()
+    };
+    assert!((1..=10).contains(&(2..202).map(|device| format!("d{device}")).filter(is_offered).count()));
+}
+
+#[test]
+fn the_waitlist_ends_even_if_no_gate_may_pass_by_itself() {
+    let mut runner = completed_without(200);
+    let mut parts = runner.state.parts();
+    parts.trust.products.insert(os(), ProductTrust { review: true, ..ProductTrust::default() }.into());
+    runner.state = tidegate_machine::State::from_parts(parts).unwrap();
+    assert_eq!(comes_back(&mut runner, 2..202, &[Succeeded]).len(), 200);
 }
 
 /// The first 250 of 1,000 devices have a window of six hours that opens this many hours after the start.

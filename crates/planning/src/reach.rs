@@ -70,6 +70,9 @@ impl Reach {
                 let count = reach.count();
                 format!("{}; {count}", reach.uncounted.insert(format!("{when} to {audience}")))
             }
+            RolloutState::Completed if tidegate_model::waitlist::of(release, &policy).is_some() => {
+                format!("offered to the devices in cohort {}, and in steps to those on its waitlist", release.cohort)
+            }
             // Possible right after a transition, through a concurrent write, a gate or auto-completion.
             RolloutState::Completed => format!("offered to all devices in cohort {}: the rollout is completed", release.cohort),
             RolloutState::Paused => "not offered: the rollout is paused".to_owned(),

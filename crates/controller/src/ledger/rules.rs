@@ -36,6 +36,8 @@ pub(crate) struct DeviceRow<'a> {
     pub(crate) trial: Option<&'a Trial>,
     pub(crate) is_on_roster: bool,
     pub(crate) is_dismissed: bool,
+    /// Whether it runs the release's bundle. Only known once the last stage has passed.
+    pub(crate) has_bundle: bool,
 }
 
 /// The parts of the catalog that decide how a device counts. If they change, the ledger is rebuilt.
@@ -277,7 +279,7 @@ impl Rules {
         is_target
             && is_in_service(row)
             && self.stage.selector.matches(&row.known)
-            && (!self.is_inherited(row) || self.has_started(row))
+            && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
     }
 
     /// Whether a passed stage already admits the device. A paced stage watches it, but does not wait for it to start.

@@ -80,6 +80,7 @@ impl Tracked {
         change: Change,
     ) {
         let known = device.known();
+        let runs = || fleet.catalog.releases().get(known.seen?.runs.as_ref()?);
         let row = DeviceRow {
             known,
             is_in_cohort: cohort == Some(&release.cohort),
@@ -87,6 +88,7 @@ impl Tracked {
             trial,
             is_on_roster: release.rollout.admitted.contains(known.key),
             is_dismissed: release.rollout.dismissed.contains(known.key),
+            has_bundle: self.ledger.rules().has_passed && runs().is_some_and(|runs| runs.body.bundle == release.bundle),
         };
         self.ledger.apply(&row, change);
         if !row.is_in_cohort && (row.trial.is_some() || row.is_on_roster) {

@@ -50,8 +50,9 @@ impl Status<'_> {
                 format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
             }
             Cause::DowngradeNotSigned => format!(
-                "Agents that verify signatures refuse {id}, until you list its version in `tidegate bundle sign {} --revert-to`.",
-                release.version.as_ref().map_or("VERSION", |version| version.as_str())
+                "Agents that verify signatures refuse {id}, until you allow its version with `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSION`.",
+                release.version.as_ref().map_or("VERSION", |version| version.as_str()),
+                release.product
             ),
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
@@ -103,8 +104,8 @@ impl Status<'_> {
                 format!("Rolling out in {place}; {next} once its devices have reported and stayed healthy for {bake}.")
             }
             Cause::Completing => "All stages have passed; it is about to complete.".into(),
-            Cause::Completed => match &release.next {
-                Some(next) => format!("Completed; {next} is the next release in cohort {cohort}."),
+            Cause::Completed => match &condition.object {
+                Some(_) => format!("Completed; {id} is the next release in cohort {cohort}."),
                 None => format!("Completed; devices in cohort {cohort} are offered it at their next check."),
             },
             Cause::Waitlist => format!(

@@ -18,7 +18,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
         (RolloutState::Draft, _) => Some(Cause::NotPublished.into()),
         (RolloutState::Paused, _) => Some(if rollout.gate_failed { Cause::GateFailed } else { Cause::Paused }.into()),
-        (RolloutState::Completed, _) => Some(Cause::Completed.into()),
+        (RolloutState::Completed, _) => Some(Condition { object: successor(inputs, release), ..Cause::Completed.into() }),
         (RolloutState::Active, Trigger::At(_)) => {
             let is_embargoed = release.next.is_none() && rollout.stage_index == 0 && rollout.waits_for_trigger(inputs.now);
             is_embargoed.then(|| Cause::Scheduled.until(rollout.stage_opened_at))
@@ -35,6 +35,13 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
     conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| cause.into()).chain(lifecycle));
     conditions
+}
+
+/// The next release that is not withdrawn.
+fn successor(inputs: &Statuses, release: &Release) -> Option<ObjectRef> {
+    let next = |release: &&Release| Some(&inputs.catalog.releases().get(release.next.as_ref()?)?.body);
+    let found = std::iter::successors(next(&release), next).find(|later| later.rollout.state != RolloutState::RolledBack);
+    found.map(|later| ObjectRef::Release(later.id.clone()))
 }
 
 /// What keeps the devices of a withdrawn release from its revert target.

@@ -1,9 +1,10 @@
-//! Ends [waitlists](tidegate_model::waitlist).
+//! Ends [waitlists](tidegate_model::waitlist), and moves them to the release that their devices would get instead.
 
-use tidegate_model::{Exposure, Release, ReleaseId, Rollout, waitlist};
+use tidegate_model::{Exposure, Policy, Release, ReleaseId, Rollout, RolloutState, waitlist};
 
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
+use crate::settings::EXPOSURE_RULES;
 
 /// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of that stage.
 pub(crate) fn end(rollout: &mut Rollout) {
@@ -13,19 +14,62 @@ pub(crate) fn end(rollout: &mut Rollout) {
     }
 }
 
-/// A waitlist also keeps its devices from earlier releases, so theirs can go. This bounds the lists of a cohort. Devices are
+/// A waitlist also keeps its devices from earlier releases, so theirs can be emptied. This bounds the lists of a cohort. Devices are
 /// offered a required release without regard to later ones, so that keeps its own.
-pub(crate) fn end_earlier(edit: &mut Edit, latest: &Release) {
-    let has_waitlist = |edit: &Edit, release: &Release| waitlist::of(release, &edit.policy_of(release).body).is_some();
+pub(crate) fn take_over(edit: &mut Edit, latest: &Release) {
     if latest.next.is_some() || !has_waitlist(edit, latest) {
         return;
     }
-    let others: Vec<ReleaseId> = edit.index().releases(&cohort_of(latest)).filter(|id| **id != latest.id).cloned().collect();
-    for id in others {
-        if let Some(earlier) = edit.release(&id).filter(|it| !it.body.required && has_waitlist(edit, &it.body)) {
-            let mut earlier = earlier.body.clone();
-            end(&mut earlier.rollout);
+    for mut earlier in others(edit, latest) {
+        if !earlier.required && has_waitlist(edit, &earlier) {
+            earlier.rollout.dismissed.clear();
             edit.put(earlier, BumpRevision::No);
         }
     }
+}
+
+/// Gives the waitlist of a release that is about to be withdrawn to the completed one before it, if that is still paced.
+pub(crate) fn hand_back(edit: &mut Edit, withdrawn: &Release) {
+    if !has_waitlist(edit, withdrawn) {
+        return;
+    }
+    let is_before = |other: &Release| {
+        other.rollout.state == RolloutState::Completed && other.rollout.activated_at <= withdrawn.rollout.activated_at
+    };
+    let earlier = others(edit, withdrawn).into_iter().filter(is_before);
+    let earlier = earlier.max_by_key(|other| (other.rollout.activated_at, edit.release(&other.id).map(|stored| stored.created)));
+    let is_empty = |other: &Release| other.rollout.dismissed.is_empty() && waitlist::is_open(other, &edit.policy_of(other).body);
+    if let Some(mut earlier) = earlier.filter(is_empty) {
+        // Absent devices may have slots of the withdrawn release, and earned none here.
+        let rollout = &withdrawn.rollout;
+        let waiting = rollout.dismissed.iter().chain(&rollout.admitted).filter(|key| !earlier.rollout.admitted.contains(*key));
+        let room = tidegate_model::limits::DEVICE_KEYS_MAX.saturating_sub(earlier.rollout.admitted.len());
+        earlier.rollout.dismissed = waiting.take(room).cloned().collect();
+        edit.put(earlier, BumpRevision::No);
+    }
+}
+
+/// The copy with which an environment's cohort starts keeps the waitlist of its origin, and earns its own slots.
+pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
+    let name = copy.id.as_str().strip_suffix(copy.cohort.as_str()).and_then(|name| name.strip_suffix('@'));
+    let origin = name.and_then(|name| edit.release(&ReleaseId::new(name).ok()?));
+    let Some(origin) = origin.filter(|origin| origin.body.bundle == copy.bundle && has_waitlist(edit, &origin.body)) else {
+        return;
+    };
+    if edit.policy(&copy.id).is_some() {
+        return;
+    }
+    edit.put(Policy { release: copy.id.clone(), ..edit.policy_of(&origin.body).body.clone() }, BumpRevision::Yes);
+    let Rollout { stage_index, stage_state, passed, dismissed, admitted, .. } = origin.body.rollout.clone();
+    copy.rollout = Rollout { stage_index, stage_state, passed, dismissed: dismissed.union(admitted), ..copy.rollout.clone() };
+}
+
+fn has_waitlist(edit: &Edit, release: &Release) -> bool {
+    edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::of(release, &edit.policy_of(release).body).is_some()
+}
+
+fn others(edit: &Edit, release: &Release) -> Vec<Release> {
+    let cohort = cohort_of(release);
+    let ids = edit.index().releases(&cohort).filter(|id| **id != release.id);
+    ids.filter_map(|id| Some(edit.release(id)?.body.clone())).collect()
 }

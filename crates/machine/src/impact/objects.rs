@@ -54,6 +54,7 @@ pub(super) fn opened_to_all(edit: &Edit, name: &ObjectRef) -> Option<ReleaseId> 
         // A scheduled release counts as it will open.
         let at = release.rollout.stage_opened_at.map_or(edit.now, |at| at.max(edit.now));
         is_on_offer(release)
+            && tidegate_model::waitlist::of(release, policy).is_none()
             && (release.next.is_some()
                 || stages::is_unconstrained(release, policy, at)
                 || stages::is_opened_by_urgency(release, policy))
@@ -87,6 +88,10 @@ fn release_widens(edit: &Edit, before: &Release, after: &Release) -> bool {
         (RolloutState::Active, RolloutState::Active | RolloutState::Paused) | (RolloutState::Completed, RolloutState::Paused) => {
             let (reason, flag, frozen_since) = (new.reason.clone(), new.flag.clone(), old.frozen_since.or(new.frozen_since));
             *new != Rollout { state: new.state, paused_at: new.paused_at, reason, flag, frozen_since, ..old.clone() }
+        }
+        // A waitlist that comes back only keeps devices from the release.
+        (RolloutState::Completed, RolloutState::Completed) if old.dismissed.is_empty() => {
+            *new != Rollout { dismissed: new.dismissed.clone(), ..old.clone() }
         }
         _ => old != new, // No other transition is a stop.
     }

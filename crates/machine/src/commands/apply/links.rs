@@ -45,6 +45,7 @@ fn complete(edit: &mut Edit, spec: &ReleaseSpec) {
     release.rollout.stage_opened_at = Some(edit.now);
     release.rollout.stage_state = StageState::Open;
     transition::draw_salt(edit, &mut release);
+    crate::commands::waitlist::inherit(edit, &mut release);
     edit.put(release, BumpRevision::Yes);
 }
 

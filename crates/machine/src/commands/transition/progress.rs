@@ -99,7 +99,7 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     let mut release = request.moved(step);
     release.rollout.was_completed = true;
     release.rollout.frozen_since = None;
-    waitlist::end_earlier(edit, &release);
+    waitlist::take_over(edit, &release);
     edit.put(release, BumpRevision::Yes);
     Ok(())
 }

@@ -83,7 +83,8 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
 }
 
 /// Ends a rollout permanently.
-pub(crate) fn roll_back(edit: &Edit, release: &mut Release, reason: String) {
+pub(crate) fn roll_back(edit: &mut Edit, release: &mut Release, reason: String) {
+    crate::commands::waitlist::hand_back(edit, release);
     progress::end_pause(edit, release);
     stage_change::clear_held(&mut release.rollout);
     release.rollout.frozen_since = None;

@@ -53,6 +53,18 @@ fn a_device_that_obeys_a_revert_has_not_failed() {
 }
 
 #[test]
+fn a_quick_revert_is_recorded_in_whatever_order_its_reports_arrive() {
+    let mut runner = runner();
+    runner.at(5).reported(1..2, "r1", Succeeded);
+    runner.act("r1", Verb::Withdraw { revert_to: Some(release_id("r0")), revert_share: Ppm::EVERYBODY, open_barrier: false });
+    assert_eq!(check(runner.at(7), Some("r0"), Some(7)).0.runs, Some(release_id("r0")), "within the margin");
+    assert_eq!(check(&runner, Some("r0"), Some(4)).0.runs, None, "before the installation");
+    runner.at(8).reported(1..2, "r0", Succeeded).at(9);
+    assert_eq!(check(&runner, Some("r1"), Some(6)).0.runs, None, "the check that fetched the revert");
+    assert_eq!(check(&runner, Some("r1"), Some(9)).0.runs, Some(release_id("r1")));
+}
+
+#[test]
 fn a_delayed_sighting_neither_implies_a_rollback_nor_overwrites_the_success() {
     let mut runner = runner();
     runner.at(5).reported(1..2, "r1", Succeeded).at(600);

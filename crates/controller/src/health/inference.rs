@@ -34,18 +34,24 @@ impl Health {
         at: Timestamp,
     ) -> Option<Event> {
         let check = Check { catalog, sighting, checked_at, at };
+        if self.predates_installation(&check) {
+            sighting.runs = None;
+            return None;
+        }
         if let Some(fallback) = self.implied_fallback(&check) {
             return Some(fallback);
         }
         let Some((release, trial, installed_at)) = self.contradicted_success(&check) else {
             return self.implied_success(&check);
         };
-        if !check.is_after(&release, installed_at) {
+        // A reverted device is not blamed, so its check needs no margin.
+        let is_after = check.is_after(&release, installed_at);
+        if (is_after || checked_at.is_some_and(|at| at > installed_at)) && self.was_reverted(&check, &release) {
+            return self.implied_success(&check);
+        }
+        if !is_after {
             sighting.runs = None;
             return None;
-        }
-        if self.was_reverted(&check, &release) {
-            return self.implied_success(&check);
         }
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
         let message = format!("it reported success, and then checked in with {runs}");
@@ -62,6 +68,14 @@ impl Health {
             seen.open_attempts.iter().map(|attempt| &attempt.release).filter(|release| reported_at(release) >= installed_at);
         let offered = seen.offered.iter().filter(|offered| Some(*offered) != seen.runs.as_ref());
         open.chain(offered).max_by_key(|release| reported_at(release)).cloned()
+    }
+
+    /// Whether the check names another release than the one that the device has reported as installed since.
+    fn predates_installation(&self, check: &Check<'_>) -> bool {
+        let Sighting { product, device, runs, .. } = check.sighting;
+        let installed = runs.as_ref().and_then(|named| self.device(product, device)?.runs.clone().filter(|known| known != named));
+        let installed_at = installed.and_then(|release| self.trial(&release, device)?.healthy_since());
+        check.checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at)
     }
 
     /// A release that the device has installed successfully, and that is newer than what it runs according to the check.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use imbl::ordmap::DiffItem;
+use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
     BundleId, Catalog, Command, DeviceKey, Document, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, ReleaseId, Spec,
     Timestamp, memory_id,
@@ -21,12 +22,13 @@ pub(crate) struct Backoffs {
     failures: BTreeSet<(ReleaseId, DeviceKey)>,
 }
 
-/// A required hold; `until` is `None` for a local rollback.
+/// A required hold; without `until`, it lasts until an operator clears it.
 struct BackoffHold<'h> {
     product: &'h ProductId,
     device: &'h DeviceKey,
     bundle: &'h BundleId,
     until: Option<Timestamp>,
+    reason: &'static str,
 }
 
 impl Backoffs {
@@ -37,7 +39,7 @@ impl Backoffs {
         self.failures.retain(|key| after_failures(catalog, health, key, now).is_some());
         let mut missing: BTreeMap<_, _> = self.roll_backs.iter().filter_map(|key| after_rollback(catalog, key)).collect();
         for (id, backoff) in self.failures.iter().filter_map(|key| after_failures(catalog, health, key, now)) {
-            if missing.get(&id).is_none_or(|other| other.until.is_some_and(|until| Some(until) < backoff.until)) {
+            if missing.get(&id).is_none_or(|other| other.until.is_some_and(|until| backoff.until.is_none_or(|own| until < own))) {
                 missing.insert(id, backoff);
             }
         }
@@ -64,6 +66,7 @@ impl Backoffs {
         }
         self.roll_backs.extend(changed_members(&self.health.roll_backs, &health.roll_backs).cloned());
         self.failures.extend(changed_keys(&self.health.failed_trials, &health.failed_trials).cloned());
+        self.failures.extend(changed_members(&self.health.newly_unhealthy, &health.newly_unhealthy).cloned());
         (self.catalog, self.health) = (catalog.clone(), health.clone());
     }
 }
@@ -75,10 +78,14 @@ fn after_rollback<'h>(
 ) -> Option<(HoldId, BackoffHold<'h>)> {
     let id = memory_id(product, device, bundle);
     let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none());
-    (!is_present && is_storable(catalog, product, bundle)).then_some((id, BackoffHold { product, device, bundle, until: None }))
+    let reason = "the device went back from this bundle by itself: clear it to let it try again";
+    (!is_present && is_storable(catalog, product, bundle))
+        .then_some((id, BackoffHold { product, device, bundle, until: None, reason }))
 }
 
 /// The hold for repeated failures, unless it is written or over. Every `limit` failures start another backoff.
+///
+/// A device that a failure has left broken does not retry by itself. It is held after one, because the end of the hold tells it to retry.
 fn after_failures<'h>(
     catalog: &'h Catalog,
     health: &Health,
@@ -86,14 +93,21 @@ fn after_failures<'h>(
     now: Timestamp,
 ) -> Option<(HoldId, BackoffHold<'h>)> {
     let release = &catalog.releases().get(release)?.body;
-    let retry = catalog.products().get(&release.product)?.body.retry?;
-    let failures = &health.trial(&release.id, device)?.failures;
-    let limit = usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1);
-    let until = failures[(failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff);
+    let (retry, trial) = (catalog.products().get(&release.product)?.body.retry, health.trial(&release.id, device)?);
+    let is_broken = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
+        && health.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE) == Some(release.id.as_str());
+    let limit = if is_broken { 1 } else { usize::try_from(retry?.limit).unwrap_or(usize::MAX).max(1) };
+    let failed_at = trial.failures[(trial.failures.len() / limit * limit).checked_sub(1)?];
+    let until = retry.map(|retry| failed_at.plus(retry.backoff));
     let id = memory_id(&release.product, device, &release.bundle);
-    let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none_or(|found| found >= until));
-    let backoff = BackoffHold { product: &release.product, device, bundle: &release.bundle, until: Some(until) };
-    (until > now && !is_present).then_some((id, backoff))
+    let lasts = |hold: &Hold| hold.until.is_none_or(|found| until.is_some_and(|until| found >= until));
+    let is_present = catalog.holds().get(&id).is_some_and(|hold| lasts(&hold.body));
+    let reason = match until {
+        None => "the installation of this bundle failed on the device: clear it to let it try again",
+        Some(_) => "the device failed too often with this bundle",
+    };
+    let backoff = BackoffHold { product: &release.product, device, bundle: &release.bundle, until, reason };
+    (until.is_none_or(|until| until > now) && !is_present).then_some((id, backoff))
 }
 
 /// A hold on a missing bundle would be rejected in every round.
@@ -102,15 +116,11 @@ fn is_storable(catalog: &Catalog, product: &ProductId, bundle: &BundleId) -> boo
 }
 
 fn document(id: HoldId, backoff: &BackoffHold<'_>, now: Timestamp) -> Document {
-    let reason = match backoff.until {
-        None => "the device went back from this bundle by itself: clear it to let it try again",
-        Some(_) => "the device failed too often with this bundle",
-    };
     let spec = HoldSpec {
         bundle: Some(backoff.bundle.clone()),
         from: Some(now),
         until: backoff.until,
-        reason: reason.to_owned(),
+        reason: backoff.reason.to_owned(),
         ..HoldSpec::new(id, backoff.product.clone(), HoldScope::Device(backoff.device.clone()), HoldKind::Backoff)
     };
     Document { spec: Spec::Hold(spec), expected_version: None }

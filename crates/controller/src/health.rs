@@ -31,6 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
+use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
     BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, Timestamp,
 };
@@ -107,6 +108,8 @@ pub struct Health {
     acknowledged: OrdMap<ReleaseId, (Timestamp, u64)>,
     /// Index of attempts with failures, for finding new backoffs without a scan.
     pub(crate) failed_trials: OrdMap<(ReleaseId, DeviceKey), (usize, Timestamp)>,
+    /// The failed attempts that their devices have since named as unhealthy. It only wakes the backoffs, and is not stored.
+    pub(crate) newly_unhealthy: OrdSet<(ReleaseId, DeviceKey)>,
 }
 
 impl Health {
@@ -124,6 +127,7 @@ impl Health {
         if seen.facts != facts {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
             self.crashes.count(product, &facts, seen.runs.as_ref(), true);
+            self.record_unhealthy(device, &seen.facts, &facts);
             seen.facts = facts;
         }
         self.record_running(product, &mut seen, runs.as_ref(), at);
@@ -131,6 +135,15 @@ impl Health {
             (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
         }
         self.put_device(product, device, old.as_deref(), Some(seen));
+    }
+
+    fn record_unhealthy(&mut self, device: &DeviceKey, old: &SeenFacts, new: &SeenFacts) {
+        let attempt = |facts: &SeenFacts| Some((ReleaseId::new(facts.attribute(UNHEALTHY_ATTRIBUTE)?).ok()?, device.clone()));
+        if let Some(old) = attempt(old) {
+            self.newly_unhealthy.remove(&old);
+        }
+        let has_room = self.newly_unhealthy.len() < limits::ROLL_BACKS_MAX;
+        self.newly_unhealthy.extend(attempt(new).filter(|attempt| has_room && self.failed_trials.contains_key(attempt)));
     }
 
     /// Whether a sighting is worth recording: the device is new, has changed, or was not seen for `interval_ms`.

@@ -128,7 +128,7 @@ fn it_passes_a_freeze_but_no_other_hold_and_a_plain_revert_passes_none() {
         (None, "OFFER_REVERT r1"),
         (Some(hold("other", HoldKind::Quarantine, HoldScope::Product)), "HOLD_QUARANTINE -"),
         (Some(hold("other", HoldKind::Safeguard, HoldScope::Selector(Selector::default()))), "HOLD_FREEZE -"),
-        (Some(hold("other", HoldKind::OptOut, HoldScope::Product)), "HOLD_OPT_OUT -"),
+        (Some(hold("other", HoldKind::OptOut, HoldScope::Product)), "HOLD_OPTED_OUT -"),
         (
             Some(HoldSpec { release: Some(release_id("r1")), ..hold("other", HoldKind::Freeze, HoldScope::Product) }),
             "HOLD_FREEZE -",
@@ -232,5 +232,30 @@ fn a_failed_gate_rolls_back_only_if_that_is_asked_for_and_its_reports_are_truste
         let rollout = &runner.release("r1").rollout;
         assert_eq!((rollout.state == RolloutState::RolledBack, rollout.gate_failed), (is_automatic, true), "{flags:04b}");
         assert_eq!(next(&runner, "r1", &[]) == "OFFER_REVERT r0", is_automatic, "{flags:04b}");
+    }
+}
+
+#[test]
+fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_it() {
+    for is_sighting_first in [false, true] {
+        let mut runner = completed();
+        let names_it = |runner: &mut Runner| {
+            let attributes = [(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into();
+            let (runs, offered) = (Some(release_id("r1")), Some(release_id("r2")));
+            let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered };
+            runner.health.record_sighting(&sighting, runner.now);
+            runner.settle();
+        };
+        if is_sighting_first {
+            names_it(&mut runner);
+        }
+        runner.reported(1..2, "r2", Failed);
+        if !is_sighting_first {
+            assert_eq!(next(&runner, "r1", &[]), "OFFER_LATEST r2", "other devices retry by themselves");
+            names_it(&mut runner);
+        }
+        assert_eq!(next(&runner, "r1", &[]), "HOLD_BACKOFF -");
+        roll_back(&mut runner, "r2", None, false).unwrap();
+        assert_eq!(next(&runner, "r1", &[(UNHEALTHY_ATTRIBUTE, "r2")]), "OFFER_REVERT r1");
     }
 }

@@ -126,3 +126,9 @@ boot plain "model=T2 version=2.0.0" "-k $credential"
 installs "a device with a credential polls and downloads" 2.2.0
 boot plain "model=T2 version=2.2.0" "-c 2 -k $credential"
 reports "and its report counts" plain thermo-2.2.0 succeeded
+
+quietly tidegate rollback thermo --no-wait
+boot plain "model=T2 version=2.2.0" "-k $credential"
+installs "a rollback skips the recalled version" 2.0.0
+boot plain "model=T2 version=2.0.0" "-c 2 -k $credential"
+expect "and ends when the device is back" 'back' tidegate rollback thermo --for 90s

@@ -38,7 +38,8 @@ steps:
   - do: {complete: r1}
   - expect_rollout: {release: r1, state: COMPLETED, sub_status: null}
   - do: {pause: r1}
-    expect_error: ILLEGAL_TRANSITION
+  - do: {resume: r1}
+  - expect_rollout: {release: r1, state: COMPLETED, sub_status: null}
   - do: {disable: r1}
   - check: {device: d1, release: r0}
     expect: {eligible: false, reason: DISABLED}
@@ -46,7 +47,7 @@ steps:
   - check: {device: d1, release: r0}
     expect: {target_release: r1}
   - do: {withdraw: r1}
-  - expect_object: {kind: release, id: r1, version: 8}
+  - expect_object: {kind: release, id: r1, version: 10}
   - do: {publish: r1}
     expect_error: ILLEGAL_TRANSITION
   - do: {discard: r2}

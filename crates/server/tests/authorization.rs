@@ -22,19 +22,20 @@ const TOKENS: [(&str, Role); 4] =
 const STATUS: &str = "/tidegate.admin.v1.ClusterService/GetStatus";
 
 const ADMIN: &str =
-    "Init Join AddLearner Promote Remove TransferLeader Drain UpdateSettings PutToken RevokeToken ListTokens AdoptBucket";
+    "Init Join AddLearner Promote Remove TransferLeader Drain UpdateSettings PutToken RevokeToken ListTokens AdoptBucket
+    SetRollbackSettings";
 const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttestation PutCohort DeleteCohort UploadNewPayloads
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
     FinishUpload PutProduct DeleteProduct PutReleaseConfig DeleteRelease TransitionRolloutState PutRolloutPolicy
-    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy apply";
+    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy Rollback apply";
 const READ: &str =
     "GetObject ListObjects GetHistory Export ListAudit TailAudit GetBundle ListBundles ListAttestations GetStatus GetSettings
     ListWebhooks Verify GetCohort ListCohorts GetDevice ListDevices CheckForUpdate ListEvents TailEvents GetExclusion
     ListExclusions ListKnownDevices GetKnownDevice CountVersions CountOutcomes ListReboots GetHold ListHolds GetOverride
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
     ListRolloutPolicies ListRollouts GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
-    GetTrust ChangeTrust ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
+    GetTrust ChangeTrust GetRollbackSettings ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.
 fn allowed(path: &str) -> &'static [&'static str] {

@@ -143,7 +143,7 @@ async fn rejections_explain_their_cause() {
 
     let gone = clients.transition("nowhere", types::transition::Verb::Pause(types::Unit {})).await.unwrap_err();
     assert_eq!(gone.code(), Code::NotFound);
-    let illegal = clients.transition("r0", types::transition::Verb::Pause(types::Unit {})).await.unwrap_err();
+    let illegal = clients.transition("r0", types::transition::Verb::Discard(types::Unit {})).await.unwrap_err();
     assert_eq!(illegal.code(), Code::FailedPrecondition);
 
     let spec = product(0).remove(1);

@@ -26,11 +26,13 @@ const OPERATORS: u64 = 4;
 const VERSIONS_MAX: usize = 100;
 
 /// Legal state transitions, from `docs/reference/lifecycle.md`, including those caused by a superseding release.
-const LEGAL: [(&str, &str); 8] = [
+const LEGAL: [(&str, &str); 10] = [
     ("DRAFT", "ACTIVE"),
     ("ACTIVE", "PAUSED"),
     ("PAUSED", "ACTIVE"),
     ("ACTIVE", "COMPLETED"),
+    ("COMPLETED", "PAUSED"),
+    ("PAUSED", "COMPLETED"),
     ("ACTIVE", "ROLLED_BACK"),
     ("PAUSED", "ROLLED_BACK"),
     ("COMPLETED", "ROLLED_BACK"),

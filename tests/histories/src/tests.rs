@@ -35,7 +35,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (Fault::SnapshotMissesRecall, Property::Stops),
         (Fault::OffersWhileBlind, Property::FailsClosed),
         (Fault::ResumeSkipsReview, Property::Permissions),
-        (Fault::RevertMissesSplit, Property::Reverts),
+        (Fault::RevertMissesSplit, Property::Rollbacks),
         (Fault::RollbackSkipsBroken, Property::Rollbacks),
         (Fault::SlotsNeverExpire, Property::Progress),
         (Fault::NoWaitlist, Property::Pacing),

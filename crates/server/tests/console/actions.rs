@@ -46,11 +46,15 @@ async fn a_release_goes_through_its_whole_lifecycle() {
         browser.act(&format!("/actions/{action}?release=r1"), &[&format!("tidegate rollout {action} r1")]).await;
         browser.wait_for("/rollouts/r1", result).await;
     }
-    browser.submit(&page, "/pause", &[("release", "r1")]).await.expect(200, &["disabled instead"]);
-    assert_eq!(cluster.clients[0].check("r0").await.reason, "DISABLED");
-    for (action, reason) in
-        [("enable", "OFFER_LATEST"), ("promote", "OFFER_LATEST"), ("disable", "DISABLED"), ("recall", "RECALLED")]
-    {
+    browser.submit(&page, "/pause", &[("release", "r1")]).await.expect(200, &["Paused r1"]);
+    assert_eq!(cluster.clients[0].check("r0").await.reason, "PAUSED");
+    for (action, reason) in [
+        ("resume", "OFFER_LATEST"),
+        ("promote", "OFFER_LATEST"),
+        ("disable", "DISABLED"),
+        ("enable", "OFFER_LATEST"),
+        ("recall", "RECALLED"),
+    ] {
         let id = if action == "promote" { "&as=os-beta" } else { "" };
         browser.act(&format!("/actions/{action}?release=r1{id}"), &[]).await;
         assert_eq!(cluster.clients[0].check("r0").await.reason, reason);
@@ -77,7 +81,7 @@ async fn devices_are_held_overridden_cleared_and_moved() {
         .act("/actions/override?device=os/d1&bundle=b0", &["for 1 of 1 known device"])
         .await
         .expect(200, &["runs the bundle of its override"]);
-    assert_eq!(client.check("r0").await.target_bundle(), "b0");
+    assert_eq!(client.check("r0").await.reason, "UP_TO_DATE_OVERRIDE");
     browser.act(overridden.links().iter().find(|link| link.starts_with("/actions/delete")).unwrap(), &["for 1 of 3"]).await;
 
     client.report(vec![outcome("d1", "E_BOOT")]).await.unwrap();

@@ -10,13 +10,13 @@ use tidegate_manifest::print::Value;
 
 use self::progress::Progress;
 use super::rollout::wait;
-use super::{apply, change};
+use super::{apply, change, release};
 use crate::cli::Output;
 use crate::cli::rollback::Rollback;
+use crate::confirm;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, print, text};
-use crate::{confirm, flags};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -99,7 +99,7 @@ fn failure(error: Error) -> Failure {
     if error.code() == "UNIMPLEMENTED" {
         return Failure::Refused(format!("{error}\n  until all nodes are upgraded: tidegate rollout undo RELEASE --revert"));
     }
-    flags::with_flag_names(error).into()
+    release::operation::failure(error)
 }
 
 fn describe(plan: &RollbackResponse) {

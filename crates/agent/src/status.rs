@@ -159,17 +159,18 @@ impl fmt::Display for Overview {
             let cells = [
                 Some(name.as_str()),
                 Some(if status.agent_runs { "running" } else { "not running" }),
-                status.condition.installed.as_ref().map(Target::name),
-                status.condition.running.as_ref().map(Target::name),
-                status.condition.healthy.map(yes_or_no),
+                status.runs.as_ref().map(Target::name),
                 status.pending.as_ref().map(|pending| pending.target.name()),
                 status.reason.as_deref(),
                 status.state.last_error.as_ref().map(|error| error.code.as_str()),
+                status.condition.installed.as_ref().map(Target::name),
+                status.condition.running.as_ref().map(Target::name),
+                status.condition.healthy.map(yes_or_no),
             ];
             cells.map(|cell| sanitize(cell.unwrap_or("-")))
         };
         let header =
-            ["SERVICE", "AGENT", "INSTALLED", "RUNNING", "HEALTHY", "PENDING", "RESPONSE", "LAST ERROR"].map(str::to_owned);
+            ["SERVICE", "AGENT", "RUNS", "PENDING", "RESPONSE", "LAST ERROR", "INSTALLED", "RUNNING", "HEALTHY"].map(str::to_owned);
         let rows: Vec<_> = std::iter::once(header).chain(self.services.iter().map(row)).collect();
         let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0) + 2;
         rows.iter().try_for_each(|row| {
@@ -247,12 +248,15 @@ impl fmt::Display for Status {
             line("device", sanitize(device))?;
         }
         let Condition { installed, running, healthy } = &self.condition;
-        line("installed", installed.as_ref().map_or_else(|| "nothing by this agent".to_owned(), label))?;
-        line("running", running.as_ref().map_or_else(|| "nothing known".to_owned(), label))?;
-        line("healthy", healthy.map_or("not known", yes_or_no).to_owned())?;
-        if let Some(confirmed) = self.runs.as_ref().filter(|_| self.runs != *installed) {
-            line("last good", label(confirmed))?;
+        let confirmed = self.runs.as_ref().map_or_else(|| "nothing that the agent installed".to_owned(), label);
+        if self.runs == *installed && self.runs == *running {
+            line("runs", confirmed)?;
+        } else {
+            line("runs", format!("{confirmed}, as last confirmed"))?;
+            line("installed", installed.as_ref().map_or_else(|| "nothing by this agent".to_owned(), label))?;
+            line("running", running.as_ref().map_or_else(|| "nothing known".to_owned(), label))?;
         }
+        line("healthy", healthy.map_or("not known", yes_or_no).to_owned())?;
         match &self.pending {
             Some(Pending { target, is, bytes, size }) if bytes < size => {
                 let percent = u128::from(*bytes) * 100 / u128::from(*size);
@@ -360,8 +364,7 @@ mod tests {
         let text = "\
 agent       running
 device      dev-1
-installed   os-1 (version 1)
-running     os-1 (version 1)
+runs        os-1 (version 1)
 healthy     yes
 pending     os-2 (version 2\u{fffd}[2J), downloading, 25 % of 200 bytes
 answer      OFFER_LATEST, 61 s ago

@@ -1,7 +1,9 @@
 //! Lifecycle transitions and the status of a rollout.
 
 use tidegate_machine::lifecycle;
-use tidegate_model::{Command, Object, ObjectRef, Ppm, ReleaseId, Span, Timestamp, Transition, Verb};
+use tidegate_model::{
+    CatalogChange, Command, Object, ObjectRef, Ppm, ReleaseId, RolloutState, Span, Timestamp, Transition, Verb,
+};
 use tidegate_planning::RolloutView;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
@@ -33,7 +35,7 @@ impl Admin {
         Ok(admin::TransitionRolloutStateResponse {
             version,
             config_version: outcome.config_version,
-            state: node.state_after(&release, version, action).into(),
+            state: node.state_after(&release, version, action).await.into(),
             objects: outcome.objects,
             warnings: outcome.warnings,
         })
@@ -75,11 +77,30 @@ impl Backends {
 
     /// The state that a transition led to, at revision `version`. Once the rollout has moved on, it is derived from the action, so
     /// that a retry gets the same response. Actions that keep the state report the current one; a discarded release has none.
-    fn state_after(&self, release: &ReleaseId, version: u64, action: lifecycle::Action) -> types::RolloutState {
-        let published = self.replica.snapshots.load();
-        let stored = published.state.catalog().releases().get(release).filter(|_| action != lifecycle::Action::Discard);
+    async fn state_after(&self, release: &ReleaseId, version: u64, action: lifecycle::Action) -> types::RolloutState {
+        let stored = self.replica.snapshots.load().state.catalog().releases().get(release).cloned();
+        // Only its history tells whether it had completed before this resume.
+        if action == lifecycle::Action::Resume
+            && stored.as_ref().is_some_and(|it| it.version != version && it.body.rollout.was_completed)
+        {
+            return self.state_at(release, version).await.unwrap_or(RolloutState::Completed).into();
+        }
+        let stored = stored.as_ref().filter(|_| action != lifecycle::Action::Discard);
         let derived = lifecycle::state_after(action).filter(|_| stored.is_none_or(|stored| stored.version != version));
         derived.or(stored.map(|stored| stored.body.rollout.state)).map_or(types::RolloutState::Unspecified, Into::into)
+    }
+
+    /// `None` if the journal does not have that revision.
+    async fn state_at(&self, release: &ReleaseId, version: u64) -> Option<RolloutState> {
+        let (journal, reference) = (self.replica.journal.clone(), ObjectRef::Release(release.clone()));
+        let through = self.replica.snapshots.load().state.applied_index();
+        journal.wait_for(through, self.replica.config.read_timeout).await.ok()?;
+        let rows =
+            self.replica.blocking("history read", move || journal.history(&reference, None, usize::MAX)).await.ok()?.ok()?;
+        match CatalogChange::try_from(rows.into_iter().find(|row| row.version == version)?.change?).ok()? {
+            CatalogChange::Put(Object::Release(release)) => Some(release.body.rollout.state),
+            CatalogChange::Put(_) | CatalogChange::Remove(_) => None,
+        }
     }
 }
 

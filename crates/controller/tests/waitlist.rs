@@ -140,7 +140,8 @@ fn the_copy_in_a_new_environment_keeps_the_waitlist() {
     };
     runner.apply(vec![Spec::Cohort(Cohort { rules: vec![of_env("prod")], ..cohort("prod") }), copy(0), copy(1)]);
     assert_eq!((has_waitlist(&runner, "r1"), has_waitlist(&runner, "r1@prod")), (false, true));
-    (2..202).for_each(|device| runner.at(25 * HOUR).refresh(device));
+    runner.at(25 * HOUR);
+    (2..202).for_each(|device| runner.refresh(device));
     runner.settle();
     let snapshot = snapshot(&runner);
     let is_offered = |key: &String| {

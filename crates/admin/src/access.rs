@@ -83,6 +83,8 @@ pub enum Action<'a> {
     UploadFiles,
     /// Report on behalf of devices, forget devices, and change reboot slots.
     WriteFleet,
+    /// Change the guards of a product.
+    ManageProduct,
     /// Manage members, settings, tokens and the bucket.
     ManageCluster,
     /// Take a backup.
@@ -180,7 +182,7 @@ impl Admin {
             | Action::FetchFiles => Role::Read,
             Action::WriteCatalog | Action::UploadFiles | Action::WriteFleet => Role::Operate,
             Action::Execute(command) => tidegate_machine::role_to_submit(command),
-            Action::ManageCluster => Role::Admin,
+            Action::ManageProduct | Action::ManageCluster => Role::Admin,
             Action::Backup => Role::Backup,
         };
         let (name, is_edge) = (&caller.principal, caller.terms.is_edge);

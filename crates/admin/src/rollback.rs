@@ -27,7 +27,12 @@ impl Admin {
         let published = node.replica.read_linearizable().await?;
         let catalog = published.state.catalog();
         let release = selection.resolve(catalog)?;
-        let options = Options { to: request.to, acknowledge: request.acknowledge, reason: request.reason };
+        let options = Options {
+            to: request.to,
+            environment: selection.environment.clone(),
+            acknowledge: request.acknowledge,
+            reason: request.reason,
+        };
         let plan = rollback::plan(catalog, release, &options, node.replica.write_version());
 
         let mut response = admin::RollbackResponse::default();
@@ -81,7 +86,7 @@ impl Admin {
         caller: &Caller,
         request: admin::SetRollbackSettingsRequest,
     ) -> Result<admin::RollbackSettings> {
-        let node = self.authorize_for(caller, Action::WriteCatalog, Some(&request.product))?;
+        let node = self.authorize_for(caller, Action::ManageProduct, Some(&request.product))?;
         let (product, wanted) = (id("product", &request.product, ProductId::new)?, request.settings.unwrap_or_default());
         if wanted.automatic && !wanted.trust_anonymous_reports {
             require_authenticated_reports(node, "automatic", &product).await?;

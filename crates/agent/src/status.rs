@@ -169,8 +169,8 @@ impl fmt::Display for Overview {
             ];
             cells.map(|cell| sanitize(cell.unwrap_or("-")))
         };
-        let header =
-            ["SERVICE", "AGENT", "RUNS", "PENDING", "RESPONSE", "LAST ERROR", "INSTALLED", "RUNNING", "HEALTHY"].map(str::to_owned);
+        let header = ["SERVICE", "AGENT", "RUNS", "PENDING", "RESPONSE", "LAST ERROR", "INSTALLED", "RUNNING", "HEALTHY"]
+            .map(str::to_owned);
         let rows: Vec<_> = std::iter::once(header).chain(self.services.iter().map(row)).collect();
         let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0) + 2;
         rows.iter().try_for_each(|row| {

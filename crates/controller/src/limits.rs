@@ -148,7 +148,7 @@ pub const TIMELINE_POINTS_MAX: usize = 128;
 pub const TIMELINE_MODELS_MAX: usize = 1_024;
 /// Devices that the progress of a rollback names for each state.
 pub const ROLLBACK_NAMES_MAX: usize = 100;
-/// For how long a device may be silent during the rollback of a release without a bake, before it counts as offline.
-pub const ROLLBACK_PATIENCE_DEFAULT: Span = Span::from_secs(15 * 60);
-/// It is at least this many of the product's poll intervals.
-pub const ROLLBACK_PATIENCE_POLLS: u64 = 3;
+/// A rollback waits at least this long for the outcome of an installation.
+pub const ROLLBACK_INSTALL_MIN: Span = Span::from_secs(60);
+/// A device that checks with its old version this long after it began to install has given that up.
+pub const ROLLBACK_INSTALL_MAX: Span = Span::from_secs(60 * 60);

@@ -1,6 +1,6 @@
 //! Where a rollback leads, whom it reaches, and when it starts or stops without an operator.
 
-use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::Sighting;
 use tidegate_controller::scans::{Inputs, RollbackScan, Scan as _};
 use tidegate_controller::status::{Cause, Statuses};
@@ -29,7 +29,13 @@ fn completed() -> Runner {
 
 fn roll_back(runner: &mut Runner, bad: &str, to: Option<&str>, acknowledge: bool) -> Result<String, Refusal> {
     let plan = rollback::plan(runner.state.catalog(), runner.release(bad), to.map(release_id).as_ref(), acknowledge)?;
-    let command = Rollback { release: release_id(bad), to: plan.target.clone(), acknowledge, reason: None };
+    let command = Rollback {
+        release: release_id(bad),
+        to: plan.target.clone(),
+        others: plan.releases[1..].to_vec(),
+        acknowledge,
+        reason: None,
+    };
     runner.propose("anonymous", Command::Rollback(command)).unwrap();
     runner.settle();
     Ok(plan.target.to_string())
@@ -258,4 +264,35 @@ fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_
         roll_back(&mut runner, "r2", None, false).unwrap();
         assert_eq!(next(&runner, "r1", &[(UNHEALTHY_ATTRIBUTE, "r2")]), "OFFER_REVERT r1");
     }
+}
+
+#[test]
+fn a_device_is_not_back_while_an_installation_has_no_outcome() {
+    let mut runner = completed();
+    (0..3).for_each(|device| checks(&mut runner, device, "r1", Some("r2")));
+    checks(&mut runner, 3, "r2", None);
+    roll_back(runner.reported(0..3, "r2", Installing).at(10), "r2", None, false).unwrap();
+    (0..3).for_each(|device| checks(runner.at(20), device, "r1", None));
+    runner.reported(3..4, "r1", Installing);
+    assert_eq!(progress(&runner, "r2"), "PENDING 4");
+    runner.at(30).reported(0..1, "r2", Failed);
+    assert_eq!(progress(runner.at(HOUR), "r2"), "BACK 1, SILENT 3");
+    checks(runner.at(2 * HOUR), 1, "r1", None);
+    assert_eq!(progress(&runner, "r2"), "BACK 2, SILENT 2", "one has given the installation up");
+}
+
+#[test]
+fn a_repeated_plan_has_the_releases_of_the_first() {
+    let plan = |runner: &Runner| {
+        let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), None, false).unwrap();
+        format!("{} {:?} {:?}", plan.target, plan.releases.len(), plan.passed_over.len())
+    };
+    let mut runner = completed();
+    roll_back(&mut runner, "r2", Some("r0"), false).unwrap();
+    assert_eq!(plan(&runner), "r0 2 0", "the devices on r1 are still awaited");
+
+    let mut runner = completed();
+    roll_back(runner.act("r1", Verb::Pause), "r2", None, false).unwrap();
+    assert_eq!(plan(&runner), "r0 1 1");
+    assert_eq!(plan(runner.act("r1", Verb::Resume { acknowledge: false })), "r0 1 0", "r1 stays on offer");
 }

@@ -10,6 +10,8 @@ pub struct Rollback {
     pub release: ReleaseId,
     /// The release that its devices go back to.
     pub to: ReleaseId,
+    /// The other releases that it was planned to withdraw. After a review has stopped them, they no longer follow from the state.
+    pub others: Vec<ReleaseId>,
     /// Continues a rollback that was halted because the old version failed too.
     pub acknowledge: bool,
     /// For the rollout and the audit log.
@@ -38,8 +40,8 @@ pub struct RollbackSettingsChange {
 
 impl Canonical for Rollback {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self { release, to, acknowledge, reason } = self;
-        ((release, to), (acknowledge, reason)).encode(out);
+        let Self { release, to, others, acknowledge, reason } = self;
+        (((release, to), others), (acknowledge, reason)).encode(out);
     }
 }
 

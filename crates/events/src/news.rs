@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_controller::{Event, Health};
 use tidegate_gateway::refresh_interval;
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Catalog, DeviceKey, ProductId, Span, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, ProductId, Span, Timestamp, withdrawal};
 use tidegate_proto::peer::v1 as wire;
 
 use crate::convert::{SightingReader, TimedSighting};
@@ -38,6 +38,9 @@ impl<'a> NewsFilter<'a> {
         let product = self.catalog.products().get(&sighting.product);
         let tracking = self.tracking.get_or_insert_with(|| Tracking::by_product(self.catalog)).get(&sighting.product).copied();
         let usual = product.map_or(Span::ZERO, |product| refresh_interval(&product.body));
+        let held_on =
+            sighting.runs.as_ref().filter(|_| sighting.offered.is_none()).and_then(|id| self.catalog.releases().get(id));
+        let usual = held_on.and_then(|it| withdrawal::contact_interval(self.catalog, &it.body)).map_or(usual, |it| it.min(usual));
         let refresh_ms = Tracking::refresh_age(tracking, usual, self.at).as_millis();
         let device = (sighting.product.clone(), sighting.device.clone());
         if inferred.is_none() && !self.changed.contains(&device) && !self.health.is_informative(sighting, self.at, refresh_ms) {

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Product, ProductId, Span, waitlist};
+use tidegate_model::{Product, ProductId, Span, waitlist, withdrawal};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
 
@@ -69,9 +69,11 @@ impl SightingIntervals {
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
             let is_watched = in_rollout.contains(&(&release.product, &release.cohort));
+            let contact = withdrawal::contact_interval(catalog, release);
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);
                 suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
+                suppression.interval = contact.map_or(suppression.interval, |contact| contact.min(suppression.interval));
                 if is_watched {
                     suppression.interval = suppression.interval.min(SIGHTING_REPEAT_SHORT);
                 }

@@ -143,7 +143,8 @@ fn execute_guarded(state: &mut State, index: u64, entry: &Entry) -> (Result<Outc
 /// Commits the stops in `whole`, and proposes the rest. The stops stay even if the rest cannot be proposed.
 fn stop_and_propose(state: &mut State, whole: &Edit, entry: &Entry, role: Role) -> (Rejection, Changes) {
     let mut stops = Edit::new(state, whole.config_version, entry);
-    let interim = if permissions::go_by_impact(state) { split::copy_stops(whole, &mut stops) } else { Vec::new() };
+    let interim =
+        if permissions::go_by_impact(state) { split::copy_stops(whole, &entry.command, &mut stops) } else { Vec::new() };
     let first = stops.changed().next().map(|(name, ..)| name.clone());
     if first.is_none() && interim.is_empty() {
         let cause = review::propose(state, whole, entry, role);

@@ -14,6 +14,8 @@ pub struct Plan {
     pub target: ReleaseId,
     /// The releases whose devices go back, beginning with the bad one. Their copies follow them.
     pub releases: Vec<ReleaseId>,
+    /// Releases in between that are not offered, and whose devices keep them.
+    pub passed_over: Vec<ReleaseId>,
     /// Whether the target is the [last healthy](last_healthy) release.
     pub is_default: bool,
 }
@@ -28,12 +30,16 @@ pub enum Refusal {
     Unknown(String),
     #[error("{0} is not an earlier release of the same cohort")]
     NotEarlier(ReleaseId),
-    #[error("{0} cannot be offered: it is paused, disabled, withdrawn or recalled. Choose another version with --to")]
+    #[error(
+        "{0} cannot be offered: it is paused, disabled, withdrawn or recalled. Resume or enable it, or choose another version with --to"
+    )]
     Unavailable(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
     NoWayBack { release: ReleaseId, reason: String },
     #[error("{0} fails on the devices that went back. Choose another version with --to, or continue with --acknowledge")]
     Halted(ReleaseId),
+    #[error("{0} would be rolled back too, and is for other environments as well. To include those, omit --env")]
+    OtherEnvironment(ReleaseId),
 }
 
 /// Plans the rollback of a published release. Without `to`, one that has begun keeps its target, so that a repeated request never
@@ -56,13 +62,20 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Option<&ReleaseId>, acknow
     if !history.is_available(target) || target.bundle == release.bundle {
         return Err(Refusal::Unavailable(id.clone()));
     }
-    if withdrawal::is_halted(rollout) && stored == Some(id) && !acknowledge {
+    let goes_there = |other: &Release| other.rollout.revert_to.as_ref() == Some(id);
+    let is_halted = |other: &&Release| withdrawal::is_halted(&other.rollout) && goes_there(other);
+    if [release].iter().chain(&between).any(is_halted) && !acknowledge {
         return Err(Refusal::Halted(id.clone()));
     }
-    let is_default = healthy == Some(id);
+    let (is_default, is_repeated) = (healthy == Some(id), has_begun && goes_there(release));
     // Devices would update to a release in between again, if it stayed on offer.
     let is_on_offer = |other: &Release| other.rollout.state != RolloutState::RolledBack && history.is_available(other);
-    let skipped = between.into_iter().filter(|other| !is_default || is_on_offer(other));
+    let (skipped, passed_over): (Vec<&Release>, Vec<&Release>) = between.into_iter().rev().partition(|other| {
+        withdrawal::rollback_since(&other.rollout).is_some() && goes_there(other)
+            || !is_repeated && (!is_default || is_on_offer(other))
+    });
+    let passed_over = passed_over.into_iter().filter(|other| other.rollout.revert_to.is_none() && !is_on_offer(other));
+    let passed_over = passed_over.map(|other| other.id.clone()).collect();
     let mut releases: Vec<ReleaseId> = [release].into_iter().chain(skipped).map(|it| it.id.clone()).collect();
     let goes_to_one = |other: &&Release| {
         !releases.contains(&other.id) && other.rollout.revert_to.as_ref().is_some_and(|to| releases.contains(to))
@@ -72,7 +85,7 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Option<&ReleaseId>, acknow
         return Err(refusal);
     }
     releases.extend(redirected.into_iter().filter(|other| other.id != *id).map(|other| other.id.clone()));
-    Ok(Plan { target: id.clone(), releases, is_default })
+    Ok(Plan { target: id.clone(), releases, passed_over, is_default })
 }
 
 /// The nearest earlier release that can be offered, and was open to all targets of this one. Among equally near ones, the last
@@ -82,7 +95,7 @@ pub fn last_healthy<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'
     History::of(catalog, release).last_healthy()
 }
 
-fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
+pub(crate) fn no_way_back(catalog: &Catalog, release: &Release) -> Option<Refusal> {
     let mut marks = catalog.attestations().values().map(|stored| &stored.body);
     let mark = marks.find(|mark| mark.bundle == release.bundle && mark.kind.as_str() == withdrawal::NO_ROLLBACK)?;
     Some(Refusal::NoWayBack { release: release.id.clone(), reason: mark.evidence.clone() })

@@ -1,6 +1,6 @@
 //! How a release was withdrawn, beyond its revert. This is stored in the rollout's `flag`, so that edges have it too.
 
-use crate::{Exposure, Release, Rollout, RolloutState, Span, Timestamp};
+use crate::{Catalog, Exposure, Release, Rollout, RolloutState, Span, Stage, Timestamp};
 
 /// The reason of a rollout that was withdrawn by the publication of its successor.
 pub const SUPERSEDED: &str = "SUPERSEDED";
@@ -10,6 +10,10 @@ pub const ROLLBACK_FAILED: &str = "ROLLBACK_FAILED";
 pub const NO_ROLLBACK: &str = "no-rollback";
 /// The attribute by which a device names a release that it has installed, and that is not healthy.
 pub const UNHEALTHY_ATTRIBUTE: &str = "tidegate.unhealthy";
+/// The [`patience`] for a release without a bake.
+const PATIENCE_DEFAULT: Span = Span::from_secs(15 * 60);
+/// It is at least this many of the product's poll intervals.
+const PATIENCE_POLLS: u64 = 3;
 
 /// How a release was withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +62,22 @@ impl Withdrawal {
 #[must_use]
 pub fn rollback_since(rollout: &Rollout) -> Option<Timestamp> {
     if let Withdrawal::Rollback { since, .. } = Withdrawal::of(rollout)? { Some(since) } else { None }
+}
+
+/// For how long a device may be silent during the rollback of a release, before it counts as offline. A bake is meant to be several
+/// check intervals.
+#[must_use]
+pub fn patience(catalog: &Catalog, release: &Release) -> Span {
+    let bake = catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.iter().filter_map(Stage::period).max());
+    let poll = catalog.products().get(&release.product).and_then(|product| product.body.poll_interval);
+    bake.unwrap_or(PATIENCE_DEFAULT).max(poll.unwrap_or_default().times(PATIENCE_POLLS))
+}
+
+/// How often an unchanged check of a device on this release is recorded, if it is being rolled back. A device that waits for a window
+/// must not look offline when that opens.
+#[must_use]
+pub fn contact_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
+    rollback_since(&release.rollout).map(|_| Span::from_millis(patience(catalog, release).as_millis() / 4))
 }
 
 /// Whether its rollback has stopped, because the old version fails too.

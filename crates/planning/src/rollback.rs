@@ -29,6 +29,8 @@ pub struct Selection {
 pub struct Options {
     /// A version or a release ID; by default the last healthy release.
     pub to: Option<String>,
+    /// The only environment whose devices may go back.
+    pub environment: Option<String>,
     /// Continue although the old version has failed.
     pub acknowledge: bool,
     /// For the rollout and the audit log.
@@ -70,8 +72,10 @@ impl Selection {
             (several, _) => {
                 let names: Vec<_> =
                     several.iter().map(|release| format!("{} in cohort {}", release.id, release.cohort)).collect();
-                let rule =
-                    format!("has several such releases ({}): choose one with --env, --cohort or --version", names.join(", "));
+                let rule = format!(
+                    "has several releases that match ({}): choose one with --env, --cohort or --version",
+                    names.join(", ")
+                );
                 Err(Invalid::new("product", product.as_str(), rule))
             }
         }
@@ -86,13 +90,7 @@ impl Selection {
 
     /// Naming one environment must not stop the release of another, as after a typo.
     fn require_own_environment(&self, catalog: &Catalog, release: &Release) -> Result<(), Invalid> {
-        let Some(name) = &self.environment else { return Ok(()) };
-        let (rule, policy) = (environment::rule(name), graph::policy(catalog, &release.id));
-        let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
-        let is_own_cohort = cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()]);
-        if is_own_cohort || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector)) {
-            return Ok(());
-        }
+        let Some(name) = self.environment.as_ref().filter(|name| !is_only_for(catalog, release, name)) else { return Ok(()) };
         let rule = format!(
             "has no release of its own. {} is for other devices too; to act on it, name it with --version and omit --env",
             release.id
@@ -110,12 +108,20 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
         let to = to.or_else(|| graph::revert_to(catalog, release, cluster_version).filter(|_| !is_current));
-        rollback::plan(catalog, release, to.as_ref(), options.acknowledge)
+        let plan = rollback::plan(catalog, release, to.as_ref(), options.acknowledge)?;
+        let mut others = plan.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+        // One that goes there already sends no further device back.
+        let is_shared = |other: &&Release| {
+            other.rollout.revert_to.as_ref() != Some(&plan.target)
+                && options.environment.as_ref().is_some_and(|name| !is_only_for(catalog, other, name))
+        };
+        others.find(is_shared).map(|other| Refusal::OtherEnvironment(other.id.clone())).map_or(Ok(plan), Err)
     });
     let command = match (&way_back, release.rollout.state) {
         (Ok(plan), _) if is_current => Some(Command::Rollback(Rollback {
             release: release.id.clone(),
             to: plan.target.clone(),
+            others: plan.releases.iter().skip(1).cloned().collect(),
             acknowledge: options.acknowledge,
             reason: options.reason.clone(),
         })),
@@ -128,7 +134,11 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         (Err(_), RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack) => None,
     };
     let mut notices = Vec::new();
-    if way_back.is_ok() {
+    if let Ok(plan) = &way_back {
+        let product = &release.product;
+        notices.extend(plan.passed_over.iter().map(|id| {
+            format!("devices that run {id} keep it; to send them back too: tidegate rollback {product} --version {id}")
+        }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
         let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));
         notices.extend(forward_only.map(|it| format!("{} clients may refuse a lower version; those need a fix", it.as_str())));
@@ -137,6 +147,13 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         }));
     }
     Plan { command, way_back, notices }
+}
+
+fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
+    let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
+    let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
+    cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()])
+        || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))
 }
 
 fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<ReleaseId, Refusal> {

@@ -150,8 +150,13 @@ fn fleet_limits_are_read_from_commands_and_snapshots() {
 #[test]
 fn rollbacks_extend_an_entry_in_which_older_builds_find_no_command() {
     let release = |id| tidegate_model::ReleaseId::new(id).unwrap();
-    let rollback =
-        tidegate_model::Rollback { release: release("r2"), to: release("r1"), acknowledge: true, reason: Some("bad".to_owned()) };
+    let rollback = tidegate_model::Rollback {
+        release: release("r2"),
+        to: release("r0"),
+        others: vec![release("r1")],
+        acknowledge: true,
+        reason: Some("bad".to_owned()),
+    };
     let settings = tidegate_model::RollbackSettings {
         is_automatic: true,
         trusts_anonymous_reports: true,

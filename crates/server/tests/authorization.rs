@@ -22,8 +22,7 @@ const TOKENS: [(&str, Role); 4] =
 const STATUS: &str = "/tidegate.admin.v1.ClusterService/GetStatus";
 
 const ADMIN: &str =
-    "Init Join AddLearner Promote Remove TransferLeader Drain UpdateSettings PutToken RevokeToken ListTokens AdoptBucket
-    SetRollbackSettings";
+    "Init Join AddLearner Promote Remove TransferLeader Drain UpdateSettings PutToken RevokeToken ListTokens AdoptBucket";
 const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttestation PutCohort DeleteCohort UploadNewPayloads
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
@@ -39,8 +38,9 @@ const READ: &str =
 
 /// The tokens that may call `path`. These roles are a released interface.
 fn allowed(path: &str) -> &'static [&'static str] {
-    let table: [(&str, &[&str]); 5] = [
+    let table: [(&str, &[&str]); 6] = [
         (ADMIN, &["admin"]),
+        ("SetRollbackSettings", &["admin"]),
         (OPERATE, &["admin", "operate"]),
         (READ, &["admin", "operate", "read"]),
         ("Backup", &["admin", "backup"]),

@@ -15,7 +15,7 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
         dialog.form.text("to", "To version", "", "Optional; the default is the last version that was healthy for these devices.");
     let acknowledge =
         withdrawal::is_halted(rollout) && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
-    let options = Options { to: Some(to.clone()).filter(|to| !to.is_empty()), acknowledge, reason: None };
+    let options = Options { to: Some(to.clone()).filter(|to| !to.is_empty()), acknowledge, ..Options::default() };
     let plan = rollback::plan(&cx.view.catalog, release, &options, cx.admin.write_version(cx.caller)?);
     let (verb, effect) = match &plan.way_back {
         Ok(way) => {

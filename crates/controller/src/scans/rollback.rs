@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
-use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Stage, Timestamp, named_enum};
+use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, named_enum};
 
 use super::{Cursor, Inputs, Scan};
 use crate::fleet::Known;
 use crate::health::Health;
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_NAMES_MAX, ROLLBACK_PATIENCE_DEFAULT, ROLLBACK_PATIENCE_POLLS};
+use crate::limits::{ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX};
 use crate::rollbacks::has_failed_since;
 
 named_enum! {
@@ -23,8 +23,10 @@ named_enum! {
         Pending = "PENDING",
         /// It waits for its maintenance window.
         Window = "WINDOW",
-        /// It has not been heard from since the rollback began.
+        /// It has stopped checking.
         Offline = "OFFLINE",
+        /// It began to install the release or the old version, and has reported no outcome. It may be broken.
+        Silent = "SILENT",
         /// The old version failed on it, or it refused that.
         Failed = "FAILED",
         /// It was offered the old version and has not begun, as with a protocol that cannot downgrade.
@@ -81,16 +83,9 @@ impl RollbackScan {
         let releases: BTreeSet<_> = releases.iter().flat_map(|id| copies(catalog, id)).chain(releases.iter().cloned()).collect();
         let targets = releases.iter().filter_map(|id| catalog.releases().get(id)?.body.rollout.revert_to.clone()).collect();
         let (cursor, since) = (Cursor::new([bad.product.clone()]), withdrawal::rollback_since(&bad.rollout));
-        let subject = Subject { patience: patience(catalog, bad), snapshot, releases, targets, since };
+        let subject = Subject { patience: withdrawal::patience(catalog, bad), snapshot, releases, targets, since };
         Some(Self { cursor, subject, counts: BTreeMap::new() })
     }
-}
-
-/// The release's bake is meant to be several check intervals, and several installations.
-fn patience(catalog: &Catalog, release: &Release) -> Span {
-    let bake = catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.iter().filter_map(Stage::period).max());
-    let poll = catalog.products().get(&release.product).and_then(|product| product.body.poll_interval);
-    bake.unwrap_or(ROLLBACK_PATIENCE_DEFAULT).max(poll.unwrap_or_default().times(ROLLBACK_PATIENCE_POLLS))
 }
 
 impl Scan for RollbackScan {
@@ -128,18 +123,25 @@ impl Subject {
         let bad = named.into_iter().flatten().find_map(|id| self.releases.get(id));
         let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
         let Some(bad) = bad else {
-            let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
-            let installing = trials.iter().filter(|trial| trial.is_installing()).filter_map(|trial| trial.reported_at).max();
-            // A later sighting has the old version, so the installation came to nothing.
-            if let Some(at) = installing.filter(|at| seen.at <= *at) {
-                return Some((if self.is_overdue(at, now) { Return::Offline } else { Return::Pending }, Reason::Withdrawn));
+            let is_replaced = |at| {
+                let installed_at = seen.runs.as_ref().and_then(|runs| health.trial(runs, known.key)?.healthy_since());
+                installed_at.is_some_and(|installed_at| installed_at >= at)
+            };
+            // Its checks name the old version until the installation is over.
+            let is_open = |at: &Timestamp| seen.at < at.plus(ROLLBACK_INSTALL_MAX.max(self.patience)) && !is_replaced(*at);
+            if let Some(at) = installing_since(health, &self.releases, known.key).filter(is_open) {
+                return Some((self.installation(at, now), Reason::Withdrawn));
             }
             let was_sent_back = self.targets.iter().any(|target| seen.offer_of(target).is_some_and(is_since));
-            return (was_sent_back || !trials.is_empty()).then_some((Return::Back, Reason::UpToDate));
+            return (was_sent_back || self.releases.iter().any(|id| health.trial(id, known.key).is_some()))
+                .then_some((Return::Back, Reason::UpToDate));
         };
         let reason = self.next_reason(product, known, cohort, now);
         let state = match reason {
             _ if self.has_failed(health, known.key) => Return::Failed,
+            _ if let Some(at) = installing_since(health, &self.targets, known.key).filter(|at| is_since(*at)) => {
+                self.installation(at, now)
+            }
             Reason::HoldWindow => Return::Window,
             _ if reason.is_offer() && reason != Reason::OfferOverride => {
                 let reports = self.targets.iter().filter_map(|target| health.trial(target, known.key)?.reported_at);
@@ -155,6 +157,11 @@ impl Subject {
             _ => Return::Blocked, // Its reason code says by what.
         };
         Some((state, reason))
+    }
+
+    /// The state of a device that last reported progress `at`.
+    fn installation(&self, at: Timestamp, now: Timestamp) -> Return {
+        if at.plus(self.patience.max(ROLLBACK_INSTALL_MIN)) < now { Return::Silent } else { Return::Pending }
     }
 
     fn is_overdue(&self, last: Timestamp, now: Timestamp) -> bool {
@@ -192,4 +199,10 @@ impl Subject {
         };
         decide(&self.snapshot, &request, now).reason
     }
+}
+
+/// The device's last report, if it is installing one of the releases.
+fn installing_since(health: &Health, releases: &BTreeSet<ReleaseId>, device: &DeviceKey) -> Option<Timestamp> {
+    let trials = releases.iter().filter_map(|id| health.trial(id, device));
+    trials.filter(|trial| trial.is_installing() && !trial.is_deferred).filter_map(|trial| trial.reported_at).max()
 }

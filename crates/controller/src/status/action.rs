@@ -2,6 +2,7 @@
 
 use tidegate_machine::lifecycle;
 use tidegate_machine::stages::last_stage_is_for_everybody;
+use tidegate_model::withdrawal::rollback_since;
 use tidegate_model::{Ppm, named_enum};
 
 use super::{Cause, State, Status};
@@ -38,6 +39,8 @@ named_enum! {
         CheckDevices = "CHECK_DEVICES",
         /// Find out where the installations stand.
         CheckOutcomes = "CHECK_OUTCOMES",
+        /// Find out why the target of a rollback is stopped.
+        CheckTarget = "CHECK_TARGET",
     }
 }
 
@@ -59,6 +62,7 @@ impl Action {
             | Self::CheckCluster
             | Self::CheckHolds
             | Self::CheckDevices
+            | Self::CheckTarget
             | Self::CheckOutcomes => None,
         }
     }
@@ -71,6 +75,8 @@ impl Status<'_> {
         match self.cause() {
             cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
             _ if self.has(Cause::RollbackFailed) => Some(Action::CheckOutcomes),
+            // `undo` would choose another target, and so go back a second version.
+            _ if self.has(Cause::RevertBlocked) && rollback_since(&self.release.rollout).is_some() => Some(Action::CheckTarget),
             // `undo` would also widen a partial revert to all devices.
             _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
@@ -142,6 +148,7 @@ impl Status<'_> {
             Action::RemoveHold => format!("delete hold {id}"),
             Action::RepairBundle if self.cause() == Cause::FilesMissing => "explain files-missing".to_owned(),
             Action::RepairBundle => format!("get bundle {}", self.release.bundle),
+            Action::CheckTarget => format!("rollout status {}", self.release.rollout.revert_to.as_ref()?),
             Action::CheckCluster => "doctor".to_owned(),
             Action::CheckHolds if self.has(Cause::Pinned) && !self.has(Cause::DevicesHeld) && !self.has(Cause::Window) => {
                 format!("get override --product {}", self.release.product)

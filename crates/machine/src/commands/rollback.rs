@@ -11,14 +11,24 @@ use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::limits::GUARDED_PRODUCTS_MAX;
 use crate::rejection::{Cause, Code};
-use crate::rollback::{self, Plan};
+use crate::rollback::{self, Plan, Refusal};
 use crate::state::State;
 
 pub(super) fn execute(edit: &mut Edit, command: &Rollback) -> Result<(), Cause> {
     let name = ObjectRef::Release(command.release.clone());
     edit.name(name.clone());
     let release = edit.release(&command.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
-    let plan = rollback::plan(edit.before(), &release.body, Some(&command.to), command.acknowledge);
+    let plan = rollback::plan(edit.before(), &release.body, Some(&command.to), command.acknowledge).and_then(|mut plan| {
+        for id in &command.others {
+            let other = edit.before().releases().get(id).filter(|other| other.body.product == release.body.product);
+            let other = other.ok_or_else(|| Refusal::Unknown(id.to_string()))?;
+            rollback::no_way_back(edit.before(), &other.body).map_or(Ok(()), Err)?;
+            if !plan.releases.contains(id) {
+                plan.releases.push(id.clone());
+            }
+        }
+        Ok(plan)
+    });
     let plan = plan.map_err(|refusal| Cause::guard(Code::NoRollback, name, refusal.to_string()))?;
     apply(edit, &plan, command.reason.as_ref(), command.acknowledge)
 }
@@ -52,7 +62,7 @@ pub(crate) fn needs_no_review(state: &State, command: &Rollback, edit: &Edit) ->
     let window = state.trust().rollback_settings(&release.product).without_review_for;
     let plan = || rollback::plan(state.catalog(), release, Some(&command.to), command.acknowledge);
     release.rollout.stage_opened_at.is_some_and(|at| (at..at.plus(window)).contains(&edit.now))
-        && plan().is_ok_and(|plan| plan.is_default)
+        && plan().is_ok_and(|plan| plan.is_default && command.others.iter().all(|id| plan.releases.contains(id)))
 }
 
 pub(super) fn change_settings(

@@ -19,13 +19,18 @@ pub(crate) const PAUSED_FOR_REVIEW: &str = "its withdrawal was proposed for revi
 /// Writes the stops among the changes of `whole` to `part`, an empty edit of the same state. The result widens nothing.
 ///
 /// Returns the interim holds, which the approval deletes.
-pub(crate) fn copy_stops(whole: &Edit, part: &mut Edit) -> Vec<HoldId> {
+pub(crate) fn copy_stops(whole: &Edit, command: &Command, part: &mut Edit) -> Vec<HoldId> {
+    // The releases that a rollback skips may be healthy. They and their copies are only paused, so that a rejection loses nothing.
+    let skipped = if let Command::Rollback(rollback) = command { &rollback.others[..] } else { &[] };
+    let skipped: Vec<_> = skipped.iter().filter_map(|id| Some(whole.release(id)?.body.bundle.clone())).collect();
     let changes: Vec<_> = whole.changed().filter(|(_, before, after)| stops(*before, *after, whole.now)).collect();
     let mut interim = Vec::new();
     // A copy sorts after its origin, whose withdrawal is safe only once the copy is stopped.
     for (name, before, after) in changes.into_iter().rev() {
         match (before, after) {
-            (Some(Object::Release(old)), Some(Object::Release(new))) => stop_release(part, old, &new.body),
+            (Some(Object::Release(old)), Some(Object::Release(new))) => {
+                stop_release(part, old, &new.body, skipped.contains(&old.body.bundle))
+            }
             (Some(Object::Bundle(old)), _) => {
                 part.put(Bundle { state: BundleState::Recalled, ..old.body.clone() }, BumpRevision::Yes);
             }
@@ -62,12 +67,16 @@ fn add_interim_hold(part: &mut Edit, wanted: &Arc<Stored<Hold>>) -> Vec<HoldId> 
     ids
 }
 
-fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release) {
+fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release, is_only_paused: bool) {
     let mut release = with_stopping_marks(&before.body, wanted);
     let (state, reason) = (release.rollout.state, wanted.rollout.reason.clone());
     match (state, wanted.rollout.state) {
         (RolloutState::Active | RolloutState::Completed, RolloutState::Paused) => halt(part, &mut release, reason),
         (RolloutState::RolledBack, _) => reduce_revert(&mut release.rollout, &wanted.rollout),
+        (RolloutState::Paused, RolloutState::RolledBack) if is_only_paused => {}
+        (RolloutState::Active | RolloutState::Completed, RolloutState::RolledBack) if is_only_paused => {
+            halt(part, &mut release, PAUSED_FOR_REVIEW.to_owned());
+        }
         (RolloutState::Active | RolloutState::Paused | RolloutState::Completed, RolloutState::RolledBack) => {
             let mut withdrawn = Stored { body: release.clone(), ..**before };
             roll_back(part, &mut withdrawn.body, reason);

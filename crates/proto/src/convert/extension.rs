@@ -14,9 +14,13 @@ pub type WireCommand = (Option<types::Command>, Option<storage::CoreCommand>);
 #[must_use]
 pub fn command_out(command: &Command) -> WireCommand {
     let core = match command {
-        Command::Rollback(Rollback { release, to, acknowledge, reason }) => {
+        Command::Rollback(Rollback { release, to, others, acknowledge, reason }) => {
+            let others = others.iter().map(ToString::to_string).collect();
             let (release, to, acknowledge, reason) = (release.to_string(), to.to_string(), *acknowledge, reason.clone());
-            storage::CoreCommand { rollback: Some(storage::Rollback { release, to, acknowledge, reason }), ..Default::default() }
+            storage::CoreCommand {
+                rollback: Some(storage::Rollback { release, to, acknowledge, reason, others }),
+                ..Default::default()
+            }
         }
         Command::RollbackSettings(change) => {
             storage::CoreCommand { rollback_settings: Some(change.into()), ..Default::default() }
@@ -35,6 +39,7 @@ pub fn command_in(command: WireCommand) -> Result<Command, Malformed> {
         (None, Some(storage::CoreCommand { rollback: Some(rollback), .. })) => Ok(Command::Rollback(Rollback {
             release: text("release", &rollback.release, ReleaseId::new)?,
             to: text("to", &rollback.to, ReleaseId::new)?,
+            others: rollback.others.iter().map(|id| text("others", id, ReleaseId::new)).collect::<Result<_, _>>()?,
             acknowledge: rollback.acknowledge,
             reason: rollback.reason,
         })),

@@ -12346,7 +12346,7 @@ pub struct RollbackProgress {
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollbackDevices {
-    /// BACK, PENDING, WINDOW, OFFLINE, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
+    /// BACK, PENDING, WINDOW, OFFLINE, SILENT, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
     #[prost(string, tag = "1")]
     pub state: ::prost::alloc::string::String,
     #[prost(uint64, tag = "2")]

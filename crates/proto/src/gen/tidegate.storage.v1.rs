@@ -898,6 +898,9 @@ pub struct Rollback {
     pub acknowledge: bool,
     #[prost(string, optional, tag = "4")]
     pub reason: ::core::option::Option<::prost::alloc::string::String>,
+    /// The other releases that it withdraws.
+    #[prost(string, repeated, tag = "5")]
+    pub others: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Replaces the rollback settings of a product.
 #[non_exhaustive]

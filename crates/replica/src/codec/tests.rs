@@ -122,7 +122,13 @@ fn rollback_settings_and_a_proposed_rollback_survive_a_snapshot() {
     let settings = tidegate_model::RollbackSettings { is_automatic: true, ..Default::default() };
     parts.trust.rollbacks.insert(ProductId::new("os").unwrap(), settings);
     let release = |id| tidegate_model::ReleaseId::new(id).unwrap();
-    let rollback = tidegate_model::Rollback { release: release("r1"), to: release("r0"), acknowledge: false, reason: None };
+    let rollback = tidegate_model::Rollback {
+        release: release("r1"),
+        to: release("r0"),
+        others: Vec::new(),
+        acknowledge: false,
+        reason: None,
+    };
     let stored =
         types::Proposal { id: 7, proposer: "root".into(), role: "operate".into(), state: "open".into(), ..Default::default() };
     let proposal = tidegate_model::Proposal { command: Some(Command::Rollback(rollback)), ..stored.try_into().unwrap() };

@@ -51,7 +51,7 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
         Bundle::Lock { cohort, product } => bundle_lock::lock(client, output, cohort, product).await,
         Bundle::Recall { bundle, request } => {
             write(client, output, Stored { state: BundleState::Recalled, ..read(client, bundle).await? }, request).await?;
-            note("devices that run it keep it until you run `tidegate rollback`");
+            note("devices that run it keep it until you run `tidegate rollback PRODUCT --version VERSION`");
             note("if it is signed, `tidegate bundle unsign` makes agents refuse it from any source");
             Ok(())
         }

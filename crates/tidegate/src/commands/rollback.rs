@@ -52,26 +52,26 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         report(output, &plan, None);
         return Ok(());
     }
-    let mut awaited = proposal.clone();
+    let (mut awaited, mut last) = (proposal.clone(), None);
     let finished = async {
         if let Some((id, message)) = proposal {
             note(format!("{message}; waiting (it stays open if this command ends)"));
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request).await
+        follow(client, &request, timeout.is_some(), &mut last).await
     };
-    let progress = tokio::select! {
-        progress = finished => Ok(progress?),
+    let ending = tokio::select! {
+        result = finished => Ok(result?),
         () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err("--for has passed"),
         _ = tokio::signal::ctrl_c() => Err("interrupted"),
     };
-    match (progress, awaited) {
-        (Ok(progress), _) => {
-            progress.name_devices();
-            report(output, &plan, Some(&progress));
-            progress.problem().map_or(Ok(()), |problem| Err(Failure::Refused(problem)))
-        }
+    if let Some(progress) = &last {
+        progress.name_devices();
+        report(output, &plan, Some(progress));
+    }
+    match (ending, awaited) {
+        (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome),
         (Err(_), Some((id, message))) => Err(Failure::AwaitsReview(id, message)),
         (Err(why), None) => Err(Failure::TimedOut(format!(
             "{why}, but the rollback of {} continues; repeat the command to follow it",
@@ -120,11 +120,11 @@ fn describe(plan: &RollbackResponse) {
     Progress::of(plan).iter().for_each(note);
 }
 
-/// Waits until no device is expected to go back any more, also through an outage of the cluster.
-async fn follow(client: &Client, request: &RollbackRequest) -> Outcome<Progress> {
+/// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count.
+async fn follow(client: &Client, request: &RollbackRequest, has_deadline: bool, last: &mut Option<Progress>) -> Outcome {
     let mut shown = String::new();
     loop {
-        let (line, finished) = match dry_run(client, request, true).await {
+        let line = match dry_run(client, request, true).await {
             Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
                 return Err(Failure::Refused(format!("the rollback of {release} has stopped: {refusal}")));
             }
@@ -135,20 +135,20 @@ async fn follow(client: &Client, request: &RollbackRequest) -> Outcome<Progress>
                 )));
             }
             Ok(response) => match Progress::of(&response) {
-                Some(progress) => (progress.to_string(), Some(progress).filter(Progress::is_finished)),
-                None => ("waiting for the fleet state".to_owned(), None),
+                Some(progress) => last.insert(progress).to_string(),
+                None => "waiting for the fleet state".to_owned(),
             },
-            Err(Failure::Unreachable(_)) => ("waiting for the cluster".to_owned(), None),
+            Err(Failure::Unreachable(_)) => "waiting for the cluster".to_owned(),
             Err(failure) => return Err(failure),
         };
         if line != shown {
             note(&line);
             shown = line;
         }
-        match finished {
-            Some(progress) => return Ok(progress),
-            None => tokio::time::sleep(POLL_INTERVAL).await,
+        if last.as_ref().is_some_and(|progress| progress.is_finished(has_deadline)) {
+            return Ok(());
         }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -7,6 +7,7 @@ use tidegate_controller::scans::Return;
 use tidegate_manifest::print::Value;
 use tidegate_planning::plural;
 
+use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, text};
 
 /// Devices that are named for each state; `-o json` has more.
@@ -19,21 +20,27 @@ impl Progress {
         response.progress.clone().map(Self)
     }
 
-    /// Whether no device is expected to go back any more.
-    pub fn is_finished(&self) -> bool {
-        !self.0.is_partial && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
+    /// Whether no device is expected to go back any more. With a deadline, offline devices are, unless the rollback has failed anyway.
+    pub fn is_finished(&self, has_deadline: bool) -> bool {
+        let awaits_offline = has_deadline && self.stuck() == 0 && self.count(|state| state == Some(Return::Offline)) > 0;
+        !self.0.is_partial && !awaits_offline && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
     }
 
-    /// Why a finished rollback has not succeeded. Devices that are switched off do not fail it, unless no other is back.
-    pub fn problem(&self) -> Option<String> {
-        let [back, offline] = [Return::Back, Return::Offline].map(|wanted| self.count(|state| state == Some(wanted)));
-        match self.count(|_| true) - back - offline {
-            0 if back == 0 && offline > 0 => {
-                Some("no device has gone back: all are offline. They are offered the old version when they check".to_owned())
-            }
-            0 => None,
-            stuck => Some(format!("{} cannot go back", plural(stuck as usize, "device"))),
+    /// The result of a finished rollback.
+    pub fn outcome(&self) -> Outcome {
+        match (self.stuck(), self.count(|state| state == Some(Return::Offline))) {
+            (0, 0) => Ok(()),
+            (0, offline) => Err(Failure::TimedOut(format!(
+                "the rollback continues for {}; each is offered the old version when it checks",
+                plural(offline as usize, "offline device")
+            ))),
+            (stuck, _) => Err(Failure::Refused(format!("{} did not go back", plural(stuck as usize, "device")))),
         }
+    }
+
+    /// The devices that need help.
+    fn stuck(&self) -> u64 {
+        self.count(|state| !matches!(state, Some(Return::Back | Return::Pending | Return::Window | Return::Offline)))
     }
 
     /// Prints those that are not expected to go back, and why.
@@ -68,6 +75,7 @@ fn obstacle<'a>(state: Return) -> Option<&'a str> {
     match state {
         Return::Back | Return::Pending | Return::Window => None,
         Return::Offline => Some("is offline"),
+        Return::Silent => Some("has reported no outcome since it began to install, so it may be broken"),
         Return::Failed => Some("failed to install the old version, or refused it; see `tidegate device history`"),
         Return::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
         Return::Epoch => Some("has run a higher security epoch, so it needs a fix"),

@@ -16,6 +16,8 @@ pub const BLOCKED_MAX: usize = 32;
 
 /// Delay of the check after a failed update, and the shortest delay of further ones while that release is still offered.
 pub const FOLLOW_UP_MS: i64 = 2_000;
+/// If a failed release is still offered this long after the report, an operator has cleared its hold before the agent saw it.
+pub const HOLD_DELAY_MAX_MS: i64 = 20_000;
 
 /// Time limit for flushing what an install command wrote. Then the installation goes on without it.
 pub const SYNC_TIMEOUT: Duration = Duration::from_secs(30);

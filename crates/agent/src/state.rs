@@ -45,6 +45,9 @@ pub struct State {
     /// Releases that failed here, by [`Target::key`]; blocked until somebody asks for a retry.
     #[serde(rename = "refused")]
     pub blocked: BTreeMap<String, Blocked>,
+    /// The release that was last retried without a hold having been seen. That happens once, in case the cluster places none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub presumed_retry: Option<String>,
     /// The check schedule.
     #[serde(rename = "asking")]
     pub checks: CheckSchedule,
@@ -137,6 +140,9 @@ pub struct Blocked {
     /// Whether the cluster holds it back too.
     #[serde(default)]
     pub hold: Hold,
+    /// Since when the cluster offers it, although it has the failure report and should hold it back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unheld_since_ms: Option<i64>,
 }
 
 /// Why the cluster offers a release.

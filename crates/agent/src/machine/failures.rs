@@ -1,7 +1,7 @@
 //! Failed releases: which one is still on the machine, when a failing attempt gives way, and when a release is tried again.
 
 use super::{BUILT_IN, Machine, error_record};
-use crate::limits::{BLOCKED_MAX, FOLLOW_UP_MS};
+use crate::limits::{BLOCKED_MAX, FOLLOW_UP_MS, HOLD_DELAY_MAX_MS};
 use crate::messages::{CheckResponse, Kind, Target};
 use crate::state::{Blocked, ErrorRecord, Fault, Hold, Installed, Instruction, Phase, Run, Unhealthy};
 
@@ -88,7 +88,7 @@ impl Machine {
         let (blocked, (instruction, hold)) = (&mut self.state.blocked, attempt);
         let Some(key) = target.key() else { return };
         let ErrorRecord { code, message, at_ms } = error_record(code, message, now);
-        blocked.insert(key.to_owned(), Blocked { code, message, at_ms, instruction, hold });
+        blocked.insert(key.to_owned(), Blocked { code, message, at_ms, instruction, hold, unheld_since_ms: None });
         if blocked.len() > BLOCKED_MAX {
             let oldest = blocked.iter().min_by_key(|(_, blocked)| blocked.at_ms).map(|(key, _)| key.clone());
             blocked.retain(|key, _| Some(key) != oldest.as_ref());
@@ -110,12 +110,24 @@ impl Machine {
                 blocked.hold = Hold::Seen;
             }
         }
-        let Some((key, blocked)) = offered.and_then(|key| Some((key, self.state.blocked.get(key)?))) else { return };
+        let is_leftover = self.state.leftover().and_then(Target::key) == offered;
+        let Some((key, blocked)) = offered.and_then(|key| Some((key, self.state.blocked.get_mut(key)?))) else { return };
         if blocked.hold == Hold::Seen || ![Instruction::Rollout, blocked.instruction].contains(&Instruction::of(response)) {
             self.state.blocked.remove(key);
+            self.state.presumed_retry = None;
+            return;
+        }
+        // The delay doubles until it reaches the poll interval.
+        let mut due_ms = now + (now - blocked.at_ms).max(FOLLOW_UP_MS);
+        let is_hold_due = (blocked.hold == Hold::Expected || is_leftover) && self.state.events.is_empty();
+        if is_hold_due && self.state.presumed_retry.as_deref() != Some(key) {
+            due_ms = due_ms.min(*blocked.unheld_since_ms.get_or_insert(now) + HOLD_DELAY_MAX_MS);
+        }
+        if due_ms > now {
+            self.check_by(due_ms);
         } else {
-            // The hold must be seen before it is cleared. The delay doubles until it reaches the poll interval.
-            self.check_by(now + (now - blocked.at_ms).max(FOLLOW_UP_MS));
+            self.state.blocked.remove(key);
+            self.state.presumed_retry = Some(key.to_owned());
         }
     }
 

@@ -182,6 +182,15 @@ fn clearing_the_hold_retries_a_failed_release_once() {
 }
 
 #[test]
+fn a_hold_that_is_cleared_before_the_agent_sees_it_causes_one_retry() {
+    let mut device = rolled_back();
+    assert!(!device.takes(&offer("r2")) && device.pass(20_000).takes(&offer("r2")));
+    device.fetches().receives(&offer("r2")).stops_surplus().starts();
+    device.pass(30_000).fails_probe().events();
+    assert!(!device.takes(&offer("r2")) && !device.pass(3_600_000).takes(&offer("r2")), "this cluster may place no holds");
+}
+
+#[test]
 fn a_revert_or_an_override_retries_a_release_that_failed_in_a_rollout() {
     for reason in ["OFFER_REVERT", "OFFER_OVERRIDE"] {
         let (mut device, response) = (rolled_back(), because(reason, "r2"));

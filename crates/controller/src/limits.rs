@@ -148,6 +148,8 @@ pub const TIMELINE_POINTS_MAX: usize = 128;
 pub const TIMELINE_MODELS_MAX: usize = 1_024;
 /// Devices that the progress of a rollback names for each state.
 pub const ROLLBACK_NAMES_MAX: usize = 100;
+/// After a failed installation, a rollback waits this long for a check that names the release as unhealthy.
+pub const ROLLBACK_FOLLOW_UP: Span = Span::from_secs(10);
 /// A rollback waits at least this long for the outcome of an installation.
 pub const ROLLBACK_INSTALL_MIN: Span = Span::from_secs(60);
 /// A device that checks with its old version this long after it began to install has given that up.

@@ -5,7 +5,7 @@ use tidegate_controller::Sighting;
 use tidegate_controller::scans::{Inputs, RollbackScan, Scan as _};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
-use tidegate_machine::rollback::{self, Refusal};
+use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_model::withdrawal::{NO_ROLLBACK, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
     AttestationKind, AttestationSpec, Bundle, BundleState, Command, Exposure, HoldKind, HoldScope, HoldSpec, IdentityMode,
@@ -28,7 +28,13 @@ fn completed() -> Runner {
 }
 
 fn roll_back(runner: &mut Runner, bad: &str, to: Option<&str>, acknowledge: bool) -> Result<String, Refusal> {
-    let plan = rollback::plan(runner.state.catalog(), runner.release(bad), to.map(release_id).as_ref(), acknowledge)?;
+    let to = to.map(release_id);
+    let plan = rollback::plan(
+        runner.state.catalog(),
+        runner.release(bad),
+        to.as_ref().map_or(Target::Default, Target::Chosen),
+        acknowledge,
+    )?;
     let command = Rollback {
         release: release_id(bad),
         to: plan.target.clone(),
@@ -62,7 +68,12 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>)
 }
 
 fn progress(runner: &Runner, bad: &str) -> String {
-    let mut scan = RollbackScan::new(snapshot(runner), &release_id(bad), &[release_id(bad)]).unwrap();
+    progress_of(runner, &[bad])
+}
+
+fn progress_of(runner: &Runner, releases: &[&str]) -> String {
+    let releases: Vec<_> = releases.iter().copied().map(release_id).collect();
+    let mut scan = RollbackScan::new(snapshot(runner), &releases[0], &releases).unwrap();
     while scan.step(Inputs { catalog: runner.state.catalog(), health: &runner.health, now: runner.now }).is_some() {}
     Vec::from_iter(scan.output().iter().map(|(state, returns)| format!("{} {}", state.as_str(), returns.devices))).join(", ")
 }
@@ -284,7 +295,7 @@ fn a_device_is_not_back_while_an_installation_has_no_outcome() {
 #[test]
 fn a_repeated_plan_has_the_releases_of_the_first() {
     let plan = |runner: &Runner| {
-        let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), None, false).unwrap();
+        let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();
         format!("{} {:?} {:?}", plan.target, plan.releases.len(), plan.passed_over.len())
     };
     let mut runner = completed();
@@ -295,4 +306,43 @@ fn a_repeated_plan_has_the_releases_of_the_first() {
     roll_back(runner.act("r1", Verb::Pause), "r2", None, false).unwrap();
     assert_eq!(plan(&runner), "r0 1 1");
     assert_eq!(plan(runner.act("r1", Verb::Resume { acknowledge: false })), "r0 1 0", "r1 stays on offer");
+}
+
+#[test]
+fn a_pause_in_between_neither_shrinks_a_chosen_rollback_nor_makes_it_the_default() {
+    let (mut runner, r0) = (completed(), release_id("r0"));
+    runner.act("r1", Verb::Pause);
+    let plan = |to| rollback::plan(runner.state.catalog(), runner.release("r2"), to, false).unwrap();
+    assert_eq!(plan(Target::Chosen(&r0)).releases, ["r2", "r1"].map(release_id));
+    assert_eq!((plan(Target::Default).target, plan(Target::Default).is_default), (r0.clone(), false), "so it needs its review");
+}
+
+#[test]
+fn devices_that_were_sent_to_a_release_which_is_rolled_back_in_turn_stay_awaited() {
+    let mut runner = completed();
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    roll_back(runner.at(60), "r1", None, false).unwrap();
+    let plan = rollback::plan(runner.state.catalog(), runner.release("r1"), Target::Default, false).unwrap();
+    assert_eq!(plan.releases, ["r1", "r2"].map(release_id));
+}
+
+#[test]
+fn a_device_is_not_back_while_its_repair_is_due_or_has_failed() {
+    let mut runner = completed();
+    checks(&mut runner, 0, "r1", Some("r2"));
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!(progress(runner.at(5).reported(0..1, "r2", Failed), "r2"), "PENDING 1");
+    assert_eq!(progress(runner.at(30), "r2"), "BACK 1", "it has not named the release as unhealthy");
+    assert_eq!(progress(runner.reported(0..1, "r1", Installing), "r2"), "PENDING 1");
+    assert_eq!(progress(runner.at(40).reported(0..1, "r1", Failed), "r2"), "FAILED 1");
+    assert_eq!(progress(runner.at(50).reported(0..1, "r1", Succeeded), "r2"), "BACK 1");
+}
+
+#[test]
+fn a_device_that_the_first_target_has_silenced_stays_silent_for_the_second() {
+    let mut runner = completed();
+    checks(&mut runner, 0, "r2", None);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    roll_back(runner.at(5).reported(0..1, "r1", Installing).at(HOUR), "r2", Some("r0"), false).unwrap();
+    assert_eq!(progress_of(&runner, &["r2", "r1"]), "SILENT 1");
 }

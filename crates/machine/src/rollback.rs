@@ -7,6 +7,17 @@ use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{Catalog, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
 
+/// Where a rollback should lead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Target<'a> {
+    /// To the last healthy release. One that has begun keeps its target, so that a repeated request never goes back further.
+    Default,
+    /// To an operator's choice. The devices of all releases in between go there too.
+    Chosen(&'a ReleaseId),
+    /// To the target of an earlier plan.
+    Planned(&'a ReleaseId),
+}
+
 /// What a rollback does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
@@ -16,7 +27,7 @@ pub struct Plan {
     pub releases: Vec<ReleaseId>,
     /// Releases in between that are not offered, and whose devices keep them.
     pub passed_over: Vec<ReleaseId>,
-    /// Whether the target is the [last healthy](last_healthy) release.
+    /// Whether the target is the [last healthy](last_healthy) release, and would be even if no operator had stopped a good one.
     pub is_default: bool,
 }
 
@@ -42,17 +53,19 @@ pub enum Refusal {
     OtherEnvironment(ReleaseId),
 }
 
-/// Plans the rollback of a published release. Without `to`, one that has begun keeps its target, so that a repeated request never
-/// goes back further.
+/// Plans the rollback of a published release.
 ///
 /// # Errors
 /// Its devices cannot go back.
-pub fn plan(catalog: &Catalog, release: &Release, to: Option<&ReleaseId>, acknowledge: bool) -> Result<Plan, Refusal> {
+pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: bool) -> Result<Plan, Refusal> {
     let (rollout, history) = (&release.rollout, History::of(catalog, release));
     let healthy = history.last_healthy().map(|healthy| &healthy.id);
     let has_begun = withdrawal::rollback_since(rollout).is_some();
     let stored = rollout.revert_to.as_ref().filter(|id| has_begun || history.find(id).is_some_and(|it| history.is_available(it)));
-    let id = to.or(stored).or(healthy).ok_or(Refusal::NoTarget)?;
+    let id = match to {
+        Target::Default => stored.or(healthy).ok_or(Refusal::NoTarget)?,
+        Target::Chosen(id) | Target::Planned(id) => id,
+    };
     let target = history.find(id).ok_or_else(|| Refusal::NotEarlier(id.clone()))?;
     let path = std::iter::successors(Some(target), |earlier| history.find(earlier.next.as_ref()?));
     let between: Vec<&Release> = path.skip(1).collect();
@@ -67,18 +80,27 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Option<&ReleaseId>, acknow
     if [release].iter().chain(&between).any(is_halted) && !acknowledge {
         return Err(Refusal::Halted(id.clone()));
     }
-    let (is_default, is_repeated) = (healthy == Some(id), has_begun && goes_there(release));
+    let is_repeated = has_begun && goes_there(release);
     // Devices would update to a release in between again, if it stayed on offer.
     let is_on_offer = |other: &Release| other.rollout.state != RolloutState::RolledBack && history.is_available(other);
     let (skipped, passed_over): (Vec<&Release>, Vec<&Release>) = between.into_iter().rev().partition(|other| {
         withdrawal::rollback_since(&other.rollout).is_some() && goes_there(other)
-            || !is_repeated && (!is_default || is_on_offer(other))
+            || matches!(to, Target::Chosen(_))
+            || !is_repeated && is_on_offer(other)
     });
     let passed_over = passed_over.into_iter().filter(|other| other.rollout.revert_to.is_none() && !is_on_offer(other));
+    let was_good = |other: &Release| {
+        !other.rollout.gate_failed && (other.rollout.was_completed || withdrawal::has_passed_gates(&other.rollout))
+    };
+    let is_default = healthy == Some(id) && !passed_over.clone().any(was_good);
     let passed_over = passed_over.map(|other| other.id.clone()).collect();
     let mut releases: Vec<ReleaseId> = [release].into_iter().chain(skipped).map(|it| it.id.clone()).collect();
+    let was_redirected = |other: &Release| {
+        is_repeated && goes_there(other) && withdrawal::rollback_since(&other.rollout) == withdrawal::rollback_since(rollout)
+    };
     let goes_to_one = |other: &&Release| {
-        !releases.contains(&other.id) && other.rollout.revert_to.as_ref().is_some_and(|to| releases.contains(to))
+        !releases.contains(&other.id)
+            && (other.rollout.revert_to.as_ref().is_some_and(|to| releases.contains(to)) || was_redirected(other))
     };
     let redirected: Vec<&Release> = catalog.releases().values().map(|stored| &stored.body).filter(goes_to_one).collect();
     if let Some(refusal) = redirected.iter().find_map(|later| no_way_back(catalog, later)) {

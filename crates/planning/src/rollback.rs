@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_machine::rollback::{self, Refusal};
+use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::{
     Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Transition, Verb,
@@ -92,7 +92,7 @@ impl Selection {
     fn require_own_environment(&self, catalog: &Catalog, release: &Release) -> Result<(), Invalid> {
         let Some(name) = self.environment.as_ref().filter(|name| !is_only_for(catalog, release, name)) else { return Ok(()) };
         let rule = format!(
-            "has no release of its own. {} is for other devices too; to act on it, name it with --version and omit --env",
+            "has no release of its own. {} is not limited to it; to act on that release, name it with --version and omit --env",
             release.id
         );
         Err(Invalid::new("environment", name, rule))
@@ -107,8 +107,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     let is_current = cluster_version >= EXPOSURE_RULES;
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
-        let to = to.or_else(|| graph::revert_to(catalog, release, cluster_version).filter(|_| !is_current));
-        let plan = rollback::plan(catalog, release, to.as_ref(), options.acknowledge)?;
+        let plain = graph::revert_to(catalog, release, cluster_version).filter(|_| !is_current);
+        let to = to.as_ref().map(Target::Chosen).or(plain.as_ref().map(Target::Planned)).unwrap_or(Target::Default);
+        let plan = rollback::plan(catalog, release, to, options.acknowledge)?;
         let mut others = plan.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
         // One that goes there already sends no further device back.
         let is_shared = |other: &&Release| {
@@ -137,7 +138,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     if let Ok(plan) = &way_back {
         let product = &release.product;
         notices.extend(plan.passed_over.iter().map(|id| {
-            format!("devices that run {id} keep it; to send them back too: tidegate rollback {product} --version {id}")
+            let is_paused = catalog.releases().get(id).is_some_and(|other| other.body.rollout.state == RolloutState::Paused);
+            let instead = if is_paused { "; to go back to it instead, resume it first" } else { "" };
+            format!("{id} is skipped, and any devices that run it keep it{instead}; to send those back too: tidegate rollback {product} --version {id}")
         }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
         let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));

@@ -7,10 +7,11 @@ use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, named_enum};
 
 use super::{Cursor, Inputs, Scan};
+use crate::event::Ending;
 use crate::fleet::Known;
-use crate::health::Health;
+use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX};
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX};
 use crate::rollbacks::has_failed_since;
 
 named_enum! {
@@ -122,26 +123,30 @@ impl Subject {
         let named = [seen.runs.as_ref().map(ReleaseId::as_str), known.attribute(UNHEALTHY_ATTRIBUTE)];
         let bad = named.into_iter().flatten().find_map(|id| self.releases.get(id));
         let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
+        let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
+        let was_sent_back =
+            seen.runs.as_ref().is_some_and(|runs| self.targets.contains(runs) && seen.offer_of(runs).is_some_and(is_since));
+        if bad.is_none() && trials.is_empty() && !was_sent_back {
+            return None;
+        }
+        let is_target_unhealthy = known.attribute(UNHEALTHY_ATTRIBUTE).is_some_and(|id| self.targets.contains(id));
+        let attempt = match self.installing_since(health, known.key, seen) {
+            _ if self.has_failed(health, known.key) => Some(Return::Failed),
+            Some(at) if at.plus(self.patience.max(ROLLBACK_INSTALL_MIN)) < now => Some(Return::Silent),
+            Some(_) => Some(Return::Pending),
+            None => is_target_unhealthy.then_some(Return::Failed),
+        };
         let Some(bad) = bad else {
-            let is_replaced = |at| {
-                let installed_at = seen.runs.as_ref().and_then(|runs| health.trial(runs, known.key)?.healthy_since());
-                installed_at.is_some_and(|installed_at| installed_at >= at)
-            };
-            // Its checks name the old version until the installation is over.
-            let is_open = |at: &Timestamp| seen.at < at.plus(ROLLBACK_INSTALL_MAX.max(self.patience)) && !is_replaced(*at);
-            if let Some(at) = installing_since(health, &self.releases, known.key).filter(is_open) {
-                return Some((self.installation(at, now), Reason::Withdrawn));
-            }
-            let was_sent_back = self.targets.iter().any(|target| seen.offer_of(target).is_some_and(is_since));
-            return (was_sent_back || self.releases.iter().any(|id| health.trial(id, known.key).is_some()))
-                .then_some((Return::Back, Reason::UpToDate));
+            // Only its next check says whether a failure has left the release on it.
+            let mut outcomes = trials.iter().filter_map(|trial| trial.outcomes.last());
+            let is_unsure = outcomes.any(|last| {
+                last.ending == Ending::Failed && !last.is_download_error && now < last.ingested.at.plus(ROLLBACK_FOLLOW_UP)
+            });
+            return Some((attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back }), Reason::Withdrawn));
         };
         let reason = self.next_reason(product, known, cohort, now);
         let state = match reason {
-            _ if self.has_failed(health, known.key) => Return::Failed,
-            _ if let Some(at) = installing_since(health, &self.targets, known.key).filter(|at| is_since(*at)) => {
-                self.installation(at, now)
-            }
+            _ if let Some(state) = attempt => state,
             Reason::HoldWindow => Return::Window,
             _ if reason.is_offer() && reason != Reason::OfferOverride => {
                 let reports = self.targets.iter().filter_map(|target| health.trial(target, known.key)?.reported_at);
@@ -159,9 +164,19 @@ impl Subject {
         Some((state, reason))
     }
 
-    /// The state of a device that last reported progress `at`.
-    fn installation(&self, at: Timestamp, now: Timestamp) -> Return {
-        if at.plus(self.patience.max(ROLLBACK_INSTALL_MIN)) < now { Return::Silent } else { Return::Pending }
+    /// The device's last report, if it is installing one of the releases or targets. Its checks name the previous version meanwhile.
+    fn installing_since(&self, health: &Health, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
+        let installed_at = seen.runs.as_ref().and_then(|runs| health.trial(runs, device)?.reported_at);
+        // It may install the target again although it runs that, as a repair.
+        let others = self.releases.iter().filter(|id| seen.runs.as_ref() != Some(id));
+        let trials = others.chain(&self.targets).filter_map(|id| health.trial(id, device));
+        let reports = trials.filter(|trial| trial.is_installing() && !trial.is_deferred).filter_map(|trial| trial.reported_at);
+        let is_repair = |at| self.since.is_some_and(|since| at >= since);
+        let is_open = |at: &Timestamp| {
+            seen.at < at.plus(ROLLBACK_INSTALL_MAX.max(self.patience))
+                && (installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at))
+        };
+        reports.filter(is_open).max()
     }
 
     fn is_overdue(&self, last: Timestamp, now: Timestamp) -> bool {
@@ -199,10 +214,4 @@ impl Subject {
         };
         decide(&self.snapshot, &request, now).reason
     }
-}
-
-/// The device's last report, if it is installing one of the releases.
-fn installing_since(health: &Health, releases: &BTreeSet<ReleaseId>, device: &DeviceKey) -> Option<Timestamp> {
-    let trials = releases.iter().filter_map(|id| health.trial(id, device));
-    trials.filter(|trial| trial.is_installing() && !trial.is_deferred).filter_map(|trial| trial.reported_at).max()
 }

@@ -11,24 +11,25 @@ use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::limits::GUARDED_PRODUCTS_MAX;
 use crate::rejection::{Cause, Code};
-use crate::rollback::{self, Plan, Refusal};
+use crate::rollback::{self, Plan, Refusal, Target};
 use crate::state::State;
 
 pub(super) fn execute(edit: &mut Edit, command: &Rollback) -> Result<(), Cause> {
     let name = ObjectRef::Release(command.release.clone());
     edit.name(name.clone());
     let release = edit.release(&command.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
-    let plan = rollback::plan(edit.before(), &release.body, Some(&command.to), command.acknowledge).and_then(|mut plan| {
-        for id in &command.others {
-            let other = edit.before().releases().get(id).filter(|other| other.body.product == release.body.product);
-            let other = other.ok_or_else(|| Refusal::Unknown(id.to_string()))?;
-            rollback::no_way_back(edit.before(), &other.body).map_or(Ok(()), Err)?;
-            if !plan.releases.contains(id) {
-                plan.releases.push(id.clone());
+    let plan =
+        rollback::plan(edit.before(), &release.body, Target::Planned(&command.to), command.acknowledge).and_then(|mut plan| {
+            for id in &command.others {
+                let other = edit.before().releases().get(id).filter(|other| other.body.product == release.body.product);
+                let other = other.ok_or_else(|| Refusal::Unknown(id.to_string()))?;
+                rollback::no_way_back(edit.before(), &other.body).map_or(Ok(()), Err)?;
+                if !plan.releases.contains(id) {
+                    plan.releases.push(id.clone());
+                }
             }
-        }
-        Ok(plan)
-    });
+            Ok(plan)
+        });
     let plan = plan.map_err(|refusal| Cause::guard(Code::NoRollback, name, refusal.to_string()))?;
     apply(edit, &plan, command.reason.as_ref(), command.acknowledge)
 }
@@ -40,7 +41,7 @@ pub(super) fn after_failed_gate(edit: &mut Edit, release: &Release, gate: Option
     let is_allowed = |is_automatic, trusts_anonymous| is_automatic && (is_authenticated || trusts_anonymous);
     let is_wanted = is_allowed(settings.is_automatic, settings.trusts_anonymous_reports)
         || gate.is_some_and(|gate| is_allowed(gate.auto_rollback, gate.trust_anonymous_reports));
-    match is_wanted.then(|| rollback::plan(edit.before(), release, None, false)) {
+    match is_wanted.then(|| rollback::plan(edit.before(), release, Target::Default, false)) {
         Some(Ok(plan)) => apply(edit, &plan, Some(&release.rollout.reason), false),
         Some(Err(_)) | None => Ok(()),
     }
@@ -60,7 +61,7 @@ pub(super) fn halt(edit: &mut Edit, release: &Release) -> bool {
 pub(crate) fn needs_no_review(state: &State, command: &Rollback, edit: &Edit) -> bool {
     let Some(release) = state.catalog().releases().get(&command.release).map(|stored| &stored.body) else { return false };
     let window = state.trust().rollback_settings(&release.product).without_review_for;
-    let plan = || rollback::plan(state.catalog(), release, Some(&command.to), command.acknowledge);
+    let plan = || rollback::plan(state.catalog(), release, Target::Planned(&command.to), command.acknowledge);
     release.rollout.stage_opened_at.is_some_and(|at| (at..at.plus(window)).contains(&edit.now))
         && plan().is_ok_and(|plan| plan.is_default && command.others.iter().all(|id| plan.releases.contains(id)))
 }

@@ -36,9 +36,13 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     }
     if is_asked && !plan.is_in_effect && plan.refusal.is_none() {
         confirm::ask("Withdrawing is permanent. Roll back?")?;
+        let current = dry_run(client, &request, false).await?;
+        if (&current.releases, &current.target) != (&plan.releases, &plan.target) {
+            return Err(Failure::usage("the plan has changed meanwhile, so nothing was done; repeat the command"));
+        }
     }
     // A release that is published meanwhile is not the one that the plan showed.
-    (request.version, request.to) = (Some(plan.release.clone()), plan.target.clone().or(request.to));
+    request.version = Some(plan.release.clone());
     let done = client.rollback(request.clone(), &request_id(client, &arguments.which.request)?).await.map_err(failure);
     request.acknowledge = false;
     let proposal = match done {

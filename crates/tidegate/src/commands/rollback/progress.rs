@@ -75,7 +75,7 @@ fn obstacle<'a>(state: Return) -> Option<&'a str> {
     match state {
         Return::Back | Return::Pending | Return::Window => None,
         Return::Offline => Some("is offline"),
-        Return::Silent => Some("has reported no outcome since it began to install, so it may be broken"),
+        Return::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
         Return::Failed => Some("failed to install the old version, or refused it; see `tidegate device history`"),
         Return::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
         Return::Epoch => Some("has run a higher security epoch, so it needs a fix"),

@@ -16,6 +16,8 @@ pub const BLOCKED_MAX: usize = 32;
 
 /// Delay of the check after a failed update, and the shortest delay of further ones while that release is still offered.
 pub const FOLLOW_UP_MS: i64 = 2_000;
+/// A failure that leaves the machine broken is reported this long after the check that says so.
+pub const CHECK_LEAD_MS: i64 = 1_000;
 /// If a failed release is still offered this long after the report, an operator has cleared its hold before the agent saw it.
 pub const HOLD_DELAY_MAX_MS: i64 = 20_000;
 

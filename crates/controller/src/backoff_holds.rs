@@ -95,7 +95,7 @@ fn after_failures<'h>(
     let release = &catalog.releases().get(release)?.body;
     let (retry, trial) = (catalog.products().get(&release.product)?.body.retry, health.trial(&release.id, device)?);
     let is_broken = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
-        && health.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE) == Some(release.id.as_str());
+        && health.device(&release.product, device)?.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some();
     let limit = if is_broken { 1 } else { usize::try_from(retry?.limit).unwrap_or(usize::MAX).max(1) };
     let failed_at = trial.failures[(trial.failures.len() / limit * limit).checked_sub(1)?];
     let until = retry.map(|retry| failed_at.plus(retry.backoff));

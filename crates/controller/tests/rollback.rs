@@ -346,3 +346,15 @@ fn a_device_that_the_first_target_has_silenced_stays_silent_for_the_second() {
     roll_back(runner.at(5).reported(0..1, "r1", Installing).at(HOUR), "r2", Some("r0"), false).unwrap();
     assert_eq!(progress_of(&runner, &["r2", "r1"]), "SILENT 1");
 }
+
+#[test]
+fn a_failed_repair_is_held_until_it_is_cleared() {
+    let (mut runner, broken) = (completed(), [(UNHEALTHY_ATTRIBUTE, "r2")]);
+    let (attributes, runs) = ([(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into(), Some(release_id("r1")));
+    let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered: None };
+    runner.health.record_sighting(&sighting, runner.now);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
+    assert_eq!(next(runner.at(5).reported(1..2, "r1", Failed), "r1", &broken), "WITHDRAWN -");
+    assert_eq!(runner.state.catalog().holds().len(), 1);
+}

@@ -1,7 +1,7 @@
 //! Failed releases: which one is still on the machine, when a failing attempt gives way, and when a release is tried again.
 
 use super::{BUILT_IN, Machine, error_record};
-use crate::limits::{BLOCKED_MAX, FOLLOW_UP_MS, HOLD_DELAY_MAX_MS};
+use crate::limits::{BLOCKED_MAX, CHECK_LEAD_MS, FOLLOW_UP_MS, HOLD_DELAY_MAX_MS};
 use crate::messages::{CheckResponse, Kind, Target};
 use crate::state::{Blocked, ErrorRecord, Fault, Hold, Installed, Instruction, Phase, Run, Unhealthy};
 
@@ -35,12 +35,20 @@ impl Machine {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         self.is_trial_alone = false;
         let is_restored = self.is_service() && self.state.installed.is_some();
-        if !is_restored {
+        // After a failed repair, checks must still name the release that is being rolled back.
+        let is_confirmed = self.state.installed.as_ref().is_some_and(|it| it.target.key() == update.target.key());
+        let is_repair = is_confirmed && self.state.leftover().is_some();
+        if !is_restored && !is_repair {
             self.mark_unhealthy(&update.target, Fault::Installation);
         }
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
         let hold = hold.unwrap_or(if is_restored && was_started { Hold::Expected } else { Hold::Unknown });
         self.record_failure(&update.target, (update.instruction, hold), code, message, now);
+        if !is_restored {
+            // To the cluster, a failure alone means that the previous version is intact. So the check that denies it goes first.
+            self.check_by(now);
+            self.state.report_due_ms = self.state.report_due_ms.max(now + CHECK_LEAD_MS);
+        }
     }
 
     /// Rolls a version on probation back to the last good one.
@@ -106,11 +114,12 @@ impl Machine {
         let is_delivered = self.state.events.iter().all(|event| event.kind != Kind::RolledBackLocally);
         for (_, blocked) in self.state.blocked.iter_mut().filter(|(key, _)| Some(key.as_str()) != offered) {
             // Another reason, such as a pause, can hide the hold.
-            if response.reason == "HOLD_BACKOFF" || (blocked.hold == Hold::Expected && is_conclusive && is_delivered) {
+            let is_expected = blocked.hold == Hold::Expected || blocked.instruction == Instruction::Revert;
+            if response.reason == "HOLD_BACKOFF" || (is_expected && is_conclusive && is_delivered) {
                 blocked.hold = Hold::Seen;
             }
         }
-        let is_leftover = self.state.leftover().and_then(Target::key) == offered;
+        let is_broken = self.state.leftover().is_some();
         let Some((key, blocked)) = offered.and_then(|key| Some((key, self.state.blocked.get_mut(key)?))) else { return };
         if blocked.hold == Hold::Seen || ![Instruction::Rollout, blocked.instruction].contains(&Instruction::of(response)) {
             self.state.blocked.remove(key);
@@ -119,7 +128,7 @@ impl Machine {
         }
         // The delay doubles until it reaches the poll interval.
         let mut due_ms = now + (now - blocked.at_ms).max(FOLLOW_UP_MS);
-        let is_hold_due = (blocked.hold == Hold::Expected || is_leftover) && self.state.events.is_empty();
+        let is_hold_due = (blocked.hold == Hold::Expected || is_broken) && self.state.events.is_empty();
         if is_hold_due && self.state.presumed_retry.as_deref() != Some(key) {
             due_ms = due_ms.min(*blocked.unheld_since_ms.get_or_insert(now) + HOLD_DELAY_MAX_MS);
         }

@@ -79,7 +79,7 @@ fn a_revert_target_that_fails_is_reported_and_not_repeated() {
     let (mut device, revert) = (hooked(), because("OFFER_REVERT", "r1"));
     device.runs_hook(&offer("r2"), 1).events();
     assert_eq!(device.runs_hook(&revert, 1).events()[2..], ["Failed r1 INSTALL_FAILED"]);
-    assert!(device.is_unhealthy("r1") && !device.takes(&revert));
+    assert!(device.is_unhealthy("r2") && !device.takes(&revert));
     assert!(device.choices(|choices| choices.approved_at_ms = Some(1)).takes(&revert));
 }
 
@@ -188,6 +188,16 @@ fn a_hold_that_is_cleared_before_the_agent_sees_it_causes_one_retry() {
     device.fetches().receives(&offer("r2")).stops_surplus().starts();
     device.pass(30_000).fails_probe().events();
     assert!(!device.takes(&offer("r2")) && !device.pass(3_600_000).takes(&offer("r2")), "this cluster may place no holds");
+}
+
+#[test]
+fn a_broken_machine_checks_before_it_reports_and_keeps_naming_the_release_after_a_failed_repair() {
+    let (mut device, revert) = (hooked(), because("OFFER_REVERT", "r1"));
+    device.runs_hook(&offer("r2"), 1);
+    assert!(device.machine.state.checks.due_ms <= device.now && device.machine.batch(device.now).is_none());
+    device.runs_hook(&revert, 1).events();
+    assert_eq!(device.machine.state.leftover().and_then(|it| it.key()), Some("r2"));
+    assert!(!device.takes(&revert) && device.receives(&nothing("WITHDRAWN")).takes(&revert));
 }
 
 #[test]

@@ -76,7 +76,9 @@ fn obstacle<'a>(state: Return) -> Option<&'a str> {
         Return::Back | Return::Pending | Return::Window => None,
         Return::Offline => Some("is offline"),
         Return::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
-        Return::Failed => Some("failed to install the old version, or refused it; see `tidegate device history`"),
+        Return::Failed => Some(
+            "failed to install the old version, or refused it; see `tidegate device history`, and retry with `tidegate rollout clear`",
+        ),
         Return::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
         Return::Epoch => Some("has run a higher security epoch, so it needs a fix"),
         Return::Blocked => Some("is not offered the old version"),

@@ -53,7 +53,7 @@ pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
-    /// The active targets without an offer, once the last stage has passed.
+    /// The active targets without an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
     /// The outcomes of the population, by the stage in which each began.
     pub(crate) by_stage: BTreeMap<u32, Counts>,

@@ -7,7 +7,8 @@ use tidegate_controller::EventKind::{self, Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
 use tidegate_model::{
-    Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Verb, Window,
+    Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Stage, Verb,
+    Window,
 };
 
 use crate::adaptive::{built_in, play, with_fleet};
@@ -161,28 +162,40 @@ fn the_waitlist_ends_even_if_no_gate_may_pass_by_itself() {
 }
 
 /// The first 250 of 1,000 devices have a window of six hours that opens this many hours after the start.
-fn with_window(opens_after_hours: u64) -> Runner {
+fn with_window(opens_after_hours: u64, policy: Policy) -> Runner {
     let hour = (START.as_millis().cast_unsigned() / 1_000 / HOUR + opens_after_hours) % 24;
     let selector = Selector { devices: (0..250).map(|number| key(&format!("d{number}"))).collect(), ..Selector::default() };
     let window = Window { cron: format!("0 {hour} * * *"), duration: tidegate_model::Span::from_secs(6 * HOUR), timezone: None };
     let hold = HoldSpec { window: Some(window), ..hold("night", HoldKind::Window, HoldScope::Selector(selector)) };
     let mut runner = Runner::new();
-    runner.sees(0..1_000, &[]).apply(vec![Spec::Hold(hold), Spec::Policy(built_in())]).act("r1", PUBLISH);
+    runner.sees(0..1_000, &[]).apply(vec![Spec::Hold(hold), Spec::Policy(policy)]).act("r1", PUBLISH);
     runner
 }
 
 #[test]
 fn devices_with_a_window_have_their_own_canaries_before_and_after_completion() {
     for opens_after_hours in [0, 3, 12] {
-        let mut runner = with_window(opens_after_hours);
+        let mut runner = with_window(opens_after_hours, built_in());
         let reached = play(&mut runner, 0..1_000, 20, |device| if device < 250 { &[Rebooting] } else { &[Succeeded] });
         assert!((1..=10).contains(&reached.range(..250).count()), "after {opens_after_hours} hours: {reached:?}");
         assert_eq!(runner.release("r1").rollout.state, RolloutState::Paused);
         assert_eq!(runner.release("r1").rollout.was_completed, opens_after_hours == 12);
         assert!(runner.explain("r1").waits.concat().contains("devices with a maintenance window: "));
 
-        let mut runner = with_window(opens_after_hours);
+        let mut runner = with_window(opens_after_hours, built_in());
         assert_eq!(play(&mut runner, 0..1_000, 44, |_| &[Succeeded]).len(), 1_000);
         assert!(!has_waitlist(runner.expect("r1", "Completed all -"), "r1"));
     }
+}
+
+#[test]
+fn the_stage_before_a_widening_waits_for_the_canaries_of_its_devices_with_a_window() {
+    let (mut widened, selector) =
+        (built_in(), Selector { devices: (0..900).map(|number| key(&format!("d{number}"))).collect(), ..Selector::default() });
+    let narrow = |stage: Stage| Stage { name: format!("test-{}", stage.name), selector: selector.clone(), ..stage };
+    widened.stages.splice(..0, built_in().stages.into_iter().map(narrow));
+    let mut runner = with_window(12, widened.clone());
+    let reached = play(&mut runner, 0..1_000, 20, |device| if device < 250 { &[Rebooting] } else { &[Succeeded] });
+    assert!((1..=10).contains(&reached.range(..250).count()), "{reached:?}");
+    assert_eq!(play(&mut with_window(12, widened), 0..1_000, 44, |_| &[Succeeded]).len(), 1_000);
 }

@@ -70,7 +70,8 @@ impl<'a> Slots<'a> {
         let needs_blocked = if self.allowance().is_some() {
             // Whether the devices with a running lease are absent is not known yet.
             let leased = admitted.waiting.saturating_sub(counts.blocked_admitted) * u64::from(self.has_lease());
-            counts.blocked > 0 && !self.covers_targets(leased) || admitted.started() == 0 && 2 * counts.blocked > counts.known
+            counts.blocked > 0 && (!self.covers_targets(leased) || self.would_open_blocked_slice())
+                || admitted.started() == 0 && 2 * counts.blocked > counts.known
         } else {
             self.tests.needs_blocked(population, counts.blocked_admitted)
         };

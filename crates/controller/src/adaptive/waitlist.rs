@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Evidence, StepAction};
+use tidegate_model::{Evidence, StepAction, pacing};
 
 use super::{Census, Slots};
 use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX, WAITLIST_STEP_BYTES_MAX};
@@ -13,14 +13,7 @@ impl Slots<'_> {
         let (admitted, unstarted) = (&self.population.admitted, &self.ledger.summary().unstarted);
         let targets = admitted.started() + unstarted.admitted.total();
         let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
-        let covers_slice = |slice: Option<&Census>, unstarted: &Census| {
-            let census = slice.copied().unwrap_or_default();
-            unstarted.total() == 0 || census.started() + unstarted.total() <= self.slice_allowance(&census)
-        };
-        let models = unstarted.models.iter().filter(|(model, left)| !covers_slice(self.population.models.get(*model), left));
-        let uncovered_models: BTreeSet<&str> = models.map(|(model, _)| model.as_str()).collect();
-        let covers_windowed = covers_slice(Some(&self.population.windowed), &unstarted.windowed);
-
+        let (uncovered_models, covers_windowed) = self.slice_coverage();
         let is_covered = covers_all && covers_windowed && uncovered_models.is_empty() && !self.tests.is_suspect(admitted);
         if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
@@ -39,5 +32,24 @@ impl Slots<'_> {
             .map(|candidate| candidate.key.clone())
             .collect();
         if joining.is_empty() { self.step() } else { Some(StepAction::Dismiss(joining)) }
+    }
+
+    /// Whether passing would open the release to more blocked targets of a slice than that has earned. Only the last stage has a
+    /// waitlist for them, so the stage before a widening must wait.
+    pub(super) fn would_open_blocked_slice(&self) -> bool {
+        let next = self.view.rollout().stage_index as usize + 1;
+        let ends_pacing = next < self.view.policy.stages.len() && !pacing::continues_pace(&self.view.policy, next);
+        ends_pacing && self.taken() < ROSTER_KEYS_MAX && self.slice_coverage() != (BTreeSet::new(), true)
+    }
+
+    /// The models whose slots do not suffice for their unstarted targets, and whether those of the devices with a window do.
+    fn slice_coverage(&self) -> (BTreeSet<&str>, bool) {
+        let unstarted = &self.ledger.summary().unstarted;
+        let covers = |slice: Option<&Census>, unstarted: &Census| {
+            let census = slice.copied().unwrap_or_default();
+            unstarted.total() == 0 || census.started() + unstarted.total() <= self.slice_allowance(&census)
+        };
+        let models = unstarted.models.iter().filter(|(model, left)| !covers(self.population.models.get(*model), left));
+        (models.map(|(model, _)| model.as_str()).collect(), covers(Some(&self.population.windowed), &unstarted.windowed))
     }
 }

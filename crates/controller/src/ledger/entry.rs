@@ -30,7 +30,7 @@ pub(super) enum Entry {
     Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, standing: Standing, site_hour: Option<(Label, u64)> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
-    /// It is an active target without an offer after the last stage has passed.
+    /// It is an active target without an offer, and is blocked or the last stage has passed.
     Unstarted(Slices),
     /// It is a target without an offer that is not blocked, and has checked since the stage opened.
     Present,

@@ -160,7 +160,7 @@ impl Rules {
         let group = self.group_of(&row.known, labels);
         if self.is_member(row) && !self.has_started(row) {
             let while_active = Period::until(self.inactive_at(&row.known));
-            if self.has_passed {
+            if self.has_passed || row.is_blocked() {
                 emit(Entry::Unstarted(self.slices_of(row, labels)), while_active);
             }
             if row.is_blocked() {

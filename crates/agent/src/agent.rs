@@ -33,7 +33,7 @@ use crate::settings::{Job, Payload, Settings};
 use crate::state::State;
 use crate::token::{self, TokenError};
 use crate::upstreams::{Check, ErrorKind, Identity, Receipt, UpstreamError, UpstreamResult};
-use crate::{self_update, trust, unpack};
+use crate::{handover, trust, unpack};
 
 /// Delay before a failed state write is retried.
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -465,7 +465,7 @@ impl Agent {
                     self.check_in();
                     if let Job::Agent { dir, .. } = &self.settings.job {
                         self.machine
-                            .postpone(self_update::must_wait(&DataDir::new(Arc::clone(&self.host.platform.vfs), dir.clone())));
+                            .postpone(handover::must_wait(&DataDir::new(Arc::clone(&self.host.platform.vfs), dir.clone())));
                     }
                     if let Some(Err(error)) = verdict {
                         tracing::warn!(code = error.code, error = error.message, "verification failed; nothing is installed");
@@ -506,7 +506,7 @@ impl Agent {
     }
 
     fn check_in(&mut self) {
-        if self_update::check_in(self.dir.vfs(), self.settings.check_in_file.as_deref()) {
+        if handover::check_in(self.dir.vfs(), self.settings.check_in_file.as_deref()) {
             self.settings.check_in_file = None;
         }
     }

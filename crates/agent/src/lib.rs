@@ -11,6 +11,7 @@ pub mod data_dir;
 pub mod download;
 mod error;
 mod flags;
+mod handover;
 mod health;
 mod host;
 pub mod limits;

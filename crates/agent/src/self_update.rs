@@ -7,14 +7,14 @@
 use std::path::Path;
 
 use futures_util::future::join_all;
-use serde_json::Value;
-use tidegate_platform::{OpenMode, Platform, Vfs};
+use tidegate_platform::Platform;
 use tokio::sync::mpsc;
 
 use crate::agent::{self, AgentError, Control};
 use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::flags::RunArguments;
+use crate::handover::{directories, loose_state};
 use crate::host::Host;
 use crate::limits::SERVICE_FILE_BYTES_MAX;
 use crate::machine::Rules;
@@ -66,18 +66,6 @@ pub async fn launch(
     Ok(())
 }
 
-/// Tells the launcher, if there is one, that this agent has reached an upstream. Returns `false` if that has to be repeated.
-pub fn check_in(vfs: &dyn Vfs, file: Option<&Path>) -> bool {
-    file.is_none_or(|file| vfs.open(file, OpenMode::CreateNew).is_ok() || vfs.exists(file).unwrap_or(false))
-}
-
-/// Whether the agent of `root` must not be replaced now: an install command runs, or the user does not want updates.
-pub fn must_wait(root: &DataDir) -> bool {
-    let is_installing = |dir: &DataDir| dir.is_locked() && loose_state(dir)["update"]["phase"]["is"] == "installing";
-    let is_deferred = root.is_locked() && loose_state(root)["person"]["deferred_until_ms"].is_i64();
-    root.choices().is_opted_out || is_deferred || directories(root).iter().any(is_installing)
-}
-
 fn settings(file: &Path, flags: &RunArguments, root: &DataDir) -> Result<Settings, String> {
     let content = root.vfs().read_bounded(file, SERVICE_FILE_BYTES_MAX).map_err(|error| error.to_string())?;
     let mut table = config::table(&content)?;
@@ -119,13 +107,4 @@ fn device_key(flags: &RunArguments, root: &DataDir, platform: &Platform) -> Resu
     let state = root.load(&*platform.random)?;
     root.save(&state)?;
     Ok(state.id)
-}
-
-/// The state of an agent, which may be newer than the launcher.
-fn loose_state(dir: &DataDir) -> Value {
-    dir.read_json(&dir.path().join("state.json")).unwrap_or_default()
-}
-
-fn directories(root: &DataDir) -> Vec<DataDir> {
-    root.service_names().iter().map(|name| root.service(name)).chain([root.clone()]).collect()
 }

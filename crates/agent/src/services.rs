@@ -61,7 +61,7 @@ pub async fn run(
     }
     if wanted.is_empty() && errors.is_empty() {
         // Nothing would ever check in.
-        crate::self_update::check_in(&*platform.vfs, crate::flags::check_in_file().as_deref());
+        crate::handover::check_in(&*platform.vfs, crate::flags::check_in_file().as_deref());
     }
     if wanted.is_empty() && !errors.is_empty() {
         return Err(Error::Usage(errors.join("\n")));

@@ -219,17 +219,10 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
             .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };
     // A product that lists no protocols may be served over any of them.
-    if target.protocols.is_empty() && cluster_version(client).await.is_ok_and(|version| version >= PROTOCOLS) {
+    if target.protocols.is_empty() && lookup::cluster_version(client).await.is_ok_and(|version| version >= PROTOCOLS) {
         target.protocols = Protocol::ALL.into();
     }
     Ok(target)
-}
-
-/// The cluster version under which the next write applies.
-pub(super) async fn cluster_version(client: &Client) -> Outcome<u32> {
-    let status = client.cluster_status().await?;
-    // The first write raises a new cluster to the version that its nodes support.
-    Ok(if status.config_version == 0 { status.supported_version } else { status.cluster_version })
 }
 
 async fn no_product(client: &Client, id: &ProductId) -> Failure {

@@ -205,7 +205,7 @@ async fn undo(client: &Client, output: Output, on: &TransitionArgs, revert: bool
 
 async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Option<ReleaseId>> {
     let (catalog, _) = lookup::catalog(client, &withdrawn.product).await?;
-    Ok(graph::revert_to(&catalog, withdrawn, super::release::cluster_version(client).await?))
+    Ok(graph::revert_to(&catalog, withdrawn, lookup::cluster_version(client).await?))
 }
 
 /// Describes which devices a release is offered to now.

@@ -7,7 +7,7 @@ use tidegate_model::{Catalog, CatalogChange, CohortId, Command, ObjectRef, Produ
 use tidegate_planning::deployment::{self, Context, Count, Intent, Plan, Refusal, wire};
 
 use super::{Called, Planned};
-use crate::commands::release::{cluster_version, targets};
+use crate::commands::release::targets;
 use crate::exit::{Failure, Outcome};
 use crate::{flags, lookup, time};
 
@@ -43,7 +43,7 @@ pub async fn deploy(client: &Client, intent: &Intent, request: &DeployRequest, i
 
 /// The planner cannot await a count. So this fetches each one that it asks for, at most one per stage, and plans again.
 async fn plan(client: &Client, intent: &Intent, catalog: &Catalog) -> Outcome<Plan> {
-    let cluster_version = cluster_version(client).await?;
+    let cluster_version = lookup::cluster_version(client).await?;
     let mut counts: Vec<((ProductId, CohortId, Selector), Count)> = Vec::new();
     loop {
         let missing = std::sync::OnceLock::new();

@@ -9,8 +9,8 @@ mod device;
 mod holds;
 
 use tidegate_model::{
-    Bundle, BundleId, Catalog, CatalogChange, DeviceFacts as _, Object, Override, OverrideTarget, Release, ReleaseId,
-    RolloutState, Stored, Timestamp, Version, VersionRequirement, withdrawal,
+    Bundle, BundleId, Catalog, CatalogChange, Object, Override, OverrideTarget, Release, ReleaseId, RolloutState, Stored,
+    Timestamp, Version, VersionRequirement, withdrawal,
 };
 
 use crate::decision::{Decision, InstallMode, Source, Urgency};
@@ -336,7 +336,7 @@ impl<'c> Device<'c> {
         let own = |release: Linked<'c>| self.of_bundle(release.body.bundle.as_str());
         let in_parent = |from: Linked<'c>| own(self.in_parent()?.revert_target(from)?).filter(|_| own(from).is_none());
         let repair = || {
-            let id = self.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?;
+            let id = self.request.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?;
             let named = |device: &Self| device.linked().into_iter().find(|release| release.body.id.as_str() == id);
             match named(self) {
                 Some(from) => Some((from, self.revert_target(from)?, true)),

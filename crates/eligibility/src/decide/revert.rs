@@ -3,7 +3,7 @@
 //! It starts at the located release, before skipping successors with the same bundle. Otherwise a withdrawn successor could
 //! revert a device that got the bundle from an earlier release, in an endless loop.
 
-use tidegate_model::{DeviceFacts as _, Ppm, ReleaseId, RolloutState, Salt, withdrawal};
+use tidegate_model::{Ppm, ReleaseId, RolloutState, Salt, withdrawal};
 
 use crate::compiled::{CohortView, Graph, Node};
 use crate::decide::context::Context;
@@ -64,9 +64,14 @@ fn in_cohort<'s>(context: &Context<'s, '_>, from: &'s Node) -> Option<Way<'s>> {
 }
 
 /// For a device that reports a failed installation which it could not undo.
-#[inline(never)]
+#[inline]
 fn repair<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
-    let (id, cohort) = (context.facts.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?, context.cohort?);
+    from_unhealthy(context, context.facts.request.attribute(withdrawal::UNHEALTHY_ATTRIBUTE)?)
+}
+
+#[cold]
+fn from_unhealthy<'s>(context: &Context<'s, '_>, id: &str) -> Option<Way<'s>> {
+    let cohort = context.cohort?;
     let of_parent = || context.view.parent_of(cohort).and_then(|parent| in_parent(context, parent, find(&parent.graph, id)?));
     let way = find(&cohort.graph, id).map_or_else(of_parent, |from| in_cohort(context, from))?;
     Some(Way { is_repair: true, ..way })

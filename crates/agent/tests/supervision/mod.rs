@@ -93,7 +93,10 @@ async fn an_adopted_service_restarts_if_it_exits_or_its_settings_or_record_diffe
 #[tokio::test]
 async fn a_service_has_its_own_user_and_environment() {
     use std::os::unix::fs::PermissionsExt as _;
-    let device = Device::service().await;
+    let mut device = Device::service().await;
+    // Other users may not be able to enter `TMPDIR`.
+    device.temp = tempfile::tempdir_in("/tmp").unwrap();
+    device.settings.dir = device.temp.path().join("agent");
     std::fs::set_permissions(&device.temp, std::fs::Permissions::from_mode(0o777)).unwrap();
     // Only root can become somebody else.
     let own = format!("{}:{}", rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());

@@ -107,7 +107,7 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
         approved and executed change [..]
         $ tidegate --token-file a rollback app --version 3.0.0 --no-wait > out 2>&1; echo $?
         0
-        $ tidegate --token-file a rollback app --version 3.0.0 --to 1.0.0 --no-wait > out 2>&1; echo $?; grep -o 'app-2.0.0 is paused' out
+        $ tidegate --token-file a rollback app --version 3.0.0 --to 1.0.0 --no-wait > out 2>&1; echo $?; grep 'already in effect' out | grep -o 'app-2.0.0 is paused'
         6
         app-2.0.0 is paused
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out | tail -1)

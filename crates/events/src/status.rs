@@ -41,7 +41,9 @@ impl Events {
         if self.unavailable_reason().is_none() {
             statuses = statuses.with_health(&self.evidence());
         }
-        if self.monitoring_gap().is_some() { statuses.withholding(crate::needs_monitoring) } else { statuses }
+        // While the first proof is pending, checks wait for it.
+        let is_withheld = self.monitoring_gap().is_some() && self.pending_proof().is_none();
+        if is_withheld { statuses.withholding(crate::needs_monitoring) } else { statuses }
     }
 
     /// The leader's counters of these rollouts, with one request and no scan. Those that it does not have in time are left out.

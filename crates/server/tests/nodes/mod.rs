@@ -222,6 +222,8 @@ impl Cluster {
         let mut clients = Vec::new();
         for node in &nodes {
             ready(node).await;
+            // Until then, the node withholds gated rollouts.
+            until("the fleet state", || node.services().events.is_loaded()).await;
             clients.push(Clients::to(node).await);
         }
         Self { nodes, clients, _dirs: dirs }

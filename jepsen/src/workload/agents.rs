@@ -51,15 +51,17 @@ fn start(world: &World, number: u64) -> anyhow::Result<Child> {
     command.spawn().context("cannot start an agent")
 }
 
-/// Lower and upper bound on the number of events that the agents delivered. Queued events may already have arrived.
+/// Lower and upper bound on the number of events that the agents delivered. Queued events may already have arrived, and the
+/// cluster infers a success for an installation if a check overtakes its report.
 pub(super) fn reported(world: &World) -> (u64, u64) {
     let state = |number| {
         let text = std::fs::read_to_string(folder(world, number).join("state.json")).unwrap_or_default();
         serde_json::from_str::<Value>(&text).unwrap_or_default()
     };
-    let counts = (0..COUNT).map(state).map(|state| {
+    let counts = (0..COUNT).map(|number| {
+        let state = state(number);
         let (made, waiting) = (state["events_made"].as_u64().unwrap_or(0), state["events"].as_array().map_or(0, Vec::len) as u64);
-        (made - waiting, made)
+        (made - waiting, made + installed(&folder(world, number)).len() as u64)
     });
     counts.fold((0, 0), |(least, most), (acked, made)| (least + acked, most + made))
 }

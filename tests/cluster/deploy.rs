@@ -59,7 +59,11 @@ impl Site {
     }
 
     async fn is_offered(&self, device: &str) -> bool {
-        let request = json!({"product": "app", "device": device, "release": "app-1.0.0"});
+        self.check(device, "app-1.0.0").await
+    }
+
+    async fn check(&self, device: &str, release: &str) -> bool {
+        let request = json!({"product": "app", "device": device, "release": release});
         self.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["eligible"] == true
     }
 
@@ -75,8 +79,8 @@ impl Site {
         .await;
     }
 
-    /// Runs a command while the active devices poll. Each reports `kind` once it is offered the release, and is silent from then on.
-    /// Returns the command's output and the number of devices that were offered the release.
+    /// Runs a command while the active devices poll. Each reports `kind` once it is offered the release. After a success it checks
+    /// with the release, and otherwise it is silent. Returns the command's output and the number of devices that were offered the release.
     async fn run_with_devices(&self, line: &str, code: i32, kind: &str) -> (String, String, usize) {
         let offered = RefCell::new(BTreeSet::new());
         let devices = async {
@@ -88,6 +92,8 @@ impl Site {
                     if is_waiting && self.is_offered(device).await {
                         offered.borrow_mut().insert(device);
                         self.report(device, kind).await;
+                    } else if !is_waiting && kind == "succeeded" {
+                        self.check(device, "app-2.0.0").await;
                     }
                 }
             }
@@ -123,6 +129,33 @@ async fn a_good_release_completes_despite_absent_devices() {
     assert_has(&out, &["COMPLETED"]);
     assert_has(&err, &["has 7 known devices", " admitted, "]);
     assert_eq!(offered, ACTIVE.len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_after_which_devices_stop_checking_is_held_after_one() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    // Nodes measure gaps in steps of 500 ms, and three make a device regular.
+    let (began, mut polls) = (std::time::Instant::now(), tokio::time::interval(Duration::from_millis(600)));
+    polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    for _ in 0..5 {
+        polls.tick().await;
+        for device in ACTIVE {
+            assert!(!site.is_offered(device).await);
+        }
+    }
+    site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
+    let mut online = Vec::from(ACTIVE);
+    while !site.run("rollout status app-2.0.0", 0).await.0.contains("1 missing since their success") {
+        polls.tick().await;
+        for device in online.clone() {
+            if site.is_offered(device).await {
+                site.report(device, "succeeded").await;
+                online.retain(|other| *other != device);
+            }
+        }
+        assert!(online.len() >= ACTIVE.len() - 1 && began.elapsed() < TIMEOUT, "online: {online:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

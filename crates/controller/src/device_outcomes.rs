@@ -6,6 +6,7 @@ use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
 use crate::adaptive::{Offer, Standing, Timing};
+use crate::contact::Contact;
 use crate::event::Ending;
 use crate::fleet::Loaded;
 use crate::health::tables::Phase;
@@ -38,7 +39,7 @@ pub struct OutcomeCounts {
     pub failed: u64,
     /// Devices that rolled back locally.
     pub rolled_back: u64,
-    /// Devices that went silent without reporting an outcome.
+    /// Devices that went silent without reporting an outcome, or before they had proven their success.
     pub silent: u64,
 }
 
@@ -113,7 +114,9 @@ impl Table<'_> {
         for (Group { first_in, before, state }, devices) in tallies.flat_map(Tally::iter) {
             let column = match *state {
                 State::Ended(ending) => Column::Ended(ending),
-                State::Open { phase, since, seen_at } => self.column(Some(&Trial::like(phase, since)), None, Some(seen_at)),
+                State::Open { phase, since, seen_at } => {
+                    self.column(Some(&Trial::like(phase, since)), None, Contact::default(), Some(seen_at))
+                }
             };
             self.add((*first_in, String::new(), before.clone()), column, devices);
         }
@@ -159,7 +162,8 @@ impl Table<'_> {
 
     fn add_device(&mut self, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
         let before = trial.map_or_else(|| seen?.runs.clone(), |trial| trial.before.clone());
-        let column = self.column(trial, seen.and_then(|seen| seen.offer_of(self.release)), seen.map(|seen| seen.at));
+        let offered_at = seen.and_then(|seen| seen.offer_of(self.release));
+        let column = self.column(trial, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at));
         self.add((trial.and_then(|trial| trial.first_in), value.to_owned(), before), column, 1);
     }
 
@@ -177,11 +181,19 @@ impl Table<'_> {
     }
 
     /// An adaptive gate takes precedence where it sees a failure that no outcome shows.
-    fn column(&self, trial: Option<&Trial>, offered_at: Option<Timestamp>, seen_at: Option<Timestamp>) -> Column {
-        let standing = self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, self.now));
+    fn column(
+        &self,
+        trial: Option<&Trial>,
+        offered_at: Option<Timestamp>,
+        contact: Contact,
+        seen_at: Option<Timestamp>,
+    ) -> Column {
+        let standing =
+            self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, contact, self.now));
         let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
         match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
             Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
+            Some(_) if standing == Some(Standing::Missing) => Column::Silent,
             Some(ending) => Column::Ended(ending),
             None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => Column::Silent,
             None => Column::Open(trial.map_or(Phase::Offered, Trial::phase)),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 
 /// What a device reported about itself in a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,18 @@ pub struct Sighting {
     pub runs: Option<ReleaseId>,
     /// The release that it was offered, if it was.
     pub offered: Option<ReleaseId>,
+    /// Absent if the check is no evidence of contact, as in a rollout test or from an old edge.
+    pub timing: Option<CheckTiming>,
+}
+
+/// When a check was made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckTiming {
+    /// The time of its decision.
+    pub at: Timestamp,
+    /// The device's usual interval, if the node or edge that answered has measured one. Otherwise it is zero if the
+    /// device waits for a release, and absent if it is idle or was offered one.
+    pub interval: Option<Span>,
 }
 
 /// One install event.

@@ -4,6 +4,7 @@
 //! the ingested sequence. [`rows`] serializes it, and [`tables`] lets its owner keep most of it on disk.
 
 mod attribution;
+mod checks;
 pub(crate) mod codes;
 mod crashes;
 mod digest;
@@ -37,6 +38,7 @@ use tidegate_model::{
 };
 
 pub use self::attribution::Attribution;
+pub use self::checks::Checks;
 pub use self::crashes::CrashStats;
 pub use self::register_row::Register;
 pub use self::registers::{Written, register_owner};
@@ -121,9 +123,11 @@ impl Health {
 
     /// Records a sighting.
     pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
-        let Sighting { product, device, runs, offered, .. } = sighting;
+        let Sighting { product, device, runs, offered, timing, .. } = sighting;
         let facts = SeenFacts::of(sighting);
         let (old, mut seen) = self.touch(product, device, at, || facts.clone());
+        let is_idle = offered.is_none() && seen.facts == facts && (runs.is_none() || *runs == seen.runs);
+        seen.checks = timing.map(|check| Checks::after(seen.checks, check, is_idle)).or(seen.checks);
         if seen.facts != facts {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
             self.crashes.count(product, &facts, seen.runs.as_ref(), true);
@@ -144,19 +148,6 @@ impl Health {
         }
         let has_room = self.newly_unhealthy.len() < limits::ROLL_BACKS_MAX;
         self.newly_unhealthy.extend(attempt(new).filter(|attempt| has_room && self.failed_trials.contains_key(attempt)));
-    }
-
-    /// Whether a sighting is worth recording: the device is new, has changed, or was not seen for `interval_ms`.
-    #[must_use]
-    pub fn is_informative(&self, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
-        self.device(&sighting.product, &sighting.device).is_none_or(|seen| {
-            let runs_another = sighting.runs.is_some() && sighting.runs != seen.runs;
-            let is_offered_another = sighting.offered.is_some() && sighting.offered != seen.offered;
-            runs_another
-                || is_offered_another
-                || at.since(seen.at).as_millis() >= interval_ms
-                || seen.facts != SeenFacts::of(sighting)
-        })
     }
 
     /// Applies catalog changes, in log order. A registration counts as a sighting, and an acknowledgement is ordered relative to

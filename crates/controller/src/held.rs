@@ -79,6 +79,8 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
         (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
+    } else if census.missing > census.unfinished() {
+        (HeldCause::NoReports, "devices reported success and then stopped checking", outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {

@@ -96,6 +96,10 @@ pub const PRESENCE_PERIODS: u64 = 2;
 
 /// The time that nodes and edges need to begin presence tracking and to deliver its sightings.
 pub const PRESENCE_LAG: Span = Span::from_secs(10);
+/// A device that checks regularly is overdue after this many of its usual intervals.
+pub const OVERDUE_INTERVALS: u64 = 3;
+/// Unchanged checks of an installing device that are logged within one deadline.
+pub const CHECKS_LOGGED_PER_DEADLINE: u64 = 3;
 /// Deadlines after which an adaptive gate no longer expects a stalled device to finish.
 pub const LOST_AFTER_DEADLINES: u64 = 5;
 /// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.

@@ -35,6 +35,7 @@ fn report(runner: &Runner, health: &mut Health, (id, device, release, kind, code
             tags: [format!("t{id}")].into(),
             runs: None,
             offered: None,
+            timing: None,
         };
         return health.record_sighting(&sighting, at);
     }
@@ -196,7 +197,8 @@ fn totals_survive_the_eviction_of_attempts() {
 fn a_reported_release_resolves_by_id_bundle_or_version() {
     let runner = Runner::with(canary("r1", Gate::default()));
     let (attributes, tags) = Default::default();
-    let sighting = Sighting { product: os(), device: crate::support::key("d1"), attributes, tags, runs: None, offered: None };
+    let sighting =
+        Sighting { product: os(), device: crate::support::key("d1"), attributes, tags, runs: None, offered: None, timing: None };
     let found = |release, bundle, version| {
         ReportedRelease { release, bundle, version }.matches(runner.state.catalog(), &os()).of(&sighting)
     };
@@ -214,7 +216,8 @@ fn a_device_that_names_a_release_of_another_cohort_runs_that_bundle_in_its_own()
     runner.apply(vec![Spec::Cohort(prod), Spec::Release(Box::new(ReleaseSpec { adopt: true, ..copy }))]);
     for (env, named, runs) in [("prod", "r0", "copy"), ("test", "r0", "r0"), ("test", "copy", "r0")] {
         let (attributes, device) = ([("env".to_owned(), env.to_owned())].into(), key("d1"));
-        let sighting = Sighting { product: os(), device, attributes, tags: Default::default(), runs: None, offered: None };
+        let sighting =
+            Sighting { product: os(), device, attributes, tags: Default::default(), runs: None, offered: None, timing: None };
         let reported = ReportedRelease { release: named, ..ReportedRelease::default() };
         assert_eq!(reported.matches(runner.state.catalog(), &os()).of(&sighting), Some(release_id(runs)), "{env} {named}");
     }

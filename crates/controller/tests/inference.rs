@@ -25,6 +25,7 @@ fn check(runner: &Runner, runs: Option<&str>, checked_at: Option<u64>) -> (Sight
         tags: BTreeSet::new(),
         runs: runs.map(release_id),
         offered,
+        timing: None,
     };
     let event = runner.health.reconcile(runner.state.catalog(), &mut sighting, checked_at.map(after), runner.now);
     (sighting, event)

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod adaptive;
+mod contact;
 mod domains;
 mod evidence;
 mod fixed_point;

@@ -4,7 +4,9 @@ use std::sync::LazyLock;
 
 use proptest::prelude::*;
 use tidegate_controller::limits::{TALLY_EXACT_DEVICES_MAX, TALLY_SEEN_BUCKET};
-use tidegate_controller::{DeviceFilter, EventKind, Health, Sighting, count_outcomes, count_versions, known_devices};
+use tidegate_controller::{
+    CheckTiming, DeviceFilter, EventKind, Health, Sighting, count_outcomes, count_versions, known_devices,
+};
 use tidegate_model::{Gate, Span, Spec, Timestamp};
 
 use crate::evidence::restored;
@@ -12,7 +14,7 @@ use crate::support::{Runner, canary, device, event, key, os, product, release_id
 
 fn sighting(device: &str, attributes: &[(&str, &str)]) -> Sighting {
     let attributes = attributes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    Sighting { product: os(), device: key(device), attributes, tags: [].into(), runs: None, offered: None }
+    Sighting { product: os(), device: key(device), attributes, tags: [].into(), runs: None, offered: None, timing: None }
 }
 
 /// A rollout with an adaptive gate, in a fleet that is too large for a scan.
@@ -36,7 +38,10 @@ proptest! {
             now = Timestamp::from_millis(now.as_millis() + buckets / 2 * bucket_ms);
             let (device, release) = (format!("d{device}"), ["r0", "r1", "r1", "r1"][release]);
             match action {
-                11 | 12 => health.record_sighting(&Sighting { offered: Some(release_id(release)), ..sighting(&device, &[]) }, now),
+                11 | 12 => {
+                    let (offered, timing) = (Some(release_id(release)), Some(CheckTiming { at: now, interval: None }));
+                    health.record_sighting(&Sighting { offered, timing, ..sighting(&device, &[]) }, now);
+                }
                 13 => health.record_sighting(&Sighting { runs: Some(release_id(release)), ..sighting(&device, &[]) }, now),
                 14 => health.clear(&os(), &key(&device), &LARGE.release(release).bundle),
                 15 => health.remove_devices(&os(), &[key(&device)], None, now),

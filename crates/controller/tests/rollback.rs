@@ -63,7 +63,7 @@ fn next(runner: &Runner, runs: &str, attributes: &[(&str, &str)]) -> String {
 fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>) {
     let (attributes, tags) = Default::default();
     let (runs, offered) = (Some(release_id(runs)), offered.map(release_id));
-    let sighting = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered };
+    let sighting = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
     runner.health.record_sighting(&sighting, runner.now);
 }
 
@@ -259,7 +259,8 @@ fn a_device_that_an_installation_has_broken_is_held_so_that_clearing_it_reaches_
         let names_it = |runner: &mut Runner| {
             let attributes = [(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into();
             let (runs, offered) = (Some(release_id("r1")), Some(release_id("r2")));
-            let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered };
+            let sighting =
+                Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered, timing: None };
             runner.health.record_sighting(&sighting, runner.now);
             runner.settle();
         };
@@ -351,7 +352,7 @@ fn a_device_that_the_first_target_has_silenced_stays_silent_for_the_second() {
 fn a_failed_repair_is_held_until_it_is_cleared() {
     let (mut runner, broken) = (completed(), [(UNHEALTHY_ATTRIBUTE, "r2")]);
     let (attributes, runs) = ([(UNHEALTHY_ATTRIBUTE.to_owned(), "r2".to_owned())].into(), Some(release_id("r1")));
-    let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered: None };
+    let sighting = Sighting { product: os(), device: key("d1"), attributes, tags: [].into(), runs, offered: None, timing: None };
     runner.health.record_sighting(&sighting, runner.now);
     roll_back(&mut runner, "r2", None, false).unwrap();
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");

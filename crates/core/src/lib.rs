@@ -3,6 +3,7 @@
 //! Unreleased crates import this crate as `tidegate_model`. A type that is defined here shadows the released one of the same
 //! name, which stays available under [`released`] and converts with `From`. See `docs/adr/0053-rust-api.md`.
 
+pub mod cadence;
 pub mod command;
 mod from_released;
 mod proposal;

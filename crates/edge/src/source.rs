@@ -8,8 +8,8 @@ use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_distribution::{Guards, StopCode};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
-    DeviceToken, EventLogError, IngestCounts, MonitoringProof, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource,
-    Status,
+    CheckOutcome, DeviceToken, EventLogError, IngestCounts, MonitoringProof, Payload, PayloadUnavailable, PinnedSnapshot,
+    SnapshotSource, Status,
 };
 use tidegate_model::{Catalog, Timestamp, TrustTable};
 use tidegate_platform::freshness::Proof;
@@ -92,11 +92,11 @@ impl SnapshotSource for Source {
         &self,
         catalog: &Catalog,
         request: &Request<'_>,
-        offered: Option<&str>,
+        outcome: CheckOutcome<'_>,
         token: &DeviceToken,
         at: Timestamp,
     ) {
-        self.0.reports.sightings.record(catalog, request, offered, token, at);
+        self.0.reports.sightings.record(catalog, request, outcome, token, at);
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {

@@ -177,7 +177,8 @@ async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result
 }
 
 fn without_token(sighting: Sighting) -> wire::Sighting {
-    let Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
+    let Sighting { product, device, mut attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
         sighting;
-    wire::Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms }
+    let check_interval_ms = attributes.remove(tidegate_model::cadence::INTERVAL_ATTRIBUTE).and_then(|ms| ms.parse().ok());
+    wire::Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms, check_interval_ms }
 }

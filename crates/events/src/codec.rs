@@ -7,8 +7,11 @@ use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
 use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
-use tidegate_controller::{Attribution, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange};
-use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_controller::{
+    Attribution, CheckTiming, Checks, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange,
+};
+use tidegate_model::cadence::Cadence;
+use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::event_state_record::Kind;
@@ -56,6 +59,13 @@ pub(crate) fn add_removal(entry: &mut storage::EventLogEntry, removal: storage::
     entry.removals.push(removal);
 }
 
+/// Encodes a released message, followed by its further fields.
+pub(crate) fn extended(message: &impl prost::Message, extension: &impl prost::Message) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(message.encoded_len() + extension.encoded_len());
+    message.encode(&mut bytes).and_then(|()| extension.encode(&mut bytes)).expect("a vector has room");
+    bytes
+}
+
 fn removal_in(removal: &storage::Removal) -> Result<Removal, String> {
     let product = ProductId::new(&removal.product).map_err(describe)?;
     let devices = removal.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
@@ -81,6 +91,8 @@ pub(crate) fn decode_entry(payload: &[u8]) -> Result<Entry, String> {
     let entry = storage::EventLogEntry::decode(payload).map_err(|error| error.to_string())?;
     check_format(entry.format, entry.min_reader)?;
     let at = Timestamp::from_millis(entry.proposed_at_ms);
+    let extension = storage::EventEntryExtension::decode(payload).map_err(|error| error.to_string())?;
+    let timings = extension.checks.iter().map(timing_in).chain(std::iter::repeat(None));
     let attributions = entry.attributions.into_iter().map(attribution_in).collect::<Result<Vec<_>, String>>()?;
     let event = |stored: storage::TakenInEvent| {
         let event = read_event(stored.event.ok_or("an event is missing")?, at).map_err(describe)?;
@@ -93,7 +105,7 @@ pub(crate) fn decode_entry(payload: &[u8]) -> Result<Entry, String> {
     Ok(Entry {
         at,
         events: entry.events.into_iter().map(event).collect::<Result<_, String>>()?,
-        sightings: entry.sightings.into_iter().map(sighting_in).collect::<Result<_, String>>()?,
+        sightings: entry.sightings.into_iter().zip(timings).map(sighting_in).collect::<Result<_, String>>()?,
         clearances: entry.clearances.iter().map(clearance_in).collect::<Result<_, String>>()?,
         finished: entry.finished.iter().map(finished_in).collect::<Result<_, String>>()?,
         webhooks: entry.webhooks,
@@ -116,7 +128,33 @@ fn attribution_in(about: storage::Attribution) -> Result<Attribution, String> {
     })
 }
 
-pub(crate) fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
+/// Adds a sighting to an entry and its extension.
+pub(crate) fn add_sighting(entry: &mut storage::EventLogEntry, extension: &mut storage::EventEntryExtension, sighting: Sighting) {
+    let (at, interval) = sighting.timing.map(|check| (check.at, check.interval)).unzip();
+    extension.checks.push(device_checks(at, interval.flatten(), 0));
+    entry.sightings.push(sighting_out(sighting));
+}
+
+fn timing_in(check: &storage::DeviceChecks) -> Option<CheckTiming> {
+    Some(CheckTiming { at: Timestamp::from_millis(check.at_ms?), interval: check.interval_ms.map(Span::from_millis) })
+}
+
+pub(crate) fn checks_out(Checks { last_at, cadence }: Checks) -> storage::DeviceChecks {
+    device_checks(Some(last_at), Some(cadence.interval), cadence.gaps)
+}
+
+fn device_checks(at: Option<Timestamp>, interval: Option<Span>, gaps: u8) -> storage::DeviceChecks {
+    let mut checks = storage::DeviceChecks::default();
+    (checks.at_ms, checks.interval_ms, checks.gaps) = (at.map(Timestamp::as_millis), interval.map(Span::as_millis), gaps.into());
+    checks
+}
+
+pub(crate) fn checks_in(checks: storage::DeviceChecks) -> Option<Checks> {
+    let cadence = Cadence { interval: Span::from_millis(checks.interval_ms?), gaps: checks.gaps.try_into().ok()? };
+    Some(Checks { last_at: Timestamp::from_millis(checks.at_ms?), cadence })
+}
+
+fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
     seen_out(SeenRow {
         product: sighting.product,
         device: sighting.device,
@@ -127,12 +165,13 @@ pub(crate) fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
         offered: sighting.offered,
         offered_at: None,
         crashed_at: None,
+        checks: None,
     })
 }
 
-fn sighting_in(seen: storage::SeenDevice) -> Result<Sighting, String> {
+fn sighting_in((seen, timing): (storage::SeenDevice, Option<CheckTiming>)) -> Result<Sighting, String> {
     let SeenRow { product, device, attributes, tags, runs, offered, .. } = seen_in(seen)?;
-    Ok(Sighting { product, device, attributes: attributes.into_iter().collect(), tags, runs, offered })
+    Ok(Sighting { product, device, attributes: attributes.into_iter().collect(), tags, runs, offered, timing })
 }
 
 fn clearance_in(clearance: &storage::Clearance) -> Result<(ProductId, DeviceKey, BundleId), String> {
@@ -160,12 +199,17 @@ pub(crate) struct FrozenEvents {
 
 impl Frozen for FrozenEvents {
     fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-        let mut write = |kind: Kind| sink(&storage::EventStateRecord { kind: Some(kind) }.encode_to_vec());
+        let mut write = |kind: Kind, checks: Option<Checks>| {
+            let mut extension = storage::EventStateExtension::default();
+            extension.checks = checks.map(checks_out);
+            sink(&extended(&storage::EventStateRecord { kind: Some(kind) }, &extension))
+        };
         let LogState { health, webhooks, erasures, .. } = &self.state;
         let mut rows = health.rows().peekable();
         while let Some(row) = rows.next() {
             let HealthRow::Id(product, first) = row else {
-                write(self.row_out(row))?;
+                let checks = if let HealthRow::Seen(seen) = &row { seen.checks } else { None };
+                write(self.row_out(row), checks)?;
                 continue;
             };
             let mut ids = first.to_vec();
@@ -174,13 +218,13 @@ impl Frozen for FrozenEvents {
             {
                 ids.extend_from_slice(&id);
             }
-            write(ids_out(product.as_ref(), ids, false))?;
+            write(ids_out(product.as_ref(), ids, false), None)?;
         }
         if !health.is_intact() {
             return Err(io::Error::other("cannot read the fleet store"));
         }
-        webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone())))?;
-        erasures.rows().try_for_each(|erasure| write(Kind::Erasure(erasure)))
+        webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone()), None))?;
+        erasures.rows().try_for_each(|erasure| write(Kind::Erasure(erasure), None))
     }
 }
 
@@ -258,6 +302,7 @@ pub(crate) fn decode_snapshot(
     for (number, record) in (0_u64..).zip(records) {
         let record = record.map_err(InstallError::Read)?;
         let invalid = |reason: String| InstallError::Record { number, reason };
+        let extension = storage::EventStateExtension::decode(&record[..]).map_err(|error| invalid(error.to_string()))?;
         let record = storage::EventStateRecord::decode(&record[..]).map_err(|error| invalid(error.to_string()))?;
         let kind = record.kind.ok_or_else(|| invalid("record of a kind that this build does not know".to_owned()))?;
         if let Kind::Meta(meta) = &kind {
@@ -269,7 +314,7 @@ pub(crate) fn decode_snapshot(
         match kind {
             Kind::Webhook(webhook) => drop(state.webhooks.insert(webhook.id.clone(), webhook)),
             Kind::Erasure(erasure) => state.erasures.restore(&erasure).map_err(invalid)?,
-            evidence => rows_in(evidence)
+            evidence => rows_in(evidence, extension)
                 .and_then(|rows| rows.into_iter().try_for_each(|row| state.health.restore(row)))
                 .map_err(invalid)?,
         }
@@ -306,7 +351,7 @@ fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp
     Ok(Timestamp::from_millis(meta.log_time_ms))
 }
 
-fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
+fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<HealthRow>, String> {
     Ok(vec![match kind {
         // These are not part of the evidence.
         Kind::Webhook(_) | Kind::Erasure(_) => return Ok(Vec::new()),
@@ -322,7 +367,7 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
                 Some(&ids.product[..]).filter(|name| !name.is_empty()).map(ProductId::new).transpose().map_err(describe)?;
             return Ok(chunks.iter().map(|id| HealthRow::Id(product.clone(), *id)).collect());
         }
-        Kind::Seen(seen) => HealthRow::Seen(seen_in(seen)?),
+        Kind::Seen(seen) => HealthRow::Seen(SeenRow { checks: extension.checks.and_then(checks_in), ..seen_in(seen)? }),
         Kind::RollBack(row) => {
             let product = ProductId::new(&row.product).map_err(describe)?;
             HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
@@ -405,6 +450,7 @@ fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
         offered: release_in(&seen.offered)?,
         offered_at: seen.offered_at_ms.map(Timestamp::from_millis),
         crashed_at: seen.crashed_at_ms.map(Timestamp::from_millis),
+        checks: None,
     })
 }
 

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::{CellProgress, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress};
+use tidegate_controller::{
+    CellProgress, CheckTiming, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress,
+};
 use tidegate_gateway::event_rules;
-use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
@@ -108,7 +110,8 @@ impl<'a> SightingReader<'a> {
         let matches = self.found.entry((product.clone(), release.clone(), bundle.clone(), version.clone()));
         let matches = matches.or_insert_with(|| ReportedRelease { release, bundle, version }.matches(self.catalog, &product));
         let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
-        let checked_at = check_time(sighting.checked_at_ms, self.at).filter(|_| names_software);
+        let (checked_at, interval) =
+            (check_time(sighting.checked_at_ms, self.at), sighting.check_interval_ms.map(Span::from_millis));
         let sighting = Sighting {
             product,
             device: DeviceKey::new(&sighting.device).ok()?,
@@ -116,7 +119,9 @@ impl<'a> SightingReader<'a> {
             tags: sighting.tags.into_iter().collect(),
             runs: None,
             offered: ReleaseId::new(&sighting.offered).ok(),
+            timing: checked_at.map(|at| CheckTiming { at, interval }),
         };
+        let checked_at = checked_at.filter(|_| names_software);
         Some(TimedSighting { sighting: Sighting { runs: matches.of(&sighting), ..sighting }, checked_at })
     }
 }

@@ -32,7 +32,7 @@ impl<'a> NewsFilter<'a> {
         Self { catalog, health, at, changed: BTreeSet::new(), tracking: None }
     }
 
-    /// A sighting is news if it implies an outcome, or the device is new, has changed, or would soon count as inactive or absent.
+    /// A sighting is news if it implies an outcome, a gate awaits it, or the device is new, has changed, or would soon count as inactive or absent.
     pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at }: &mut TimedSighting) -> Option<News> {
         let inferred = self.health.reconcile(self.catalog, sighting, *checked_at, self.at);
         let product = self.catalog.products().get(&sighting.product);
@@ -43,7 +43,10 @@ impl<'a> NewsFilter<'a> {
         let usual = held_on.and_then(|it| withdrawal::contact_interval(self.catalog, &it.body)).map_or(usual, |it| it.min(usual));
         let refresh_ms = Tracking::refresh_age(tracking, usual, self.at).as_millis();
         let device = (sighting.product.clone(), sighting.device.clone());
-        if inferred.is_none() && !self.changed.contains(&device) && !self.health.is_informative(sighting, self.at, refresh_ms) {
+        if inferred.is_none()
+            && !self.changed.contains(&device)
+            && !self.health.is_informative(self.catalog, sighting, self.at, refresh_ms)
+        {
             return None;
         }
         self.changed.insert(device);

@@ -41,6 +41,7 @@ pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming
 /// An entry under construction.
 struct Draft<'a> {
     entry: storage::EventLogEntry,
+    extension: storage::EventEntryExtension,
     at: Timestamp,
     catalog: &'a Catalog,
     health: &'a Health,
@@ -59,6 +60,7 @@ impl<'a> Draft<'a> {
         let news = NewsFilter::new(catalog, health, at);
         Self {
             entry,
+            extension: storage::EventEntryExtension::default(),
             at,
             catalog,
             health,
@@ -104,7 +106,7 @@ impl<'a> Draft<'a> {
                 }
                 other => self.inferred.extend(other.filter(|event| budget.admit_inferred(event, self.at))),
             }
-            self.entry.sightings.push(codec::sighting_out(sighting));
+            codec::add_sighting(&mut self.entry, &mut self.extension, sighting);
         }
         self.entry.clearances.extend(evidence.clearances);
         self.entry.registers.extend(evidence.registers);
@@ -117,7 +119,7 @@ impl<'a> Draft<'a> {
             let about = Attribution::of(self.catalog, &event, self.at).map_or(0, |about| self.intern(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(write_event(event)), about });
         }
-        (self.entry, self.waiters)
+        (self.entry, self.extension, self.waiters)
     }
 
     /// The 1-based index of an attribution in the entry. Most events share a few.
@@ -134,7 +136,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-type Proposal = (storage::EventLogEntry, Waiters<RpcRejection>);
+type Proposal = (storage::EventLogEntry, storage::EventEntryExtension, Waiters<RpcRejection>);
 
 /// Builds entries of bounded size.
 fn build_entries(
@@ -171,13 +173,13 @@ impl Events {
             refused.for_each(|request| drop(request.reply.send(Err(RpcRejection::Busy))));
             build_entries(batch, at, &published.state, health, &self.shed)
         });
-        for (entry, waiters) in entries {
+        for (entry, extension, waiters) in entries {
             let is_empty = entry.events.is_empty()
                 && entry.sightings.is_empty()
                 && entry.clearances.is_empty()
                 && entry.registers.is_empty()
                 && entry.removals.is_empty();
-            let result = if is_empty { Ok(bytes::Bytes::new()) } else { self.propose(&entry).await };
+            let result = if is_empty { Ok(bytes::Bytes::new()) } else { self.propose_extended(&entry, &extension).await };
             waiters.respond(&result, entry.events.len());
         }
         unreported
@@ -192,7 +194,7 @@ impl Events {
         tokio::time::sleep(SUCCESS_INFERENCE_DELAY).await;
         let Ok(published) = self.replica.published() else { return };
         for checks in unreported.chunks_mut(INFERRED_PER_ENTRY_MAX) {
-            let (entry, _) = {
+            let (entry, ..) = {
                 let (at, catalog, health) = (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
                 let mut draft = Draft::new(at, catalog, &health);
                 let mut budget = SightingBudget::new(&published.state, &health, &self.shed);
@@ -216,8 +218,16 @@ impl Events {
 
     /// An unknown outcome is returned as a refusal: the caller retries, and events are deduplicated.
     pub(crate) async fn propose(&self, entry: &storage::EventLogEntry) -> Result<bytes::Bytes, RpcRejection> {
+        self.propose_extended(entry, &storage::EventEntryExtension::default()).await
+    }
+
+    async fn propose_extended(
+        &self,
+        entry: &storage::EventLogEntry,
+        extension: &storage::EventEntryExtension,
+    ) -> Result<bytes::Bytes, RpcRejection> {
         let deadline = Instant::now() + PEER_TIMEOUT;
-        let proposed = self.log.propose(entry.encode_to_vec().into(), Priority::Ordinary, deadline).await;
+        let proposed = self.log.propose(codec::extended(entry, extension).into(), Priority::Ordinary, deadline).await;
         proposed.map(|proposed| proposed.response).map_err(|error| match error {
             ProposeError::NotLeader { leader } => RpcRejection::NotLeader { leader },
             ProposeError::UnknownOutcome | ProposeError::Stopped => RpcRejection::NotLeader { leader: None },

@@ -17,7 +17,7 @@ use tidegate_proto::storage::v1 as storage;
 use tidegate_store::ScratchView;
 
 use crate::availability::RunFault;
-use crate::codec::{release_in, release_out, trial_in, trial_out};
+use crate::codec::{checks_in, checks_out, release_in, release_out, trial_in, trial_out};
 
 /// Bytes of a key before the row's own.
 const PREFIX_BYTES: usize = 1 + size_of::<u64>();
@@ -142,6 +142,8 @@ struct StoredDevice {
     open_attempts: Vec<StoredOpenAttempt>,
     #[prost(bool, tag = 7)]
     is_offer_open: bool,
+    #[prost(message, optional, tag = 8)]
+    checks: Option<storage::DeviceChecks>,
 }
 
 #[derive(prost::Message)]
@@ -160,6 +162,8 @@ struct StoredOpenAttempt {
     reported_at_ms: Option<i64>,
     #[prost(bool, tag = 7)]
     is_deferred: bool,
+    #[prost(bool, tag = 8)]
+    has_rebooted: bool,
 }
 
 impl Row for Arc<Seen> {
@@ -175,7 +179,7 @@ impl Row for Arc<Seen> {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let Seen { at, facts, runs, offered, offered_at, crashed_at, open_attempts, is_offer_open } = &**self;
+        let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, open_attempts, is_offer_open } = &**self;
         let open_out = |open: &OpenAttempt| StoredOpenAttempt {
             release: open.release.to_string(),
             table: open.table.0,
@@ -184,6 +188,7 @@ impl Row for Arc<Seen> {
             phase: open.phase as u32,
             reported_at_ms: open.reported_at.map(Timestamp::as_millis),
             is_deferred: open.is_deferred,
+            has_rebooted: open.has_rebooted,
         };
         let device = StoredDevice {
             at_ms: at.as_millis(),
@@ -193,6 +198,7 @@ impl Row for Arc<Seen> {
             crashed_at_ms: crashed_at.map(Timestamp::as_millis),
             open_attempts: open_attempts.iter().map(open_out).collect(),
             is_offer_open: *is_offer_open,
+            checks: checks.map(checks_out),
         };
         [&device.encode_length_delimited_to_vec()[..], facts.as_bytes()].concat()
     }
@@ -208,6 +214,7 @@ impl Row for Arc<Seen> {
                 phase: [Phase::Offered, Phase::Downloading, Phase::Installing].into_iter().find(|it| *it as u32 == open.phase)?,
                 reported_at: open.reported_at_ms.map(Timestamp::from_millis),
                 is_deferred: open.is_deferred,
+                has_rebooted: open.has_rebooted,
             })
         };
         Some(Self::new(Seen {
@@ -219,6 +226,7 @@ impl Row for Arc<Seen> {
             crashed_at: device.crashed_at_ms.map(Timestamp::from_millis),
             open_attempts: device.open_attempts.iter().map(open_in).collect::<Option<_>>()?,
             is_offer_open: device.is_offer_open,
+            checks: device.checks.and_then(checks_in),
         }))
     }
 }

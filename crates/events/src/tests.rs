@@ -12,8 +12,8 @@ use prost::encoding::{decode_varint, encode_varint};
 use tidegate_consensus::Frozen as _;
 use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, SeenRow, Trial};
-use tidegate_controller::{Attribution, Ending, Event, EventKind, Health, Sighting};
-use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Timestamp};
+use tidegate_controller::{Attribution, CheckTiming, Ending, Event, EventKind, Health, Sighting};
+use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
 use super::blocks;
@@ -62,6 +62,7 @@ fn evidence(events: u32) -> Health {
             tags: ["lab".to_owned()].into(),
             runs: Some(ReleaseId::new("r1").unwrap()),
             offered: ReleaseId::new("r2").ok(),
+            timing: None,
         },
         at(9),
     );
@@ -303,6 +304,7 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
         offered: Some(release.clone()),
         offered_at: Some(at(1)),
         crashed_at: Some(at(4)),
+        checks: None,
     };
     let trial = Trial {
         first_in: Some(0),
@@ -388,6 +390,31 @@ fn removals_and_erasures_of_the_second_format_are_read() {
     assert_eq!((["d1", "d2", "d60"].map(is_known), state.health.usage(&os).event_ids), ([false, false, true], 90));
     let is_hidden = |(product, device)| state.erasures.covers(product, device, at(100).as_millis());
     assert_eq!([("os", "d1"), ("os", "d2"), ("app", "d1")].map(is_hidden), [true, false, true]);
+}
+
+#[test]
+fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
+    let (mut entry, mut extension) = (codec::new_entry(at(100)), storage::EventEntryExtension::default());
+    let minute = Span::from_secs(60);
+    let timings =
+        [None, Some(CheckTiming { at: at(98), interval: None }), Some(CheckTiming { at: at(99), interval: Some(minute) })];
+    for (number, timing) in timings.into_iter().enumerate() {
+        let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new(&format!("d{number}")).unwrap());
+        let sighting = Sighting { product, device, attributes: [].into(), tags: [].into(), runs: None, offered: None, timing };
+        codec::add_sighting(&mut entry, &mut extension, sighting);
+    }
+    let (entries, records) =
+        (frozen("event-entries-checks-v1.bin", || vec![codec::extended(&entry, &extension)]), Records::default());
+    assert_eq!(storage::EventLogEntry::decode(&entries[0][..]), Ok(entry), "released builds read the rest");
+    records.install(LogState::default(), None);
+    records.execute(1, codec::decode_entry(&entries[0]).unwrap());
+    let applied = records.writer().state.clone();
+    for stored in [frozen("event-state-checks-v1.bin", || records_of(applied.clone())), records_of(applied.clone())] {
+        let health = read(stored, CLUSTER).unwrap().0;
+        let seen = health.rows().filter_map(|row| if let HealthRow::Seen(seen) = row { Some(seen.checks) } else { None });
+        let checks: Vec<_> = seen.map(|checks| checks.map(|checks| (checks.last_at, checks.cadence.usual()))).collect();
+        assert_eq!(checks, [None, Some((at(98), None)), Some((at(99), Some(minute)))]);
+    }
 }
 
 #[test]

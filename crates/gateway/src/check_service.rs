@@ -15,6 +15,7 @@ use crate::admission::{DeviceToken, Rules};
 use crate::jitter::{Draw, Jitter};
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
+use crate::sightings::CheckOutcome;
 use crate::source::{PinnedSnapshot, SnapshotSource};
 
 /// A check that is decided, or waits for a fresher snapshot. Waiting is rare and boxed, because the future is moved several
@@ -131,8 +132,8 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&response);
-        let offered = response.target_release.filter(|_| response.eligible);
-        self.source.record_sighting(catalog, borrowed, offered, token, decided.now);
+        let outcome = CheckOutcome::of(response.reason, response.target_release.filter(|_| response.eligible));
+        self.source.record_sighting(catalog, borrowed, outcome, token, decided.now);
         Ok(written)
     }
 

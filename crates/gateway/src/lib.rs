@@ -62,7 +62,7 @@ pub use public_url::PublicUrl;
 pub use serve::serve;
 pub use sighting_intervals::refresh_interval;
 pub use sighting_queue::Delivery;
-pub use sightings::{DropReason, Sightings};
+pub use sightings::{CheckOutcome, DropReason, Sightings};
 pub use source::{EventLogError, IngestCounts, PinnedSnapshot, SnapshotSource};
 pub use status::{Member, MemberState, Status};
 pub use tidegate_dialects::omaha::CupKey;

@@ -84,7 +84,7 @@ pub const SIGHTING_REPEAT_SHORT: Span = Span::from_secs(5 * 60);
 pub const SIGHTING_CONFIRMATIONS: u8 = 3;
 /// Delivery intervals between two scans of a changing catalog, and so how late a rollout may shorten the suppression.
 pub const SIGHTING_INDEX_TICKS: usize = 10;
-/// Largest suppression table: 32 MiB, for about 3,500,000 devices. Further devices are recorded at every check.
+/// Largest suppression table: 48 MiB, for about 3,500,000 devices. Further devices are recorded at every check.
 pub const SIGHTING_SLOTS_MAX: usize = 1 << 22;
 /// Assumed age of a sighting from an edge that sends no time. It equals `SIGHTING_DELAY_MAX` of `tidegate-controller`.
 pub const UNDATED_SIGHTING_AGE_MAX: Span = Span::from_secs(10 * 60);

@@ -1,10 +1,12 @@
-//! A lock-free table of each device's last recorded check, in eight bytes per slot. A device that finds no slot is recorded again.
+//! A lock-free table of each device's last recorded check, and of how often it checks, in twelve bytes per slot.
+//! A device that finds no slot is recorded again.
 //!
 //! Buckets form a grid. A device's hash selects two columns, and the part of it that the slot stores selects the row. So the table can
 //! double its rows without forgetting a device.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
+use tidegate_model::cadence::Cadence;
 use tidegate_model::{Span, Timestamp};
 
 use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL};
@@ -19,10 +21,15 @@ const CONTENT_BITS: u64 = 0x0000_03ff_fffc_0000;
 const CONFIRMATION_BITS: u64 = 0x0000_0000_0003_0000;
 const TICK_BITS: u64 = 0x0000_0000_0000_ffff;
 const FREE: u64 = 0;
+/// A slot's pace has the tick of its last check in [`TICK_BITS`], then the gaps of its [`Cadence`], then the interval in ticks.
+const GAPS_SHIFT: u32 = 16;
+const INTERVAL_SHIFT: u32 = 18;
 
 pub(crate) struct RecentChecks {
     /// Row by row. The number of rows is a power of two.
     buckets: Box<[Bucket]>,
+    /// The pace of each slot.
+    paces: Box<[[AtomicU32; WAYS]]>,
     slots_used: AtomicUsize,
 }
 
@@ -51,8 +58,8 @@ pub(crate) enum Novelty {
 pub(crate) struct Lookup<'a> {
     pub(crate) novelty: Novelty,
     table: &'a RecentChecks,
-    /// `None` if both buckets are full.
-    slot: Option<&'a AtomicU64>,
+    /// The slot and its pace; `None` if both buckets are full.
+    slot: Option<(&'a AtomicU64, &'a AtomicU32)>,
     before: u64,
     after: u64,
 }
@@ -70,7 +77,7 @@ impl RecentChecks {
         let column = device as usize % COLUMNS;
         let other_column = column ^ ((device >> (u64::BITS - COLUMNS.ilog2())) as usize | 1);
         let buckets = [self.bucket(device, column), self.bucket(device, other_column)];
-        for slot in buckets.iter().flat_map(|bucket| &bucket.0) {
+        for (slot, pace) in buckets.into_iter().flat_map(|bucket| self.slots(bucket)) {
             let before = slot.load(Ordering::Relaxed);
             if before == FREE || (before ^ after) & DEVICE_BITS != 0 {
                 continue;
@@ -78,14 +85,14 @@ impl RecentChecks {
             let confirmations = ((before & CONFIRMATION_BITS) >> CONFIRMATION_BITS.trailing_zeros()) as u8;
             let is_same = (before ^ after) & CONTENT_BITS == 0;
             let novelty = if is_same { Novelty::Repeat { age: age(before, now), confirmations } } else { Novelty::Changed };
-            return Lookup { novelty, table: self, slot: Some(slot), before, after };
+            return Lookup { novelty, table: self, slot: Some((slot, pace)), before, after };
         }
         // Choosing the emptier of two buckets lets the table fill to three quarters with hardly a full pair.
-        let emptier = buckets.into_iter().max_by_key(|bucket| bucket.free_slots().count());
+        let emptier = buckets.into_iter().max_by_key(|bucket| self.free_slots(*bucket).count());
         Lookup {
             novelty: Novelty::First,
             table: self,
-            slot: emptier.and_then(|bucket| bucket.free_slots().next()),
+            slot: emptier.and_then(|bucket| self.free_slots(bucket).next()),
             before: FREE,
             after,
         }
@@ -108,10 +115,13 @@ impl RecentChecks {
             return None;
         }
         let mut grown = Self::with_rows(2 * self.rows());
-        for (index, bucket) in self.buckets.iter().enumerate() {
-            for value in bucket.0.iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|value| *value != FREE) {
-                let slot = grown.bucket(value, index % COLUMNS).free_slots().next();
-                slot.expect("each new bucket is filled from one old bucket").store(value, Ordering::Relaxed);
+        for bucket in 0..self.buckets.len() {
+            let values = self.slots(bucket).map(|(slot, pace)| (slot.load(Ordering::Relaxed), pace.load(Ordering::Relaxed)));
+            for (value, pace) in values.filter(|(value, _)| *value != FREE) {
+                let free = grown.free_slots(grown.bucket(value, bucket % COLUMNS)).next();
+                let (new_slot, new_pace) = free.expect("each new bucket is filled from one old bucket");
+                new_slot.store(value, Ordering::Relaxed);
+                new_pace.store(pace, Ordering::Relaxed);
                 *grown.slots_used.get_mut() += 1;
             }
         }
@@ -119,31 +129,49 @@ impl RecentChecks {
     }
 
     fn with_rows(rows: usize) -> Self {
-        Self { buckets: (0..rows * COLUMNS).map(|_| Bucket::default()).collect(), slots_used: AtomicUsize::new(0) }
+        let paces = (0..rows * COLUMNS).map(|_| Default::default()).collect();
+        Self { buckets: (0..rows * COLUMNS).map(|_| Bucket::default()).collect(), paces, slots_used: AtomicUsize::new(0) }
     }
 
     fn rows(&self) -> usize {
         self.buckets.len() / COLUMNS
     }
 
-    /// Uses only the [`DEVICE_BITS`] of `device`.
-    fn bucket(&self, device: u64, column: usize) -> &Bucket {
+    /// The index of a bucket. Uses only the [`DEVICE_BITS`] of `device`.
+    fn bucket(&self, device: u64, column: usize) -> usize {
         let row = (device >> DEVICE_BITS.trailing_zeros()) as usize & (self.rows() - 1);
-        &self.buckets[row * COLUMNS + column]
+        row * COLUMNS + column
     }
-}
 
-impl Bucket {
-    fn free_slots(&self) -> impl Iterator<Item = &AtomicU64> {
-        self.0.iter().filter(|slot| slot.load(Ordering::Relaxed) == FREE)
+    fn slots(&self, bucket: usize) -> impl Iterator<Item = (&AtomicU64, &AtomicU32)> {
+        self.buckets[bucket].0.iter().zip(&self.paces[bucket])
+    }
+
+    fn free_slots(&self, bucket: usize) -> impl Iterator<Item = (&AtomicU64, &AtomicU32)> {
+        self.slots(bucket).filter(|(slot, _)| slot.load(Ordering::Relaxed) == FREE)
     }
 }
 
 impl Lookup<'_> {
+    /// Notes the time of the check, and returns the device's usual interval. Only the gap before an unchanged, idle check counts.
+    /// Concurrent checks may lose a gap, which lengthens the interval.
+    pub(crate) fn measure(&self, is_idle: bool, now: Timestamp) -> Option<Span> {
+        let (_, pace) = self.slot?;
+        let before = if self.novelty == Novelty::First { 0 } else { u64::from(pace.load(Ordering::Relaxed)) };
+        let gaps = ((before % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
+        let mut cadence = Cadence { interval: Span::from_millis((before >> INTERVAL_SHIFT) * TICK_MS), gaps };
+        if matches!(self.novelty, Novelty::Repeat { .. }) && is_idle {
+            cadence = cadence.after_gap(age(before, now));
+        }
+        let ticks = (cadence.interval.as_millis() / TICK_MS).min(u64::from(u32::MAX >> INTERVAL_SHIFT));
+        pace.store((ticks << INTERVAL_SHIFT | u64::from(cadence.gaps) << GAPS_SHIFT | tick(now)) as u32, Ordering::Relaxed);
+        cadence.usual()
+    }
+
     /// Makes it the device's last recorded check, with a counter of up to 3. Does nothing if another thread has changed the slot.
     pub(crate) fn store(self, confirmations: u8) {
         let after = self.after | ((u64::from(confirmations) << CONFIRMATION_BITS.trailing_zeros()) & CONFIRMATION_BITS);
-        if self.slot.is_some_and(|slot| replace(slot, self.before, after)) && self.before == FREE {
+        if self.slot.is_some_and(|(slot, _)| replace(slot, self.before, after)) && self.before == FREE {
             self.table.slots_used.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -175,16 +203,16 @@ mod tests {
     }
 
     #[test]
-    fn a_million_devices_fit_into_16_mib_and_survive_its_growth() {
+    fn a_million_devices_fit_into_24_mib_and_survive_its_growth() {
         let mut table = RecentChecks::default();
-        assert_eq!(size_of_val(&*table.buckets), 256 << 10);
+        assert_eq!(size_of_val(&*table.buckets) + size_of_val(&*table.paces), 384 << 10);
         for number in 0..1_000_000 {
             lookup(&table, number, NOW).store(0);
             if number % 1_024 == 0 {
                 table = table.grown().unwrap_or(table);
             }
         }
-        assert_eq!(size_of_val(&*table.buckets), 16 << 20);
+        assert_eq!(size_of_val(&*table.buckets) + size_of_val(&*table.paces), 24 << 20);
         let missed = (0..1_000_000).filter(|number| lookup(&table, *number, NOW).novelty == Novelty::First).count();
         assert!(missed < 1_000, "{missed}");
     }

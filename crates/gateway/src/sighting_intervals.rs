@@ -1,14 +1,14 @@
 //! Derives from the catalog how long an unchanged check can be suppressed.
 //!
-//! Such a check matters for two reasons. It refreshes the time at which the device was last seen. And during a rollout it can imply a
-//! success or a rollback, because of events and checks that went to other nodes and edges.
+//! Such a check matters for two reasons. It refreshes the time at which the device was last seen. And during a rollout it can prove a
+//! device, or imply a success or a rollback, because of events and checks that went to other nodes and edges.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Product, ProductId, Span, waitlist, withdrawal};
+use tidegate_model::{Catalog, Product, ProductId, Release, Span, cadence, waitlist, withdrawal};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
 
@@ -69,7 +69,7 @@ impl SightingIntervals {
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
             let is_watched = in_rollout.contains(&(&release.product, &release.cohort));
-            let contact = withdrawal::contact_interval(catalog, release);
+            let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);
                 suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
@@ -95,6 +95,12 @@ impl SightingIntervals {
         let other = request.bundle.filter(|bundle| !bundle.is_empty()).map(Name::Bundle).or(request.version.map(Name::Version));
         find(request.release.map(Name::Release)).or_else(|| find(other)).unwrap_or(product.default)
     }
+}
+
+/// Under an adaptive gate, a check after the soak proves its device.
+fn soak_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
+    let policy = catalog.policies().get(&release.id).filter(|_| waitlist::is_watched(catalog, release))?;
+    cadence::soak(release, &policy.body).map(cadence::repeat_interval)
 }
 
 fn source(snapshot: &Snapshot) -> (u64, u64) {

@@ -11,7 +11,8 @@ use arc_swap::ArcSwap;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
-use tidegate_eligibility::{Request, Snapshot};
+use tidegate_eligibility::{Reason, Request, Snapshot};
+use tidegate_model::cadence::INTERVAL_ATTRIBUTE;
 use tidegate_model::{Catalog, Span, Timestamp, TrustTable};
 use tidegate_proto::edge::v1::Sighting;
 use tokio::time::MissedTickBehavior;
@@ -33,6 +34,25 @@ pub struct Sightings {
     /// In the order of [`DropReason::ALL`].
     dropped: [Counter; DropReason::ALL.len()],
     dropped_by_label: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+/// What the response to a check means for its sighting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckOutcome<'a> {
+    /// The device was offered this release.
+    Offered(&'a str),
+    /// There is nothing to install, so the device checks out of routine.
+    Idle,
+    /// It may be a script that polls only until it gets a release.
+    Waiting,
+}
+
+impl<'a> CheckOutcome<'a> {
+    pub(crate) fn of(reason: Reason, offered: Option<&'a str>) -> Self {
+        use Reason::{DeadEnd, NoReleases, Recalled, UpToDate, UpToDateOverride, Withdrawn};
+        let is_idle = matches!(reason, UpToDate | UpToDateOverride | NoReleases | DeadEnd | Withdrawn | Recalled);
+        offered.map_or(if is_idle { Self::Idle } else { Self::Waiting }, Self::Offered)
+    }
 }
 
 /// Why a check was not recorded.
@@ -90,8 +110,16 @@ impl Sightings {
         );
     }
 
-    /// Records a check that was decided on `catalog` at `at`, and the offered release, unless it is suppressed or dropped.
-    pub fn record(&self, catalog: &Catalog, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
+    /// Records a check that was decided on `catalog` at `at`, unless it is suppressed or dropped.
+    pub fn record(
+        &self,
+        catalog: &Catalog,
+        request: &Request<'_>,
+        outcome: CheckOutcome<'_>,
+        token: &DeviceToken,
+        at: Timestamp,
+    ) {
+        let offered = if let CheckOutcome::Offered(release) = outcome { Some(release) } else { None };
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let suppression = self.intervals.load().suppression(request);
         let mut hasher = DefaultHasher::new();
@@ -102,6 +130,8 @@ impl Sightings {
             .hash(&mut hasher);
         let recent = self.recent.load();
         let lookup = recent.lookup(sender, hasher.finish(), at);
+        let interval =
+            lookup.measure(outcome == CheckOutcome::Idle, at).or((outcome == CheckOutcome::Waiting).then_some(Span::ZERO));
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),
             Novelty::Changed => (Priority::High, SIGHTING_CONFIRMATIONS),
@@ -125,7 +155,7 @@ impl Sightings {
         };
         match (self.queue.has_room(priority), priority) {
             (true, _) => {
-                self.queue.push(&sighting(request, offered, token, at));
+                self.queue.push(&sighting(request, offered, token, at, interval));
                 lookup.store(confirmations);
             }
             (false, Priority::High) => self.count_dropped(DropReason::QueueFull, 1),
@@ -223,11 +253,19 @@ fn ticks() -> tokio::time::Interval {
     ticks
 }
 
-fn sighting(request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) -> Sighting {
+fn sighting(
+    request: &Request<'_>,
+    offered: Option<&str>,
+    token: &DeviceToken,
+    at: Timestamp,
+    interval: Option<Span>,
+) -> Sighting {
+    let reported = request.attributes.iter().rev().filter(|(name, _)| *name != INTERVAL_ATTRIBUTE);
+    let measured = interval.map(|interval| (INTERVAL_ATTRIBUTE.to_owned(), interval.as_millis().to_string()));
     Sighting {
         product: request.product.to_owned(),
         device: request.device.unwrap_or_default().to_owned(),
-        attributes: request.attributes.iter().rev().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+        attributes: reported.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).chain(measured).collect(),
         tags: request.tags.iter().map(|tag| (*tag).to_owned()).collect(),
         release: request.release.unwrap_or_default().to_owned(),
         bundle: request.bundle.unwrap_or_default().to_owned(),

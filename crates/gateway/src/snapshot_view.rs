@@ -11,6 +11,7 @@ use crate::admission::{Rules, Unproven};
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::request_origin::RequestOrigin;
+use crate::sightings::CheckOutcome;
 use crate::source::PinnedSnapshot;
 
 /// A snapshot that is held for one request. Adapters cannot reach the snapshot itself, so they cannot skip the stop list or the
@@ -89,9 +90,9 @@ impl<'a> SnapshotView<'a> {
 
     /// Records the device as seen, and counts the check in the metrics.
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
-        let offered = verdict.offer.as_ref().and_then(Offer::release);
+        let outcome = CheckOutcome::of(verdict.reason, verdict.offer.as_ref().and_then(Offer::release));
         let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
-        self.checks.source().record_sighting(self.catalog(), &request.as_request(), offered, &token, self.now);
+        self.checks.source().record_sighting(self.catalog(), &request.as_request(), outcome, &token, self.now);
         self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 

@@ -15,6 +15,7 @@ use crate::admission::DeviceToken;
 use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
 use crate::monitoring_proof::MonitoringProof;
 use crate::payload::{Payload, PayloadUnavailable};
+use crate::sightings::CheckOutcome;
 use crate::status::Status;
 
 /// A snapshot pinned for one decision, with its proof of freshness.
@@ -83,7 +84,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
         &self,
         _catalog: &Catalog,
         _request: &Request<'_>,
-        _offered: Option<&str>,
+        _outcome: CheckOutcome<'_>,
         _: &DeviceToken,
         _at: Timestamp,
     ) {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::limits::{SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_BYTES_MAX};
-use tidegate_gateway::{Delivery, DeviceToken, Sightings};
+use tidegate_gateway::{CheckOutcome, Delivery, DeviceToken, Sightings};
+use tidegate_model::cadence::INTERVAL_ATTRIBUTE;
 use tidegate_model::{Product, Span, Timestamp};
 use tidegate_proto::edge::v1::Sighting;
 
@@ -38,7 +39,8 @@ impl Process {
     }
 
     fn check(&self, request: &Request<'_>, offered: Option<&str>) {
-        self.sightings.record(self.snapshot.catalog(), request, offered, &DeviceToken::default(), self.now);
+        let outcome = offered.map_or(CheckOutcome::Idle, CheckOutcome::Offered);
+        self.sightings.record(self.snapshot.catalog(), request, outcome, &DeviceToken::default(), self.now);
     }
 
     /// Runs one delivery interval, in which every batch gets `answer`. Returns the batches.
@@ -101,6 +103,36 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_sighting_carries_the_interval_of_the_suppressed_checks_before_it() {
+    let mut process = Process::new().await;
+    for (device, minutes, interval) in [("d1", 3, None), ("d2", 4, Some("60000"))] {
+        let request = Request { attributes: &[(INTERVAL_ATTRIBUTE, "1")], ..request(device, "os-r0") };
+        assert_eq!(process.minutes_recorded(&request, minutes).await, [0]);
+        process.check(&request, Some("os-r1"));
+        assert_eq!(process.delivered().await[0].attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str), interval);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn polling_for_a_rollout_is_no_regular_checking() {
+    let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
+    for _ in 0..10 {
+        process.sightings.record(
+            process.snapshot.catalog(),
+            &request,
+            CheckOutcome::Waiting,
+            &DeviceToken::default(),
+            process.now,
+        );
+        process.now = process.now.plus(Span::from_secs(5));
+    }
+    process.check(&request, Some("os-r1"));
+    let delivered = process.delivered().await;
+    let intervals: Vec<_> = delivered.iter().map(|it| it.attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str)).collect();
+    assert_eq!(intervals, [Some("0"), None]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_short_active_window_shortens_the_interval() {
     let mut process = Process::new().await;
     process.edit(|product| product.active_window = Span::from_secs(48 * 60)).await;
@@ -129,7 +161,13 @@ async fn a_return_to_an_earlier_state_is_a_change() {
 async fn a_check_without_the_token_does_not_suppress_one_with_it() {
     let process = Process::new().await;
     for token in ["", "Bearer secret", ""] {
-        process.sightings.record(process.snapshot.catalog(), &request("d1", "os-r1"), None, &DeviceToken::new(token), NOW);
+        process.sightings.record(
+            process.snapshot.catalog(),
+            &request("d1", "os-r1"),
+            CheckOutcome::Idle,
+            &DeviceToken::new(token),
+            NOW,
+        );
     }
     assert_eq!(process.delivered().await.len(), 2);
 }

@@ -11,8 +11,8 @@ use tidegate_consensus::{MemberKind, MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_events::Events;
 use tidegate_gateway::{
-    DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, MonitoringProof, Payload, PayloadUnavailable,
-    PinnedSnapshot, ReadConsistency, RegisterWrite, SnapshotSource, Status,
+    CheckOutcome, DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, MonitoringProof, Payload,
+    PayloadUnavailable, PinnedSnapshot, ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{BundleId, Catalog, DeviceKey, Outcomes, ProductId, PublicKey, ReleaseId, Timestamp, TrustTable};
 use tidegate_pieces::PieceCache;
@@ -113,11 +113,11 @@ impl SnapshotSource for Source {
         &self,
         catalog: &Catalog,
         request: &Request<'_>,
-        offered: Option<&str>,
+        outcome: CheckOutcome<'_>,
         token: &DeviceToken,
         at: Timestamp,
     ) {
-        self.events.sightings.record(catalog, request, offered, token, at);
+        self.events.sightings.record(catalog, request, outcome, token, at);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

@@ -91,7 +91,7 @@ impl<'a> Devices<'a> {
             population: Population::new(fleet, cluster.rollout().rollout().salt.expect("the release is published")),
             devices: Vec::new(),
             offers: vec![Offer::default(); fleet.groups.len()],
-            inbox: Inbox::new(&fleet.groups, cluster),
+            inbox: Inbox::new(fleet, cluster),
             random: Random::new(seed),
             tracked: 0,
             events_sent: 0,
@@ -206,11 +206,17 @@ impl<'a> Devices<'a> {
         self.send(cluster, index, Message::Sighting { is_updated, is_offered, at: now }, now);
         if is_offered && has_attempts_left {
             self.attempt(cluster, index, now);
-        } else if is_quiet {
-            self.schedule_check(index, now.plus(SIGHTING_REFRESH), Action::Refresh);
-        } else {
+        } else if !is_quiet {
             self.schedule_check(index, now, Action::Check);
+        } else if let Some(from) = self.awaited_check(cluster, index) {
+            self.schedule_check(index, from.max(now), Action::Check);
+        } else {
+            self.schedule_check(index, now.plus(SIGHTING_REFRESH), Action::Refresh);
         }
+    }
+
+    fn awaited_check(&self, cluster: &Cluster, index: usize) -> Option<Timestamp> {
+        cluster.health.awaits_check(cluster.state.catalog(), &cluster.product, &self.devices[index].member.key)
     }
 
     fn attempt(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {

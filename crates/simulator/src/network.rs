@@ -1,6 +1,6 @@
 //! The path from a device to the evidence: messages are lost, duplicated and delayed, then ingested as a node does it.
 
-use tidegate_controller::{Event, EventKind, Sighting};
+use tidegate_controller::{CheckTiming, Event, EventKind, Sighting};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
@@ -33,10 +33,12 @@ pub(crate) struct Receipt {
 pub(crate) struct Inbox {
     /// A sighting per group, reused because copying its attributes would dominate a run.
     sightings: Vec<Sighting>,
+    /// As the nodes have measured it.
+    check_interval: Span,
 }
 
 impl Inbox {
-    pub(crate) fn new(groups: &[Group], cluster: &Cluster) -> Self {
+    pub(crate) fn new(fleet: &Fleet, cluster: &Cluster) -> Self {
         let sighting = |group: &Group| Sighting {
             product: cluster.product.clone(),
             device: DeviceKey::new("none").expect("a plain word is a key"),
@@ -44,14 +46,16 @@ impl Inbox {
             tags: group.tags.clone(),
             runs: None,
             offered: None,
+            timing: None,
         };
-        Self { sightings: groups.iter().map(sighting).collect() }
+        Self { sightings: fleet.groups.iter().map(sighting).collect(), check_interval: fleet.check_interval }
     }
 
     /// Records a check of a device that the cluster does not know yet.
     pub(crate) fn introduce(&mut self, cluster: &mut Cluster, key: &DeviceKey, group: usize, at: Timestamp) {
         let sighting = &mut self.sightings[group];
         (sighting.device, sighting.runs, sighting.offered) = (key.clone(), Some(cluster.previous.clone()), None);
+        sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
         cluster.health.record_sighting(sighting, at);
     }
 
@@ -88,12 +92,13 @@ impl Inbox {
                 sighting.device = key.clone();
                 sighting.runs = Some(if is_updated { &cluster.release } else { &cluster.previous }.clone());
                 sighting.offered = is_offered.then(|| cluster.release.clone());
+                sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
                 let implied = health.reconcile(catalog, sighting, Some(at), now);
-                // With an unlimited interval, only a change is informative.
-                let is_change = implied.is_some() || health.is_informative(sighting, now, u64::MAX);
+                // With an unlimited interval, only a change or a check that the gate awaits is informative.
+                let is_change = implied.is_some() || health.is_informative(catalog, sighting, now, u64::MAX);
                 let tracking = catalog.releases().get(&cluster.release).and_then(|release| Tracking::of(catalog, &release.body));
                 let refresh = Tracking::refresh_age(tracking, SIGHTING_REFRESH, now);
-                if is_change || health.is_informative(sighting, now, refresh.as_millis()) {
+                if is_change || health.is_informative(catalog, sighting, now, refresh.as_millis()) {
                     health.record_sighting(sighting, now);
                 }
                 if let Some(event) = &implied {

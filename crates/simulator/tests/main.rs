@@ -37,6 +37,15 @@ fn a_release_that_breaks_every_device_harms_at_most_ten() {
 }
 
 #[test]
+fn a_release_that_cuts_devices_off_after_their_success_harms_at_most_ten() {
+    let mut run = Scenario::Share(100, Symptom::Brick).run(&policy(CANARY), 3_000_000, 1);
+    run.fleet.fault.after = Some(tidegate_model::Span::from_secs(1));
+    let report = play(&run).unwrap();
+    assert!(matches!(&report.ending, Ending::Waits(reason) if reason.contains("is held")), "{report:?}");
+    assert!((1..=10).contains(&report.last().harmed));
+}
+
+#[test]
 fn a_good_release_completes_despite_background_failures() {
     for devices in [1, 5, 300] {
         let report = run(CANARY, Scenario::Good, devices);

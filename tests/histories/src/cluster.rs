@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
-use tidegate_controller::{Controller, Event, EventKind, Health, Outage, ReportedRelease, Sighting};
+use tidegate_controller::{CheckTiming, Controller, Event, EventKind, Health, Outage, ReportedRelease, Sighting};
 use tidegate_eligibility::{Reason, Request, Snapshot, Stamp, compile};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
@@ -177,12 +177,14 @@ impl Cluster {
         devices.map(|device| (device, Server::healthy(&snapshot).respond(device, self.now))).collect()
     }
 
-    /// Like a gateway, this repeats an unchanged check once, and then suppresses it for an hour or until the catalog changes.
+    /// Like a gateway, this repeats an unchanged check once, and then suppresses it for an hour or until the catalog changes, unless
+    /// its device soaks a release.
     fn is_suppressed(&mut self, device: &Device) -> bool {
         let content = (device.runs, self.state.config_version());
         let (last, repeats) = self.recent_checks.entry(device.index).or_default();
         *repeats = if std::mem::replace(last, content) == content { (*repeats + 1) % (3_600 / TICK_SECS) } else { 0 };
-        *repeats > 1
+        let key = DeviceKey::new(&device.key).expect("a valid key");
+        *repeats > 1 && self.health.awaits_check(self.state.catalog(), &product(), &key).is_none()
     }
 
     fn record_sighting(&mut self, device: &Device, response: &Response) {
@@ -194,13 +196,15 @@ impl Cluster {
             tags: Default::default(),
             runs: None,
             offered: response.offer().and_then(|offer| offer.release.as_deref()).map(release_id),
+            timing: (self.fault != Some(Fault::TimeProves))
+                .then_some(CheckTiming { at: now, interval: Some(Span::from_secs(TICK_SECS)) }),
         };
         let bundle = device.names_bundle.then(|| bundle_of(device.runs));
         let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
         sighting.runs = reported.matches(catalog, &sighting.product).of(&sighting);
         let inferred = self.health.reconcile(catalog, &mut sighting, Some(now), now);
         let refresh = Tracking::refresh_age(Tracking::by_product(catalog).into_values().next(), SIGHTING_REFRESH, now);
-        if inferred.is_some() || self.health.is_informative(&sighting, now, refresh.as_millis()) {
+        if inferred.is_some() || self.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
             self.health.record_sighting(&sighting, now);
         }
         if let Some(event) = inferred {
@@ -216,7 +220,7 @@ impl Cluster {
             release: offer.release.as_deref().map(release_id),
             bundle: Some(bundle_of(offer.version)),
             version: None,
-            kind: self.fault.map_or(kind, |fault| fault.alter_report(kind)),
+            kind,
             at: self.now,
             code: String::new(),
             message: String::new(),

@@ -1,12 +1,11 @@
 //! Faults that are planted between the parts of the product, to show that each property can fail.
 
-use tidegate_controller::EventKind;
 use tidegate_model::{Catalog, Command, ControllerStep, Evidence, StageState, StepAction};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Fault {
-    /// A report that a device reboots counts as a success
-    RebootCountsAsSuccess,
+    /// Checks are no evidence, so time alone proves a device
+    TimeProves,
     /// An edge that is cut off keeps answering from its snapshot
     EdgeNeverExpires,
     /// A recall does not reach the snapshot that answers checks
@@ -30,10 +29,6 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub fn alter_report(self, kind: EventKind) -> EventKind {
-        if (self, kind) == (Self::RebootCountsAsSuccess, EventKind::Rebooting) { EventKind::Succeeded } else { kind }
-    }
-
     pub fn alter_steps(self, catalog: &Catalog, due: &mut Vec<Command>) {
         due.retain_mut(|command| {
             let Command::ControllerStep(ControllerStep { release, step: step @ StepAction::Dismiss(_), .. }) = command else {

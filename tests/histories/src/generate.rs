@@ -17,10 +17,18 @@ pub fn history(seed: u64) -> History {
         let fix = Step::Deploy { ring, to: None, build, supersede: true };
         history.steps.extend([rollback, Step::Wait(3), fix].into_iter().take(dice.pick(&[1, 3])));
     }
+    for step in &mut history.steps {
+        if let Step::Deploy { build, .. } | Step::Hotfix(build) = step
+            && build.quality != Quality::Good
+            && dice.percent(20)
+        {
+            build.quality = Quality::CutsOff;
+        }
+    }
     history
 }
 
-/// Rollbacks have dice of their own, so that the seeds of rare histories keep their meaning.
+/// Rollbacks and later kinds of fault have dice of their own, so that the seeds of rare histories keep their meaning.
 pub fn without_rollbacks(seed: u64) -> History {
     let mut dice = Dice(ChaCha8Rng::seed_from_u64(seed));
     let features = Feature::ALL.into_iter().filter(|feature| *feature != Feature::Rollbacks && dice.percent(50)).collect();

@@ -146,6 +146,8 @@ pub enum Quality {
     Bricks,
     /// Devices die before their first report.
     BricksSilently,
+    /// Devices report success, and never check again.
+    CutsOff,
     RollsBack,
     /// Devices report a failure, and stay unhealthy until they install something else.
     BreaksService,

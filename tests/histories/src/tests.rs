@@ -30,7 +30,7 @@ fn rare_histories_violate_no_property() {
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
     for (fault, property) in [
-        (Fault::RebootCountsAsSuccess, Property::Pacing),
+        (Fault::TimeProves, Property::Pacing),
         (Fault::EdgeNeverExpires, Property::Agreement),
         (Fault::SnapshotMissesRecall, Property::Stops),
         (Fault::OffersWhileBlind, Property::FailsClosed),

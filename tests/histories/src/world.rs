@@ -201,6 +201,10 @@ impl World<'_> {
                 device.unhealthy = None;
                 self.cluster.report(device, offer, EventKind::Succeeded);
             }
+            (Quality::CutsOff, _) => {
+                self.cluster.report(device, offer, EventKind::Succeeded);
+                (device.runs, device.installed_from, device.life) = (offer.version, offer.release.clone(), Life::Bricked);
+            }
             (Quality::BreaksService, _) => {
                 device.unhealthy = offer.release.clone().map(|release| (release, offer.version));
                 self.cluster.report(device, offer, EventKind::Failed);

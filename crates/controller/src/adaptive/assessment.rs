@@ -18,7 +18,7 @@ pub(crate) struct Assessment {
     pub(crate) has_success: bool,
     /// Whether the evidence is enough to pass.
     pub(crate) is_sufficient: bool,
-    /// Whether clearly too many devices do not finish.
+    /// Whether clearly too many devices do not finish, or are missing.
     pub(crate) is_stalled: bool,
     /// The admitted devices.
     pub(crate) census: Census,
@@ -64,11 +64,14 @@ impl Tests {
             && is_conclusive
             && admitted.proven > 0
             && !is_worse
+            && !self.is_doubtful(admitted, admitted.missing)
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
             && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, population.slice_count()));
         let others = self.trying(admitted) - admitted.stalled;
-        let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS);
+        let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
+            || self.misses_many(admitted, 1)
+            || is_exhausted && self.is_doubtful(admitted, admitted.missing);
         Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, census: *admitted }
     }
 
@@ -97,7 +100,7 @@ impl Tests {
     /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.
     pub(super) fn failure(&self, census: &Census, slices: usize) -> Option<Failure> {
         let false_alarms = FALSE_ALARMS / slices as f64;
-        let tried = census.started() - census.deferred - census.lost;
+        let tried = census.started() - census.deferred - census.lost - census.missing;
         if self.failures.stop(census.failed, tried - census.failed, false_alarms) {
             return Some(Failure::Test);
         }
@@ -106,7 +109,7 @@ impl Tests {
 
     /// Devices that have an outcome, or may soon have one.
     fn trying(&self, census: &Census) -> u64 {
-        census.started() - census.deferred - census.lost + if self.has_roster { census.waiting } else { 0 }
+        census.started() - census.deferred - census.lost - census.missing + if self.has_roster { census.waiting } else { 0 }
     }
 
     /// Whether the outcomes so far are likelier for a bad release than for a good one.
@@ -116,7 +119,18 @@ impl Tests {
 
     /// Whether the slice looks bad, and outcomes that will tell more are pending.
     pub(super) fn is_suspect(&self, census: &Census) -> bool {
-        census.pending() > 0 && self.looks_worse(census)
+        census.pending() > 0 && (self.looks_worse(census) || self.is_doubtful(census, census.missing))
+    }
+
+    /// Whether the release would look bad if these devices, whose fate is unknown, had failed.
+    fn is_doubtful(&self, census: &Census, unknown: u64) -> bool {
+        unknown > 0 && self.failures.sum(census.failed + unknown, census.healthy()) > 0.0
+    }
+
+    /// Whether the slice would fail if its missing devices had. They may return, as after a power cut, so they only hold the rollout.
+    fn misses_many(&self, census: &Census, slices: usize) -> bool {
+        let (bad, others) = (census.failed + census.missing, census.healthy() + census.pending());
+        census.missing > 0 && self.failures.stop(bad, others, FALSE_ALARMS / slices as f64)
     }
 
     /// Whether most admitted devices are blocked, and those that this stage has proven are too few to conclude anything. The proof of
@@ -127,11 +141,14 @@ impl Tests {
 
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
     pub(super) fn brakes(&self, census: &Census) -> bool {
-        let awaits_stalled = census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
+        let awaits_stalled = self.is_doubtful(census, census.stalled)
+            || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
         self.is_suspect(census) || awaits_stalled || self.stalls_often(census, 1)
     }
 
+    /// Whether too many devices do not finish, or are missing.
     pub(super) fn stalls_often(&self, census: &Census, slices: usize) -> bool {
         self.stalls.stop(census.unfinished(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
+            || self.misses_many(census, slices)
     }
 }

@@ -18,6 +18,9 @@ pub(crate) struct Census {
     pub(crate) retrying: u64,
     pub(crate) soaking: u64,
     pub(crate) proven: u64,
+    /// Of these, devices that only time has proven.
+    pub(crate) weakly_proven: u64,
+    pub(crate) missing: u64,
     pub(crate) crashed: u64,
     /// All final failures.
     pub(crate) failed: u64,
@@ -39,7 +42,8 @@ impl Census {
             Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
             Standing::Retrying => (&mut self.retrying, None),
             Standing::Soaking => (&mut self.soaking, None),
-            Standing::Proven => (&mut self.proven, None),
+            Standing::Proven { is_weak } => (&mut self.proven, is_weak.then_some(&mut self.weakly_proven)),
+            Standing::Missing => (&mut self.missing, None),
             Standing::Crashed => (&mut self.crashed, None),
             Standing::Failed => (&mut self.failed, None),
             Standing::Silent => (&mut self.failed, Some(&mut self.silent)),
@@ -72,7 +76,7 @@ impl Census {
 
     /// Devices that were offered the release.
     pub(crate) const fn started(&self) -> u64 {
-        self.deferred + self.unfinished() + self.pending() + self.proven + self.crashed + self.failed
+        self.deferred + self.unfinished() + self.pending() + self.proven + self.missing + self.crashed + self.failed
     }
 
     /// Devices that occupy a slot, if they are on a roster.

@@ -1,14 +1,15 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, Span, Timestamp};
+use tidegate_model::{Catalog, Span, Timestamp, cadence};
 
 use crate::bucket::end_of;
+use crate::contact::Contact;
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
-use crate::limits::LOST_AFTER_DEADLINES;
+use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG, SIGHTING_LAG};
 use crate::quota;
-use crate::rollout_view::{RolloutView, soak_of};
+use crate::rollout_view::RolloutView;
 
 /// A device's state in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,10 +26,12 @@ pub(crate) enum Standing {
     Lost { is_download_error: bool },
     /// One attempt has failed, and it still has time for another.
     Retrying,
-    /// It runs the release, but not yet for the soak time.
+    /// It runs the release, and is not proven yet.
     Soaking,
-    /// It has run the release for the soak time.
-    Proven,
+    /// It has run the release for the soak time. The proof is weak unless it has checked since.
+    Proven { is_weak: bool },
+    /// It reported success, and is overdue for its check after the soak.
+    Missing,
     /// It crashed once while it was soaking.
     Crashed,
     /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
@@ -63,6 +66,8 @@ pub(crate) struct Timing {
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
     pub(crate) retry: Option<Span>,
     pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
+    /// When the stage opened. Before that, checks after the soak may not have been logged.
+    opened_at: Timestamp,
 }
 
 const fn always(standing: Standing) -> Timeline {
@@ -76,20 +81,22 @@ impl Timing {
         let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
         let deadline = gate.deadline?;
         Some(Self {
-            soak: soak_of(stage).unwrap_or(gate.bake),
+            soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
             silence: quota::silence_limit(catalog, view.release(), deadline),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
+            opened_at: view.opened_at().unwrap_or_default(),
         })
     }
 
-    pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, now: Timestamp) -> Standing {
-        let reached = self.timeline(trial, offer).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
+    pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
+        let reached =
+            self.timeline(trial, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
         reached.map_or(Standing::Waiting, |(_, standing)| standing)
     }
 
-    pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer) -> Timeline {
+    pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> Timeline {
         let Some(trial) = trial else {
             return offer.at.map_or(always(Standing::Waiting), |at| self.unfinished(Standing::InProgress, at, false));
         };
@@ -97,13 +104,13 @@ impl Timing {
             return always(standing);
         }
         match (trial.outcomes.last(), trial.lifetime()) {
-            (_, Some((since, None))) => {
-                [Some((None, Standing::Soaking)), Some((Some(end_of(since, self.soak)), Standing::Proven)), None]
-            }
-            (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer),
+            (_, Some((since, None))) => [Some((None, Standing::Soaking)), self.after_soak(since, contact), None],
+            (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer, contact),
             (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => always(Standing::Acknowledged),
-            (Some(_), _) => self.without_outcome(trial, trial.reported_at),
-            (None, _) => self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offer.at).min()),
+            (Some(_), _) => self.without_outcome(trial, trial.reported_at, contact),
+            (None, _) => {
+                self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offer.at).min(), contact)
+            }
         }
     }
 
@@ -115,6 +122,19 @@ impl Timing {
             Some(Standing::Failed) => Some((since, failed_at.or(trial.crashes.last().map(|crash| crash.at)))),
             _ => Some((since, failed_at)),
         }
+    }
+
+    /// What follows the soak of a device that reported success at `since`, unless it checks before.
+    fn after_soak(&self, since: Timestamp, contact: Contact) -> Option<(Option<Timestamp>, Standing)> {
+        let soaked_at = end_of(since, self.soak);
+        if contact.last_at >= Some(soaked_at) {
+            return Some((Some(soaked_at), Standing::Proven { is_weak: false }));
+        }
+        let Some(overdue_after) = contact.overdue_after.filter(|_| contact.runs_release) else {
+            return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
+        };
+        let delivery = cadence::repeat_interval(self.soak).plus(PRESENCE_LAG);
+        self.silence.map(|_| (Some(end_of(soaked_at.max(self.opened_at), overdue_after.plus(delivery))), Standing::Missing))
     }
 
     fn covers(&self, moment: Moment) -> bool {
@@ -137,7 +157,7 @@ impl Timing {
         standing(&trial.crashes[covered..]).or_else(acknowledged)
     }
 
-    fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer) -> Timeline {
+    fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer, contact: Contact) -> Timeline {
         let failures = || trial.outcomes.iter().rev().take_while(|outcome| outcome.ending.is_failure());
         if failures().any(|outcome| outcome.ending == Ending::RolledBack) {
             return always(Standing::RolledBack);
@@ -152,7 +172,7 @@ impl Timing {
         let if_offered = |standing| if offer.at.is_some() || offer.has_slot { standing } else { Standing::InProgress };
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
         match fault {
-            None if trial.is_installing() => self.without_outcome(trial, Some(reported_at)),
+            None if trial.is_installing() => self.without_outcome(trial, Some(reported_at), contact),
             None => self.unfinished(
                 if_offered(Standing::Stalled { is_download_error: true }),
                 trial.began_at.unwrap_or(reported_at),
@@ -169,7 +189,7 @@ impl Timing {
     }
 
     /// An attempt that began at `began_at` and has no outcome.
-    fn without_outcome(&self, trial: &Trial, began_at: Option<Timestamp>) -> Timeline {
+    fn without_outcome(&self, trial: &Trial, began_at: Option<Timestamp>, contact: Contact) -> Timeline {
         if trial.is_deferred {
             return always(Standing::Deferred);
         }
@@ -178,9 +198,12 @@ impl Timing {
             return self.unfinished(Standing::InProgress, began_at, false);
         };
         let Some(silence) = self.silence else { return always(Standing::InProgress) };
-        let silent_at = end_of(reported_at.max(began_at), silence);
+        // A device that still checks waits for a window, a lock or its user. After a restart, it may have fallen back instead.
+        let checked_at = contact.last_at.filter(|at| *at > reported_at && trial.rebooted_at.is_none());
+        let quiet_since = checked_at.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
+        let silent_at = end_of(quiet_since, contact.overdue_after.map_or(silence, |own| own.max(silence)));
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
-        // The download and the installation have a deadline each. Only a device that keeps reporting outlasts both.
+        // The download and the installation have a deadline each. Only a device that is not silent outlasts both.
         let stalled_at = Some(end_of(began_at, self.deadline.times(2))).filter(|at| *at < silent_at);
         [
             Some((None, Standing::InProgress)),
@@ -205,7 +228,7 @@ impl Standing {
     /// The outcome that fixed limits and `rollout status` count.
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {
-            Self::Soaking | Self::Proven | Self::Crashed => Some(Ending::Succeeded),
+            Self::Soaking | Self::Proven { .. } | Self::Missing | Self::Crashed => Some(Ending::Succeeded),
             Self::Failed | Self::Silent | Self::Acknowledged => Some(Ending::Failed),
             Self::RolledBack => Some(Ending::RolledBack),
             Self::Waiting | Self::Deferred | Self::InProgress | Self::Stalled { .. } | Self::Lost { .. } | Self::Retrying => None,

@@ -18,6 +18,7 @@ pub(crate) fn summary(census: &Census) -> String {
     };
     let text = listed(&[
         (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
+        (census.missing, "missing since their success"),
         (census.crashed, "crashed once"),
         (census.retrying, "failed once and may retry"),
         (census.healthy(), &detailed("healthy", &[(census.soaking, "still baking")])),
@@ -49,6 +50,9 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     }
     if population.is_partly_windowed() && is_notable(&population.windowed) {
         lines.push(format!("devices with a maintenance window: {}", summary(&population.windowed)));
+    }
+    if let weak @ 1.. = population.admitted.weakly_proven {
+        lines.push(format!("weaker evidence: {weak} of the healthy devices do not check regularly, so their own report counts"));
     }
     if population.outside.strikes() > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));

@@ -17,6 +17,7 @@ impl Health {
             tags: seen.facts.tags().map(str::to_owned).collect(),
             runs: seen.runs.clone(),
             offered: seen.offered.clone(),
+            timing: None,
         })
     }
 

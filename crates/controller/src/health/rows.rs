@@ -8,7 +8,7 @@ use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timest
 pub use super::codes::Reports;
 use super::layered::TableId;
 pub use super::trial::{Moment, Outcome, Trial};
-use super::{CrashStats, Health, Register, Seen, SeenFacts, Trials, VersionChange};
+use super::{Checks, CrashStats, Health, Register, Seen, SeenFacts, Trials, VersionChange};
 
 /// One row. A [`Release`](Self::Release) comes before its codes and attempts, and a device before its attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,8 @@ pub struct SeenRow {
     pub offered_at: Option<Timestamp>,
     /// Its last crash that counted in the comparison between releases.
     pub crashed_at: Option<Timestamp>,
+    /// Its checks.
+    pub checks: Option<Checks>,
 }
 
 impl Health {
@@ -70,10 +72,10 @@ impl Health {
         let registers = owners().flat_map(|(_, table)| self.tables.registers.range(table, None));
         let seen = self.products.keys().flat_map(|product| {
             self.devices(product, None).map(|(device, seen)| {
-                let Seen { at, facts, runs, offered, offered_at, crashed_at, .. } = Arc::unwrap_or_clone(seen);
+                let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, .. } = Arc::unwrap_or_clone(seen);
                 let attributes = facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
                 let (product, tags) = (product.clone(), facts.tags().map(str::to_owned).collect());
-                HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at })
+                HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at, checks })
             })
         });
         let roll_backs = self.roll_backs.iter().cloned();
@@ -115,11 +117,11 @@ impl Health {
             }
             HealthRow::DeletedIds(product) => drop(self.ids.deleted.insert(product)),
             HealthRow::Register(key, register) => self.put_register(key, None, Some(register)),
-            HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at }) => {
+            HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at, checks }) => {
                 self.versions.restore_device(&product, runs.as_ref());
                 let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
                 let facts = SeenFacts::new(attributes, tags.iter().map(String::as_str));
-                let seen = Seen { runs, offered, offered_at, crashed_at, ..Seen::new(at, facts) };
+                let seen = Seen { runs, offered, offered_at, crashed_at, checks, ..Seen::new(at, facts) };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 self.put_device(&product, &device, None, Some(seen));
             }

@@ -2,6 +2,7 @@
 
 use tidegate_model::{ReleaseId, Timestamp};
 
+use super::checks::Checks;
 use super::facts::SeenFacts;
 use super::layered::TableId;
 
@@ -20,6 +21,8 @@ pub struct Seen {
     pub offered_at: Option<Timestamp>,
     /// Its last crash that counted in the comparison between releases.
     pub crashed_at: Option<Timestamp>,
+    /// Its checks; absent in older stored formats.
+    pub checks: Option<Checks>,
     /// Derived from its attempts: those without an outcome.
     pub open_attempts: Vec<OpenAttempt>,
     /// Derived from its attempts: it does not run the offered release, and has no attempt at it.
@@ -54,6 +57,8 @@ pub struct OpenAttempt {
     pub reported_at: Option<Timestamp>,
     /// Whether the device has postponed it.
     pub is_deferred: bool,
+    /// Whether it has reported a restart.
+    pub has_rebooted: bool,
 }
 
 impl Seen {
@@ -61,7 +66,17 @@ impl Seen {
     #[must_use]
     pub const fn new(at: Timestamp, facts: SeenFacts) -> Self {
         let open_attempts = Vec::new();
-        Self { at, facts, runs: None, offered: None, offered_at: None, crashed_at: None, open_attempts, is_offer_open: false }
+        Self {
+            at,
+            facts,
+            runs: None,
+            offered: None,
+            offered_at: None,
+            crashed_at: None,
+            checks: None,
+            open_attempts,
+            is_offer_open: false,
+        }
     }
 
     /// When it was first offered the release, if that was its last offer.

@@ -10,7 +10,7 @@ use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
 use crate::bucket::round_up;
 use crate::event::Ending;
-use crate::limits::{TALLY_PROGRESS_BUCKET, TALLY_SEEN_BUCKET};
+use crate::limits::{SIGHTING_LAG, TALLY_PROGRESS_BUCKET, TALLY_SEEN_BUCKET};
 
 /// What the devices of one counter have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,15 +97,26 @@ impl Seen {
         if trial.is_open() {
             let (first_in, before, phase) = (trial.first_in, trial.before.clone(), trial.phase());
             let reported_at = if phase == Phase::Installing { trial.reported_at } else { trial.began_at.or(trial.reported_at) };
-            let (release, is_deferred) = (release.clone(), trial.is_deferred);
-            self.open_attempts.push(OpenAttempt { release, table, first_in, before, phase, reported_at, is_deferred });
+            let (release, is_deferred, has_rebooted) = (release.clone(), trial.is_deferred, trial.rebooted_at.is_some());
+            self.open_attempts.push(OpenAttempt {
+                release,
+                table,
+                first_in,
+                before,
+                phase,
+                reported_at,
+                is_deferred,
+                has_rebooted,
+            });
         }
     }
 
     /// The counter of one of its open attempts.
     pub(super) fn attempt_group(&self, open: &OpenAttempt) -> Group {
         let offered_at = self.offer_of(&open.release).filter(|_| open.phase != Phase::Installing);
-        let since = open.reported_at.into_iter().chain(offered_at).min().filter(|_| !open.is_deferred);
+        let checked_at = self.checks.filter(|_| open.phase == Phase::Installing && !open.has_rebooted).map(|it| it.last_at);
+        let checked_at = checked_at.filter(|at| Some(*at) > open.reported_at).map(|at| at.plus(SIGHTING_LAG));
+        let since = open.reported_at.into_iter().chain(offered_at).min().max(checked_at).filter(|_| !open.is_deferred);
         Group { first_in: open.first_in, before: open.before.clone(), state: self.open_state(open.phase, since) }
     }
 

@@ -78,7 +78,7 @@ named_enum! {
         NoDevices = "NO_DEVICES",
         /// No admitted device has been offered it.
         NoOffers = "NO_OFFERS",
-        /// Admitted devices report no outcome.
+        /// Admitted devices report no outcome, or have stopped checking.
         NoReports = "NO_REPORTS",
         /// Devices cannot download it.
         DownloadErrors = "DOWNLOAD_ERRORS",

@@ -79,7 +79,7 @@ impl Status<'_> {
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::NoDevices => held("no known device matches it"),
             Cause::NoOffers => held("no admitted device has been offered the release"),
-            Cause::NoReports => held("admitted devices report no outcome"),
+            Cause::NoReports => held("admitted devices report no outcome, or have stopped checking"),
             Cause::DownloadErrors => held("devices cannot download the release"),
             Cause::TooFewSuccesses => held("too few devices have succeeded"),
             Cause::AwaitingApproval => {

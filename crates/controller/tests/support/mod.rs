@@ -342,6 +342,7 @@ impl Runner {
                 tags: BTreeSet::new(),
                 runs: None,
                 offered: release.map(release_id),
+                timing: None,
             };
             self.health.record_sighting(&sighting, self.now);
         }

@@ -85,6 +85,8 @@ pub struct Sighting {
     pub product: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub device: ::prost::alloc::string::String,
+    /// The sender adds `tidegate.check_interval_ms` if it has measured the device's usual interval between checks. Otherwise it
+    /// adds 0 if the device waits for a release.
     #[prost(btree_map = "string, string", tag = "3")]
     pub attributes: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,

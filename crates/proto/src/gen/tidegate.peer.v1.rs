@@ -198,6 +198,9 @@ pub struct Sighting {
     /// The time at which the check was decided; absent from older senders.
     #[prost(int64, optional, tag = "9")]
     pub checked_at_ms: ::core::option::Option<i64>,
+    /// The device's usual interval between checks, if the node or edge has measured one. Otherwise 0 if the device waits for a release.
+    #[prost(uint64, optional, tag = "10")]
+    pub check_interval_ms: ::core::option::Option<u64>,
 }
 /// Requests events from the peer's archive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -915,6 +915,35 @@ pub struct RollbackSettingsChange {
     #[prost(uint64, tag = "4")]
     pub without_review_for_ms: u64,
 }
+/// Further fields of EventLogEntry, encoded directly after it.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EventEntryExtension {
+    /// One for each sighting, or none.
+    #[prost(message, repeated, tag = "100")]
+    pub checks: ::prost::alloc::vec::Vec<DeviceChecks>,
+}
+/// Further fields of an EventStateRecord with a seen device, encoded directly after it.
+#[non_exhaustive]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EventStateExtension {
+    #[prost(message, optional, tag = "100")]
+    pub checks: ::core::option::Option<DeviceChecks>,
+}
+/// When a device checked, and how often it does.
+#[non_exhaustive]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeviceChecks {
+    /// Absent if it is unknown.
+    #[prost(int64, optional, tag = "1")]
+    pub at_ms: ::core::option::Option<i64>,
+    /// Its interval between checks. In an entry: as in tidegate.peer.v1.Sighting.
+    #[prost(uint64, optional, tag = "2")]
+    pub interval_ms: ::core::option::Option<u64>,
+    /// In a snapshot: the gaps that the interval is based on.
+    #[prost(uint32, tag = "3")]
+    pub gaps: u32,
+}
 /// One entry of the replicated log.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EntryEnvelope {

@@ -77,6 +77,7 @@ impl<'r> PreparedCheck<'r> {
             tags: self.request.tags.iter().cloned().collect(),
             runs: None,
             offered: None,
+            timing: None,
         };
         world.sight(&sighting);
     }

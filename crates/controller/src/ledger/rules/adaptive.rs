@@ -4,6 +4,7 @@ use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Scope, Standing, Timing};
+use crate::contact::Contact;
 use crate::event::Ending;
 use crate::ledger::entry::{Entry, Group, Labels, Period, Slices};
 use crate::ledger::leases::{Slot, Turn};
@@ -26,7 +27,7 @@ impl Rules {
         if is_member {
             emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
         }
-        let timeline = timing.timeline(row.trial, self.offer(row));
+        let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
         let slot = self.slot(row);
         if slot == Some(Slot::Dismissed) && self.is_present(row) && !row.is_blocked() {
             emit(Entry::MissedSlot, Period::ALWAYS);
@@ -81,7 +82,8 @@ impl Rules {
         {
             return None;
         }
-        let is_waiting = self.timing?.timeline(row.trial, self.offer(row))[0] == Some((None, Standing::Waiting));
+        let is_waiting = self.timing?.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release))[0]
+            == Some((None, Standing::Waiting));
         match (row.is_on_roster, is_waiting) {
             (true, true) => Some(Slot::Leased),
             (true, false) => None,

@@ -1,0 +1,78 @@
+//! Checks as evidence: a device that checks regularly proves a release by checking after its soak, and is not silent while it checks.
+//!
+//! Unchanged checks are rarely logged. [`Health::awaits_check`] names the few that a gate needs.
+
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, cadence, waitlist};
+
+use crate::bucket::end_of;
+use crate::event::Sighting;
+use crate::health::facts::SeenFacts;
+use crate::health::tables::Phase;
+use crate::health::{Health, Seen};
+use crate::limits::{CHECKS_LOGGED_PER_DEADLINE, OVERDUE_INTERVALS};
+use crate::rollout_view::RolloutView;
+
+/// What a device's checks say about its attempt at one release.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Contact {
+    /// Its last logged check.
+    pub(crate) last_at: Option<Timestamp>,
+    /// For how long it may stay away; `None` unless it checks regularly.
+    pub(crate) overdue_after: Option<Span>,
+    /// Whether it runs the release, as far as the cluster knows.
+    pub(crate) runs_release: bool,
+}
+
+impl Contact {
+    pub(crate) fn of(seen: Option<&Seen>, release: &ReleaseId) -> Self {
+        let checks = seen.and_then(|seen| seen.checks);
+        Self {
+            last_at: checks.map(|checks| checks.last_at),
+            overdue_after: checks.and_then(|checks| checks.cadence.usual()).map(|interval| interval.times(OVERDUE_INTERVALS)),
+            runs_release: seen.is_some_and(|seen| seen.runs.as_ref() == Some(release)),
+        }
+    }
+}
+
+impl Health {
+    /// Whether a sighting is worth recording: the device is new, has changed or was not seen for `interval_ms`, or a gate awaits it.
+    #[must_use]
+    pub fn is_informative(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
+        self.device(&sighting.product, &sighting.device).is_none_or(|seen| {
+            let runs_another = sighting.runs.is_some() && sighting.runs != seen.runs;
+            let is_offered_another = sighting.offered.is_some() && sighting.offered != seen.offered;
+            runs_another
+                || is_offered_another
+                || at.since(seen.at).as_millis() >= interval_ms
+                || seen.facts != SeenFacts::of(sighting)
+                || sighting.timing.is_some_and(|check| {
+                    self.awaits_check_of(catalog, &sighting.device, &seen).is_some_and(|from| from <= check.at)
+                })
+        })
+    }
+
+    /// The time from which a gate needs the device's next check, even if that is unchanged.
+    #[must_use]
+    pub fn awaits_check(&self, catalog: &Catalog, product: &ProductId, device: &DeviceKey) -> Option<Timestamp> {
+        self.awaits_check_of(catalog, device, &*self.device(product, device)?)
+    }
+
+    fn awaits_check_of(&self, catalog: &Catalog, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
+        let watched = |release: &ReleaseId| {
+            let stored = catalog.releases().get(release).filter(|it| waitlist::is_watched(catalog, &it.body));
+            stored.map(|stored| RolloutView::of(catalog, stored))
+        };
+        let last_at = seen.checks.map(|checks| checks.last_at);
+        let proof = seen.runs.as_ref().and_then(|release| {
+            let soak = watched(release).and_then(|view| cadence::soak(view.release(), &view.policy))?;
+            let (since, None) = self.trial(release, device)?.lifetime()? else { return None };
+            Some(end_of(since, soak)).filter(|soaked_at| last_at < Some(*soaked_at))
+        });
+        let installing = seen.open_attempts.iter().filter(|open| open.phase == Phase::Installing && !open.is_deferred);
+        let signs_of_life = installing.filter_map(|open| {
+            let deadline = watched(&open.release)?.stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
+            Some(last_at.max(open.reported_at)?.plus(Span::from_millis(deadline.as_millis() / CHECKS_LOGGED_PER_DEADLINE)))
+        });
+        signs_of_life.chain(proof).min()
+    }
+}

@@ -1,0 +1,235 @@
+//! Checks as evidence under the built-in policy. Devices check at a fixed interval, and only informative checks are logged.
+
+use std::collections::BTreeMap;
+
+use tidegate_controller::EventKind::{self, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_controller::health::rows::HealthRow;
+use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
+use tidegate_model::cadence::Cadence;
+use tidegate_model::presence::Tracking;
+use tidegate_model::{HeldCause, Span};
+
+use crate::adaptive::built_in;
+use crate::support::{HOUR, Runner, after, key, os, release_id};
+
+const STEP: u64 = HOUR / 6;
+const COMPLETED: &str = "Completed all -";
+
+/// What a device does so many seconds after its offer.
+#[derive(Clone, Copy)]
+enum Act {
+    Report(EventKind),
+    GoOffline,
+    GoOnline,
+}
+
+type Script = &'static [(u64, Act)];
+
+const SUCCEEDS: Script = &[(0, Act::Report(Succeeded))];
+const IS_CUT_OFF: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline)];
+
+struct Fleet {
+    runner: Runner,
+    size: usize,
+    interval: u64,
+    /// Whether the nodes have measured the interval.
+    is_regular: bool,
+    secs: u64,
+    /// The script of each device that was offered the release, and when.
+    offered: BTreeMap<usize, (Script, u64)>,
+    logged_checks: usize,
+}
+
+impl Fleet {
+    fn new(size: usize) -> Self {
+        let runner = Runner::with(built_in());
+        Self { runner, size, interval: 2 * STEP, is_regular: true, secs: 0, offered: BTreeMap::new(), logged_checks: 0 }
+    }
+
+    /// `script` gets the number of earlier offers.
+    fn play(&mut self, hours: u64, script: impl Fn(usize) -> Script) -> &mut Self {
+        for _ in 0..hours * HOUR / STEP {
+            if self.secs.is_multiple_of(self.interval) {
+                let offered = self.runner.offered(self.size, "r1");
+                for device in 0..self.size {
+                    let is_offered = offered.contains(&device) && !self.is_updated(device);
+                    if self
+                        .done(device)
+                        .fold(true, |is_online, act| matches!((act, is_online), (Act::GoOnline, _) | (Act::Report(_), true)))
+                    {
+                        self.check(device, is_offered);
+                        let turn = self.offered.len();
+                        if is_offered {
+                            self.offered.entry(device).or_insert((script(turn), self.secs));
+                        }
+                    }
+                }
+            }
+            for (device, (script, since)) in &self.offered {
+                for (_, act) in script.iter().filter(|(delay, _)| since + delay == self.secs) {
+                    if let Act::Report(kind) = act {
+                        self.runner.notes(*device, "r1", *kind, "");
+                    }
+                }
+            }
+            self.runner.settle();
+            self.secs += STEP;
+            self.runner.at(self.secs);
+        }
+        self
+    }
+
+    fn done(&self, device: usize) -> impl Iterator<Item = Act> {
+        let (script, since) = self.offered.get(&device).copied().unwrap_or_default();
+        script.iter().filter(move |(delay, _)| since + delay < self.secs).map(|(_, act)| *act)
+    }
+
+    fn is_updated(&self, device: usize) -> bool {
+        self.done(device).any(|act| matches!(act, Act::Report(Succeeded)))
+    }
+
+    fn check(&mut self, device: usize, is_offered: bool) {
+        let now = after(self.secs);
+        let sighting = Sighting {
+            product: os(),
+            device: key(&format!("d{device}")),
+            attributes: [].into(),
+            tags: [].into(),
+            runs: Some(release_id(if self.is_updated(device) { "r1" } else { "r0" })),
+            offered: is_offered.then(|| release_id("r1")),
+            timing: Some(CheckTiming { at: now, interval: self.is_regular.then_some(Span::from_secs(self.interval)) }),
+        };
+        let catalog = self.runner.state.catalog();
+        let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release("r1")), Span::from_days(7), now);
+        if self.runner.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
+            self.runner.health.record_sighting(&sighting, now);
+            self.logged_checks += 1;
+        }
+    }
+
+    fn held(&self) -> Option<HeldCause> {
+        self.runner.release("r1").rollout.held().map(|held| held.cause)
+    }
+
+    fn status(&self) -> String {
+        format!("{:?}", self.runner.explain("r1"))
+    }
+}
+
+#[test]
+fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries() {
+    for (size, canaries) in [(5, 1), (300, 10)] {
+        let mut fleet = Fleet::new(size);
+        fleet.play(12, |_| IS_CUT_OFF);
+        assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)));
+        assert!(fleet.status().contains(&format!("{canaries} missing since their success")), "{}", fleet.status());
+        let Runner { state, health, now, .. } = &fleet.runner;
+        let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
+        assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
+    }
+}
+
+#[test]
+fn a_release_that_cuts_off_a_fifth_harms_at_most_twenty_five() {
+    let mut fleet = Fleet::new(600);
+    fleet.play(30, |turn| if turn % 5 == 4 { IS_CUT_OFF } else { SUCCEEDS });
+    assert!(fleet.offered.len() / 5 <= 25 && fleet.held().is_some(), "{}: {}", fleet.offered.len(), fleet.status());
+}
+
+#[test]
+fn a_few_devices_that_vanish_do_not_hold_a_good_release() {
+    let mut fleet = Fleet::new(300);
+    fleet.play(16, |turn| if turn % 100 == 3 { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn the_rollout_continues_when_missing_devices_return() {
+    const POWER_CUT: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
+    let mut fleet = Fleet::new(60);
+    assert!(fleet.play(8, |_| POWER_CUT).held().is_some());
+    fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn proof_costs_one_logged_check_for_each_device() {
+    let mut fleet = Fleet::new(60);
+    fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert_eq!(fleet.logged_checks, 3 * 60, "the first check, the offer and the proof");
+    assert!(!fleet.status().contains("weaker evidence"));
+}
+
+#[test]
+fn the_report_of_a_device_that_does_not_check_regularly_is_weaker_proof() {
+    let mut fleet = Fleet { is_regular: false, ..Fleet::new(60) };
+    fleet.play(2, |_| IS_CUT_OFF);
+    assert!(fleet.status().contains("weaker evidence: 10 of"), "{}", fleet.status());
+    fleet.play(10, |_| IS_CUT_OFF).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_device_that_checks_while_it_waits_to_restart_is_not_silent() {
+    const WAITS: Script = &[(0, Act::Report(Installing)), (4 * HOUR, Act::Report(Succeeded))];
+    Fleet::new(20).play(24, |_| WAITS).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_device_that_stops_checking_or_keeps_its_version_after_a_restart_is_silent() {
+    const DIES_WHILE_WAITING: Script = &[(0, Act::Report(Installing)), (2 * HOUR, Act::GoOffline)];
+    const FALLS_BACK: Script = &[(0, Act::Report(Rebooting))];
+    for script in [DIES_WHILE_WAITING, FALLS_BACK] {
+        Fleet::new(20).play(5, |_| script).runner.expect("r1", "Paused canary - GATE_FAILED");
+    }
+}
+
+#[test]
+fn a_device_is_not_silent_before_its_own_interval_has_passed() {
+    const REPORTS_AT_ITS_NEXT_CHECK: Script =
+        &[(0, Act::Report(Rebooting)), (0, Act::GoOffline), (2 * HOUR, Act::GoOnline), (2 * HOUR, Act::Report(Succeeded))];
+    let mut fleet = Fleet { interval: HOUR, ..Fleet::new(20) };
+    fleet.play(30, |_| REPORTS_AT_ITS_NEXT_CHECK).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn prompt_successes_do_not_outvote_slow_failures() {
+    const FAILS_SLOWLY: Script = &[(0, Act::Report(Downloading)), (4 * HOUR, Act::Report(RolledBackLocally))];
+    let mut fleet = Fleet::new(600);
+    fleet
+        .play(24, |turn| if turn % 10 == 9 { FAILS_SLOWLY } else { SUCCEEDS })
+        .runner
+        .expect("r1", "Paused canary - GATE_FAILED");
+    assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
+}
+
+fn usual(gaps: &[u64]) -> Option<u64> {
+    let cadence = gaps.iter().map(|secs| Span::from_secs(*secs)).fold(Cadence::default(), Cadence::after_gap);
+    cadence.usual().map(|interval| interval.as_millis() / 1_000)
+}
+
+#[test]
+fn three_gaps_make_a_device_regular_and_a_long_absence_ends_that() {
+    assert_eq!([usual(&[60, 60]), usual(&[60, 0, 60]), usual(&[60, 60, 60])], [None, None, Some(60)]);
+    assert_eq!(usual(&[60, 60, 60, 5 * 86_400, 60]), None);
+}
+
+#[test]
+fn a_long_gap_counts_at_once_and_is_forgotten_gradually() {
+    assert_eq!([&[60, 60, 480][..], &[60, 480, 60], &[480, 60, 60, 60]].map(usual), [Some(480), Some(240), Some(60)]);
+}
+
+#[test]
+fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
+    let learned = |interval: Option<Span>, releases: [&str; 4]| {
+        let mut health = Health::new();
+        for (day, release) in (0..).zip(releases) {
+            let (at, runs) = (after(day * 24 * HOUR), Some(release_id(release)));
+            let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
+            health.record_sighting(
+                &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered: None, timing },
+                at,
+            );
+        }
+        health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None })
+    };
+    assert_eq!(learned(None, ["r0"; 4]), Some(Span::from_days(1)));
+    assert_eq!([learned(Some(Span::ZERO), ["r0"; 4]), learned(None, ["r0", "r1", "r2", "r3"])], [None; 2]);
+}

@@ -1,0 +1,58 @@
+//! How often a device checks. Nodes and edges measure this on the checks that they suppress, and the evidence on those that it logs.
+
+use crate::{Exposure, Policy, Release, Span, pacing};
+
+/// The attribute in which a sighting carries the measured interval, in milliseconds, because its released message cannot gain a
+/// field. Zero: there is none, and the device waits for a release, so the gap before this check says nothing.
+pub const INTERVAL_ATTRIBUTE: &str = "tidegate.check_interval_ms";
+
+/// Gaps after which a device counts as checking regularly.
+const REGULAR_GAPS: u8 = 3;
+/// After a longer gap it no longer does. This covers a long weekend.
+const GAP_MAX: Span = Span::from_days(4);
+
+/// For how long a device must run the release before a check proves it; `None` unless the current stage has an adaptive gate.
+#[must_use]
+pub fn soak(release: &Release, policy: &Policy) -> Option<Span> {
+    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.adaptive)?;
+    Some(if let Exposure::Proven(proven) = pacing::current_exposure(release, policy)? { proven.soak } else { gate.bake })
+}
+
+/// For how long a node or edge may suppress the unchanged checks of a device that soaks a release.
+#[must_use]
+pub fn repeat_interval(soak: Span) -> Span {
+    Span::from_millis(soak.as_millis() / 6)
+}
+
+/// An estimate of a device's check interval. It follows a longer gap at once, and forgets it within a few checks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cadence {
+    /// The estimate so far.
+    pub interval: Span,
+    /// The gaps that it is based on, up to three.
+    pub gaps: u8,
+}
+
+impl Cadence {
+    /// The estimate after one more gap between two checks.
+    #[must_use]
+    pub fn after_gap(self, gap: Span) -> Self {
+        match gap {
+            Span::ZERO => self,
+            _ if gap > GAP_MAX => Self::default(),
+            _ => Self { gaps: self.gaps.saturating_add(1).min(REGULAR_GAPS), ..self.after_measurement(gap) },
+        }
+    }
+
+    /// The estimate after another process has measured a [usual interval](Self::usual).
+    #[must_use]
+    pub fn after_measurement(self, interval: Span) -> Self {
+        Self { interval: interval.min(GAP_MAX).max(Span::from_millis(self.interval.as_millis() / 2)), gaps: REGULAR_GAPS }
+    }
+
+    /// The usual interval; `None` unless the device checks regularly.
+    #[must_use]
+    pub fn usual(self) -> Option<Span> {
+        (self.gaps >= REGULAR_GAPS).then_some(self.interval)
+    }
+}

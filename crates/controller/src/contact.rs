@@ -35,7 +35,8 @@ impl Contact {
 }
 
 impl Health {
-    /// Whether a sighting is worth recording: the device is new, has changed or was not seen for `interval_ms`, or a gate awaits it.
+    /// Whether a sighting is worth recording: the device is new, has changed, has begun to check regularly or was not seen for
+    /// `interval_ms`, or a gate awaits it.
     #[must_use]
     pub fn is_informative(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
         self.device(&sighting.product, &sighting.device).is_none_or(|seen| {
@@ -46,7 +47,9 @@ impl Health {
                 || at.since(seen.at).as_millis() >= interval_ms
                 || seen.facts != SeenFacts::of(sighting)
                 || sighting.timing.is_some_and(|check| {
-                    self.awaits_check_of(catalog, &sighting.device, &seen).is_some_and(|from| from <= check.at)
+                    let is_regular = seen.checks.is_some_and(|checks| checks.cadence.usual().is_some());
+                    let becomes_regular = !is_regular && check.interval > Some(Span::ZERO);
+                    becomes_regular || self.awaits_check_of(catalog, &sighting.device, &seen).is_some_and(|from| from <= check.at)
                 })
         })
     }

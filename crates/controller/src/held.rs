@@ -28,6 +28,8 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         let is_empty = counts.known == 0 && target.begins_at(view).is_some_and(|at| at.plus(view.period()) <= now);
         match target.verdict(view, &counts, now) {
             _ if counts.awaits_blocked => false,
+            // A device that checks rarely may take many bakes to prove its success.
+            _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
             Verdict::Fail(_) | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
             Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
             Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
@@ -72,6 +74,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
     let devices = format!("tidegate device list --known --product {product}");
     let outcomes = format!("tidegate rollout outcomes {release}");
+    let are_missing = census.missing > census.unfinished();
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if barred > 0 && view.stage().is_some_and(pacing::is_paced) {
@@ -79,8 +82,8 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
         (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
-    } else if census.missing > census.unfinished() {
-        (HeldCause::NoReports, "devices reported success and then stopped checking", outcomes)
+    } else if are_missing {
+        (HeldCause::NoReports, "devices reported success and then stopped checking", format!("{devices} --runs {release}"))
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
@@ -96,10 +99,13 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let stage = view.stage().map_or("", |stage| &stage.name);
     let (place, flag) =
         target.domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
-    let message = format!(
-        "stage {stage}{place}: {problem} ({} known devices; {numbers}). Investigate with `{command}`, \
-         or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`",
-        counts.known
-    );
+    let way_out = if are_missing {
+        format!(". If the release has cut them off, run `tidegate rollback {product} --version {release}`")
+    } else {
+        format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")
+    };
+    let known = counts.known;
+    let message =
+        format!("stage {stage}{place}: {problem} ({known} known devices; {numbers}). Investigate with `{command}`{way_out}");
     Held { cause, message }
 }

@@ -123,6 +123,9 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)));
         assert!(fleet.status().contains(&format!("{canaries} missing since their success")), "{}", fleet.status());
+        let message = fleet.runner.release("r1").rollout.held().unwrap().message;
+        assert!(message.contains("tidegate rollback os --version r1") && !message.contains("advance"), "{message}");
+        assert_eq!(fleet.runner.explain("r1").counts.succeeded, 0);
         let Runner { state, health, now, .. } = &fleet.runner;
         let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
@@ -159,6 +162,17 @@ fn proof_costs_one_logged_check_for_each_device() {
 }
 
 #[test]
+fn the_first_measured_interval_of_a_device_is_logged_once() {
+    let mut fleet = Fleet { is_regular: false, ..Fleet::new(1) };
+    fleet.check(0, false);
+    fleet.is_regular = true;
+    (0..3).for_each(|_| fleet.check(0, false));
+    assert_eq!(fleet.logged_checks, 2);
+    fleet.is_regular = false;
+    assert_eq!(fleet.play(12, |_| IS_CUT_OFF).held(), Some(HeldCause::NoReports), "a node that has restarted measures nothing");
+}
+
+#[test]
 fn the_report_of_a_device_that_does_not_check_regularly_is_weaker_proof() {
     let mut fleet = Fleet { is_regular: false, ..Fleet::new(60) };
     fleet.play(2, |_| IS_CUT_OFF);
@@ -187,6 +201,15 @@ fn a_device_is_not_silent_before_its_own_interval_has_passed() {
         &[(0, Act::Report(Rebooting)), (0, Act::GoOffline), (2 * HOUR, Act::GoOnline), (2 * HOUR, Act::Report(Succeeded))];
     let mut fleet = Fleet { interval: HOUR, ..Fleet::new(20) };
     fleet.play(30, |_| REPORTS_AT_ITS_NEXT_CHECK).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_rollout_that_awaits_punctual_devices_is_not_held() {
+    let mut fleet = Fleet { interval: 12 * HOUR, ..Fleet::new(1) };
+    fleet.play(13, |_| SUCCEEDS);
+    assert_eq!(fleet.offered.len(), 1);
+    assert_eq!(fleet.play(10, |_| SUCCEEDS).held(), None);
+    fleet.play(4, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
 }
 
 #[test]

@@ -54,6 +54,14 @@ pub(crate) enum Novelty {
     },
 }
 
+/// The usual interval of a device that checks regularly.
+#[derive(Clone, Copy)]
+pub(crate) struct Measured {
+    pub(crate) interval: Span,
+    /// Whether this check has made it regular.
+    pub(crate) is_new: bool,
+}
+
 /// The result of a lookup.
 pub(crate) struct Lookup<'a> {
     pub(crate) novelty: Novelty,
@@ -155,17 +163,18 @@ impl RecentChecks {
 impl Lookup<'_> {
     /// Notes the time of the check, and returns the device's usual interval. Only the gap before an unchanged, idle check counts.
     /// Concurrent checks may lose a gap, which lengthens the interval.
-    pub(crate) fn measure(&self, is_idle: bool, now: Timestamp) -> Option<Span> {
+    pub(crate) fn measure(&self, is_idle: bool, now: Timestamp) -> Option<Measured> {
         let (_, pace) = self.slot?;
         let before = if self.novelty == Novelty::First { 0 } else { u64::from(pace.load(Ordering::Relaxed)) };
         let gaps = ((before % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
         let mut cadence = Cadence { interval: Span::from_millis((before >> INTERVAL_SHIFT) * TICK_MS), gaps };
+        let is_new = cadence.usual().is_none();
         if matches!(self.novelty, Novelty::Repeat { .. }) && is_idle {
             cadence = cadence.after_gap(age(before, now));
         }
         let ticks = (cadence.interval.as_millis() / TICK_MS).min(u64::from(u32::MAX >> INTERVAL_SHIFT));
         pace.store((ticks << INTERVAL_SHIFT | u64::from(cadence.gaps) << GAPS_SHIFT | tick(now)) as u32, Ordering::Relaxed);
-        cadence.usual()
+        cadence.usual().map(|interval| Measured { interval, is_new })
     }
 
     /// Makes it the device's last recorded check, with a counter of up to 3. Does nothing if another thread has changed the slot.

@@ -130,18 +130,19 @@ impl Sightings {
             .hash(&mut hasher);
         let recent = self.recent.load();
         let lookup = recent.lookup(sender, hasher.finish(), at);
-        let interval =
-            lookup.measure(outcome == CheckOutcome::Idle, at).or((outcome == CheckOutcome::Waiting).then_some(Span::ZERO));
+        let measured = lookup.measure(outcome == CheckOutcome::Idle, at);
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),
             Novelty::Changed => (Priority::High, SIGHTING_CONFIRMATIONS),
             Novelty::Repeat { age, confirmations } => {
                 let interval =
                     if confirmations > 0 { suppression.interval.min(SIGHTING_REPEAT_SHORT) } else { suppression.interval };
-                if age == Span::ZERO || (offered.is_none() && age < interval) {
+                let is_due = age > Span::ZERO && (offered.is_some() || age >= interval);
+                // The first measurement must survive a restart, and serve the nodes that have seen fewer checks.
+                if !is_due && !measured.is_some_and(|measured| measured.is_new) {
                     return;
                 }
-                (Priority::Low, confirmations.saturating_sub(1))
+                (Priority::Low, confirmations.saturating_sub(is_due.into()))
             }
         };
         // Without guards: the node that records the sighting verifies its credential, off the path of the check.
@@ -155,6 +156,7 @@ impl Sightings {
         };
         match (self.queue.has_room(priority), priority) {
             (true, _) => {
+                let interval = measured.map(|it| it.interval).or((outcome == CheckOutcome::Waiting).then_some(Span::ZERO));
                 self.queue.push(&sighting(request, offered, token, at, interval));
                 lookup.store(confirmations);
             }

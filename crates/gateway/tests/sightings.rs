@@ -85,7 +85,7 @@ impl Process {
 #[tokio::test(start_paused = true)]
 async fn an_unchanged_check_is_recorded_hourly() {
     let mut process = Process::new().await;
-    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 121).await, [0, 60, 120]);
+    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 124).await, [0, 3, 63, 123], "also when it has become regular");
     assert!(process.minutes_recorded(&request("", "os-r1"), 1).await.is_empty());
 }
 
@@ -98,7 +98,7 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
         Request { release: Some("no-such-release"), bundle: Some("held-b1"), ..unnamed("d2") },
         Request { version: Some("1.0.0"), ..unnamed("d3") },
     ] {
-        assert_eq!(process.minutes_recorded(&named, 11).await, [0, 5, 10], "{named:?}");
+        assert_eq!(process.minutes_recorded(&named, 14).await, [0, 3, 8, 13], "{named:?}");
     }
 }
 
@@ -107,7 +107,7 @@ async fn a_sighting_carries_the_interval_of_the_suppressed_checks_before_it() {
     let mut process = Process::new().await;
     for (device, minutes, interval) in [("d1", 3, None), ("d2", 4, Some("60000"))] {
         let request = Request { attributes: &[(INTERVAL_ATTRIBUTE, "1")], ..request(device, "os-r0") };
-        assert_eq!(process.minutes_recorded(&request, minutes).await, [0]);
+        assert_eq!(process.minutes_recorded(&request, minutes).await.len(), 1 + usize::from(interval.is_some()));
         process.check(&request, Some("os-r1"));
         assert_eq!(process.delivered().await[0].attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str), interval);
     }
@@ -136,14 +136,14 @@ async fn polling_for_a_rollout_is_no_regular_checking() {
 async fn a_short_active_window_shortens_the_interval() {
     let mut process = Process::new().await;
     process.edit(|product| product.active_window = Span::from_secs(48 * 60)).await;
-    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 5).await, [0, 2, 4]);
+    assert_eq!(process.minutes_recorded(&request("d1", "os-r1"), 8).await, [0, 2, 3, 5, 7]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_change_is_repeated_until_it_can_overrule_a_recent_outcome() {
     let mut process = Process::new().await;
     process.minutes_recorded(&request("d1", "os-r1"), 1).await;
-    assert_eq!(process.minutes_recorded(&request("d1", "os-r0"), 76).await, [0, 5, 10, 15, 75]);
+    assert_eq!(process.minutes_recorded(&request("d1", "os-r0"), 79).await, [0, 3, 8, 13, 18, 78]);
 }
 
 #[tokio::test(start_paused = true)]

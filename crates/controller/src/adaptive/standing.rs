@@ -228,14 +228,25 @@ impl Standing {
     /// The outcome that fixed limits and `rollout status` count.
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {
-            Self::Soaking | Self::Proven { .. } | Self::Missing | Self::Crashed => Some(Ending::Succeeded),
+            Self::Soaking | Self::Proven { .. } | Self::Crashed => Some(Ending::Succeeded),
             Self::Failed | Self::Silent | Self::Acknowledged => Some(Ending::Failed),
             Self::RolledBack => Some(Ending::RolledBack),
-            Self::Waiting | Self::Deferred | Self::InProgress | Self::Stalled { .. } | Self::Lost { .. } | Self::Retrying => None,
+            Self::Waiting
+            | Self::Deferred
+            | Self::Missing
+            | Self::InProgress
+            | Self::Stalled { .. }
+            | Self::Lost { .. }
+            | Self::Retrying => None,
         }
     }
 
-    /// The same, if a strike counts as a failure.
+    /// Whether it counts neither as an outcome nor as an attempt in progress.
+    pub(crate) const fn is_untried(self) -> bool {
+        matches!(self, Self::Waiting | Self::Deferred | Self::Missing)
+    }
+
+    /// The same as [`Self::ending`], if a strike counts as a failure.
     pub(crate) const fn ending_with_strikes(self) -> Option<Ending> {
         if matches!(self, Self::Retrying | Self::Crashed) { Some(Ending::Failed) } else { self.ending() }
     }

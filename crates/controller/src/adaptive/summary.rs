@@ -23,7 +23,7 @@ pub(crate) fn summary(census: &Census) -> String {
         (census.retrying, "failed once and may retry"),
         (census.healthy(), &detailed("healthy", &[(census.soaking, "still baking")])),
         (census.in_progress, "installing"),
-        (census.unfinished(), &detailed("overdue", &[(census.download_errors, "with download errors")])),
+        (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
         (census.deferred, "deferred"),
         (census.waiting, "not offered yet"),
     ]);

@@ -43,7 +43,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, standing, site_hour } => {
-                let tried = devices * u64::from(!matches!(standing, Standing::Waiting | Standing::Deferred));
+                let tried = devices * u64::from(!standing.is_untried());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 add_outcomes(
                     sums.summary.by_stage_with_strikes.entry(began_in).or_default(),
@@ -115,7 +115,7 @@ impl Sums<'_> {
                 .add(scope, slices, standing, devices);
         }
         let (ending, is_own) = (standing.ending(), scope != Scope::Outside);
-        let (is_untried, awaited) = (matches!(standing, Standing::Waiting | Standing::Deferred), devices * u64::from(is_own));
+        let (is_untried, awaited) = (standing.is_untried(), devices * u64::from(is_own));
         self.each_target(group, |counts| {
             counts.awaited += awaited * u64::from(ending.is_none());
             counts.all.silent += awaited * u64::from(is_untried);

@@ -344,12 +344,13 @@ mod tests {
         };
         let at = |minute: i64| Timestamp::from_secs(minute * 60);
         forward(at(0)).await;
-        check_all(at(0));
+        // The first check is forwarded, and the one that makes the device regular.
+        (0..=3).for_each(|minute| check_all(at(minute)));
         reports.sightings.flush(|_| ready(Delivery::Confirmed)).await;
-        for minute in 1..=60 {
+        for minute in 4..=63 {
             check_all(at(minute));
             forward(at(minute)).await;
-            assert_eq!(network.0.load(Ordering::Relaxed) > 0, minute == 60, "minute {minute}");
+            assert_eq!(network.0.load(Ordering::Relaxed) > 0, minute == 63, "minute {minute}");
         }
     }
 

@@ -204,6 +204,7 @@ impl World<'_> {
             (Quality::CutsOff, _) => {
                 self.cluster.report(device, offer, EventKind::Succeeded);
                 (device.runs, device.installed_from, device.life) = (offer.version, offer.release.clone(), Life::Bricked);
+                device.unhealthy = None;
             }
             (Quality::BreaksService, _) => {
                 device.unhealthy = offer.release.clone().map(|release| (release, offer.version));

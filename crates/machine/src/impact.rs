@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{Catalog, Command, Entry, Principal, ProductId, ReleaseId, RequestId, Role, Seed, Timestamp};
 
-pub(crate) use self::objects::{is_inert, stops, widens, with_stopping_marks};
+pub(crate) use self::objects::{is_inert, stops, stops_being_target, widens, with_stopping_marks};
 use crate::commands::attempt;
 use crate::edit::Edit;
 use crate::settings::{ANONYMOUS, CLUSTER_VERSION_MAX};

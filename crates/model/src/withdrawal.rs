@@ -20,7 +20,7 @@ const PATIENCE_POLLS: u64 = 3;
 pub enum Withdrawal {
     /// It was superseded after it had passed the gates for some targets, while it was on offer.
     Healthy,
-    /// The same while it was paused.
+    /// The same while it was paused, or its own rollback has been proposed since.
     Suspect,
     /// It is being rolled back. Unlike a plain revert, that passes freezes and is watched.
     Rollback {

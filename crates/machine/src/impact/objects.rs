@@ -20,10 +20,15 @@ pub(crate) fn stops(before: Option<&Object>, after: Option<&Object>, now: Timest
             let (from, to) = (&old.body.rollout, &new.body.rollout);
             let is_halted = from.state != to.state && matches!(to.state, RolloutState::Paused | RolloutState::RolledBack);
             let is_marked = !old.body.disabled && new.body.disabled || !old.body.dead_end && new.body.dead_end;
-            old.body.linked && is_halted || is_marked || reverts_more(to, from)
+            old.body.linked && is_halted || is_marked || reverts_more(to, from) || stops_being_target(&old.body, &new.body)
         }
         _ => false, // No other change is a stop.
     }
+}
+
+/// Whether devices could go back to a superseded release, and no longer can.
+pub(crate) fn stops_being_target(before: &Release, after: &Release) -> bool {
+    withdrawal::is_superseded_healthy(before) && !withdrawal::is_superseded_healthy(after)
 }
 
 /// Whether the change sends more devices back from a withdrawn release.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{
     Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release, Rollout,
     RolloutState, Stored, Verb,
@@ -10,7 +11,7 @@ use tidegate_model::{
 
 use crate::commands::{halt, roll_back};
 use crate::edit::{BumpRevision, Edit};
-use crate::impact::{stops, widens, with_stopping_marks};
+use crate::impact::{stops, stops_being_target, widens, with_stopping_marks};
 use crate::limits::{AUDIT_NAMES_MAX, INTERIM_HOLDS_MAX};
 
 /// The reason of a rollout that is paused until its withdrawal is approved.
@@ -72,6 +73,7 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
     let (state, reason) = (release.rollout.state, wanted.rollout.reason.clone());
     match (state, wanted.rollout.state) {
         (RolloutState::Active | RolloutState::Completed, RolloutState::Paused) => halt(part, &mut release, reason),
+        (RolloutState::RolledBack, _) if stops_being_target(&release, wanted) => Withdrawal::Suspect.write(&mut release.rollout),
         (RolloutState::RolledBack, _) => reduce_revert(&mut release.rollout, &wanted.rollout),
         (RolloutState::Paused, RolloutState::RolledBack) if is_only_paused => {}
         (RolloutState::Active | RolloutState::Completed, RolloutState::RolledBack) if is_only_paused => {

@@ -199,3 +199,46 @@ fn the_stage_before_a_widening_waits_for_the_canaries_of_its_devices_with_a_wind
     assert!((1..=10).contains(&reached.range(..250).count()), "{reached:?}");
     assert_eq!(play(&mut with_window(12, widened), 0..1_000, 44, |_| &[Succeeded]).len(), 1_000);
 }
+
+/// Two devices have proven the release in `test`, 200 more of it were away, and it has been widened to `to`, which has 100 others.
+fn widened_with_waitlist(to: &Selector) -> Runner {
+    let stages = |prefix: &str, selector: &Selector| -> Vec<Stage> {
+        let narrow = |stage: Stage| Stage { name: format!("{prefix}-{}", stage.name), selector: selector.clone(), ..stage };
+        built_in().stages.into_iter().map(narrow).collect()
+    };
+    let mut policy = Policy { stages: stages("test", &of_devices(0..202)), ..built_in() };
+    let mut runner = with_fleet(policy.clone(), 302);
+    play(&mut runner, 0..2, 24, |_| &[Succeeded]);
+    assert!(has_waitlist(&runner, "r1"));
+    policy.stages.extend(stages("wider", to));
+    runner.apply(vec![Spec::Policy(policy)]);
+    runner
+}
+
+fn of_devices(numbers: Range<usize>) -> Selector {
+    Selector { devices: numbers.map(|number| key(&format!("d{number}"))).collect(), ..Selector::default() }
+}
+
+#[test]
+fn a_waitlist_outlives_a_widening() {
+    for to in [of_devices(202..302), Selector::default()] {
+        let mut runner = widened_with_waitlist(&to);
+        assert_eq!(runner.offered(202, "r1").len(), 2);
+        // With 20 of the others online, they need a waitlist too.
+        assert_eq!(play(&mut runner, 202..222, 24, |_| &[Succeeded]).len(), 20);
+        assert!(has_waitlist(&runner, "r1"));
+        let harmed = comes_back(&mut runner, 2..202, &[Rebooting]).len();
+        assert!((1..=10 + 3 * 20).contains(&harmed), "{harmed}");
+        assert_eq!(runner.release("r1").rollout.state, RolloutState::Paused);
+
+        let mut runner = widened_with_waitlist(&to);
+        assert_eq!(play(&mut runner, 2..302, 48, |_| &[Succeeded]).len(), 300);
+        assert!(!has_waitlist(&runner, "r1"));
+    }
+}
+
+#[test]
+fn a_carried_waitlist_ends_with_the_pacing_of_the_added_stages() {
+    let mut runner = widened_with_waitlist(&of_devices(202..302));
+    assert_eq!(runner.act_because("r1", ADVANCE, "urgent").offered(302, "r1").len(), 302);
+}

@@ -128,20 +128,22 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     // 9, 11
     let verdicts: Vec<_> = path.iter().rev().map(|release| (*release, device.check(release))).collect();
     let (mut held, mut asking) = (None, None);
-    let mut tested = 0;
+    let (mut tested, mut is_waitlisted) = (0, false);
     for (release, verdict) in &verdicts {
         tested += 1;
         let lacks_slot = verdict.is_err_and(|it| it.reason == Reason::NotInPhase || tested == 1 && it.reason == Reason::Paused);
-        if lacks_slot && held.is_none() && device.is_waitlisted(&release.body) {
-            break;
+        is_waitlisted |= lacks_slot && held.is_none() && device.is_waitlisted(&release.body);
+        let Ok(mut as_critical) = *verdict else { continue };
+        if is_waitlisted && device.needs_slot(&release.body) {
+            let Ok(only_as_critical) = device.without_slot(&release.body) else { continue };
+            as_critical |= only_as_critical;
         }
-        let Ok(as_critical) = verdict else { continue };
         match device.soft_holds(release) {
             // Even in an interactive check, Sparkle prefers an update that needs no prompt.
             Ok(also_as_critical) if device.product.client_phased && device.needs_user(&release.body) => {
-                asking = asking.or(Some((*release, *as_critical || also_as_critical)));
+                asking = asking.or(Some((*release, as_critical || also_as_critical)));
             }
-            Ok(also_as_critical) => return Ok(device.offer(release, *as_critical || also_as_critical)),
+            Ok(also_as_critical) => return Ok(device.offer(release, as_critical || also_as_critical)),
             Err(denial) => held = held.or(Some(denial)),
         }
     }

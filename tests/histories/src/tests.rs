@@ -27,6 +27,16 @@ fn rare_histories_violate_no_property() {
     }
 }
 
+/// In order: two widenings of a release whose devices with a window are unproven, a rollback to a release whose own rollback awaits
+/// review, and the withdrawal of a release with a waitlist under review.
+#[test]
+fn rare_histories_with_rollbacks_violate_no_property() {
+    for seed in [18_081, 21_187, 94_301, 68_045] {
+        let (_, verdict) = crate::world::play(&crate::generate::history(seed), None);
+        assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
+    }
+}
+
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
     for (fault, property) in [

@@ -74,6 +74,8 @@ pub(crate) struct Rules {
     earlier_selectors: Vec<Selector>,
     /// Of these, the ones whose devices are all admitted, if the current stage is paced.
     open_selectors: Vec<Selector>,
+    /// Of these, the ones whose waitlist has become part of the last stage's.
+    carried_selectors: Vec<Selector>,
 }
 
 /// The device records that limit the roster to registered devices.
@@ -96,10 +98,13 @@ impl Rules {
         let timing = Timing::of(catalog, view, health);
         let earlier = || view.policy.stages.iter().zip(&rollout.passed).filter(|(earlier, _)| earlier.selector != stage.selector);
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
+        let has_passed = cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, &view.policy);
+        let stages = view.policy.stages.iter().enumerate();
+        let carried = stages.filter(|(index, _)| has_passed && waitlist::is_carried(release, &view.policy, *index));
         Some(Self {
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
-            has_passed: cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, &view.policy),
+            has_passed,
             limiting_records: match pacing::samples_all_targets(stage) {
                 true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,
                 true => LimitingRecords::NamingCohort,
@@ -107,6 +112,7 @@ impl Rules {
             },
             earlier_selectors: earlier().map(|(earlier, _)| earlier.selector.clone()).collect(),
             open_selectors: open.map(|(earlier, _)| earlier.selector.clone()).collect(),
+            carried_selectors: carried.map(|(_, earlier)| earlier.selector.clone()).collect(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
             timing,
@@ -278,13 +284,20 @@ impl Rules {
         };
         is_target
             && is_in_service(row)
-            && self.stage.selector.matches(&row.known)
+            && (self.stage.selector.matches(&row.known) || self.is_carried(row))
             && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
     }
 
     /// Whether a passed stage already admits the device. A paced stage watches it, but does not wait for it to start.
     fn is_inherited(&self, row: &DeviceRow<'_>) -> bool {
-        self.open_selectors.iter().any(|selector| selector.matches(&row.known))
+        self.open_selectors.iter().any(|selector| selector.matches(&row.known)) && !self.is_carried(row)
+    }
+
+    /// Whether the device came from the waitlist of an earlier stage, and now counts for the last one.
+    fn is_carried(&self, row: &DeviceRow<'_>) -> bool {
+        (row.is_dismissed || row.is_on_roster)
+            && self.carried_selectors.iter().any(|selector| selector.matches(&row.known))
+            && row.trial.is_none_or(|trial| trial.began_in(self.index))
     }
 
     fn has_started(&self, row: &DeviceRow<'_>) -> bool {

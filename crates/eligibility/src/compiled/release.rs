@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_model::{
     InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Stored, Trigger, Urgency, Version,
-    VersionRequirement, VersionText,
+    VersionRequirement, VersionText, waitlist,
 };
 
 use crate::compiled::bundle::BundleView;
@@ -40,6 +40,8 @@ pub(crate) struct ReleaseView {
     pub(crate) has_embargo: bool,
     /// Whether its dismissed devices wait for a slot, although its last stage has passed.
     pub(crate) has_waitlist: bool,
+    /// Whether devices on the waitlist of a later release need a slot of this one.
+    pub(crate) is_still_paced: bool,
 }
 
 /// Whether a release is stopped by the release that it copies.
@@ -65,6 +67,8 @@ pub(crate) struct Reached {
     pub(crate) is_passed: bool,
     /// It admits the roster in addition to its share.
     pub(crate) tops_up_share: bool,
+    /// It has passed, but admits no dismissed device.
+    pub(crate) carries_waitlist: bool,
 }
 
 /// From which versions a release may be reached.
@@ -141,7 +145,8 @@ impl ReleaseView {
             may_bypass: release.urgency != Urgency::Normal || !release.consents.is_empty(),
             reached: reached(release, &policy.body),
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
-            has_waitlist: tidegate_model::waitlist::of(release, &policy.body).is_some(),
+            has_waitlist: waitlist::of(release, &policy.body).is_some(),
+            is_still_paced: waitlist::is_open(release, &policy.body),
             hash: KeyHash::of(release.id.as_str()),
             bundle_hash: KeyHash::of(release.bundle.as_str()),
             stored: stored.clone(),
@@ -205,6 +210,7 @@ fn reached(release: &Release, policy: &Policy) -> Vec<Reached> {
             passed: rollout.passed.iter().position(|passed| passed.name == of_policy.name),
             is_passed: stage < current || rollout.stage_state == tidegate_model::StageState::Passed,
             tops_up_share: of_policy.tops_up_share(),
+            carries_waitlist: waitlist::is_carried(release, policy, stage),
         })
         .collect()
 }

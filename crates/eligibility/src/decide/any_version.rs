@@ -40,7 +40,7 @@ pub(super) fn decide<'s>(
     // A device that installs step by step honors version requirements as the oldest device would.
     let assumed = lowest.filter(|_| required == RequiredReleases::Install && entry.is_some() && context.version.is_none());
 
-    let mut highest: Option<Failure> = None;
+    let (mut highest, mut is_waitlisted) = (None::<Failure>, false);
     for index in path(context, active, start, required).into_iter().rev().take(limits::CANDIDATES_TESTED_MAX + 1) {
         let node = context.node(index);
         if compared_to_device(context, node).is_some_and(Ordering::is_eq) {
@@ -50,16 +50,16 @@ pub(super) fn decide<'s>(
             highest.get_or_insert(reason.into());
             continue;
         }
-        let failure = match check::with_soft_holds(context, active, node) {
-            Ok(as_critical) => return offer(context, index, as_critical),
-            Err(failure) => *highest.get_or_insert(failure),
-        };
+        let past_waitlist = if is_waitlisted { phase::past_later_waitlist(context, &node.view) } else { Ok(false) };
+        let failure =
+            match check::with_soft_holds(context, active, node).and_then(|past_checks| Ok(past_waitlist? || past_checks)) {
+                Ok(as_critical) => return offer(context, index, as_critical),
+                Err(failure) => *highest.get_or_insert(failure),
+            };
         if context.version.is_none() && may_be_installed(context, node) {
             return revert::from(context, active, node, &mut Tracer(None)).unwrap_or(failure.into());
         }
-        if phase::is_waitlisted(context, &node.view) {
-            break;
-        }
+        is_waitlisted |= phase::is_waitlisted(context, &node.view);
     }
     revert::decide(context, active, &mut Tracer(None)).unwrap_or_else(|| highest.map_or(Reason::UpToDate.into(), Answer::from))
 }

@@ -23,6 +23,8 @@ pub(super) struct Search {
     pub(super) needs_user: Option<usize>,
     /// The first failure of the highest candidate.
     pub(super) highest: Option<Failure>,
+    /// Whether the device is on the waitlist of a candidate that has been tested.
+    is_waitlisted: bool,
 }
 
 /// Searches the path that begins at `start`. What nobody could be offered is skipped.
@@ -47,7 +49,11 @@ impl Search {
     fn test(&mut self, context: &Context<'_, '_>, active: &Active, node: usize) -> SearchNext {
         let is_highest = self.highest.is_none() && self.held.is_none();
         let candidate = context.node(node);
-        match check::check(context, candidate) {
+        let mut verdict = check::check(context, candidate);
+        if self.is_waitlisted {
+            verdict = verdict.and_then(|past_checks| Ok(phase::past_later_waitlist(context, &candidate.view)? || past_checks));
+        }
+        match verdict {
             // Step 11 for one candidate.
             Ok(past_checks) => match check::test_holds(context, active, &candidate.view) {
                 Ok(past_holds) => {
@@ -68,9 +74,7 @@ impl Search {
                     self.needs_user = self.needs_user.or(Some(node));
                 }
                 let lacks_slot = failure.reason == Reason::NotInPhase || is_highest && failure.reason == Reason::Paused;
-                if lacks_slot && self.held.is_none() && phase::is_waitlisted(context, &candidate.view) {
-                    return SearchNext::Done;
-                }
+                self.is_waitlisted |= lacks_slot && self.held.is_none() && phase::is_waitlisted(context, &candidate.view);
             }
         }
         match (&self.target, &self.held) {

@@ -59,20 +59,38 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
 /// Check 16 for a release with a waitlist, whether or not it is the latest. True if only being critical gets the device past.
 #[cold]
 pub(super) fn past_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
-    let has_slot = || context.facts.key.is_some_and(|(key, _)| view.release().rollout.admitted.contains(key));
-    if context.monitoring == Monitoring::Lost && has_slot() {
+    if context.monitoring == Monitoring::Lost && has_slot(context, view) {
         return Err(Reason::SnapshotStale.into());
     }
-    let bypasses = context.bypasses(view);
-    if !is_waitlisted(context, view) || bypasses.without_urgency().allow(Check::Phase) {
-        return Ok(false);
-    }
-    if bypasses.allow(Check::Phase) { Ok(true) } else { Err(Reason::NotInPhase.into()) }
+    if is_waitlisted(context, view) { without_slot(context, view) } else { Ok(false) }
 }
 
-/// Whether the device waits for a slot. It then gets no earlier release either, because that has no more proof.
+/// The same for a device on the waitlist of a later release, which has taken over the list of this one.
+#[cold]
+pub(super) fn past_later_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
+    if view.is_still_paced && !has_slot(context, view) { without_slot(context, view) } else { Ok(false) }
+}
+
+/// Whether the device waits for a slot.
 pub(super) fn is_waitlisted(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
-    view.has_waitlist && context.facts.key.is_some_and(|(key, _)| view.release().rollout.dismissed.contains(key))
+    view.has_waitlist && is_dismissed(context, view)
+}
+
+fn without_slot(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
+    let bypasses = context.bypasses(view);
+    if bypasses.allow(Check::Phase) {
+        Ok(!bypasses.without_urgency().allow(Check::Phase))
+    } else {
+        Err(Reason::NotInPhase.into())
+    }
+}
+
+fn has_slot(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    context.facts.key.is_some_and(|(key, _)| view.release().rollout.admitted.contains(key))
+}
+
+fn is_dismissed(context: &Context<'_, '_>, view: &ReleaseView) -> bool {
+    context.facts.key.is_some_and(|(key, _)| view.release().rollout.dismissed.contains(key))
 }
 
 /// Check 15. A stage has passed once all its listed cells have, and then also for devices that are in none.
@@ -111,9 +129,9 @@ fn exposed(
         // The final exposure was not recorded, so admit no device.
         None => return Err(not_yet(facts, None)),
     };
-    let on_roster = || facts.key.is_some_and(|(key, _)| rollout.admitted.contains(key));
+    let on_roster = || has_slot(context, view);
     let is_admitted = match exposure {
-        Exposure::All => true,
+        Exposure::All => !(reached.carries_waitlist && is_dismissed(context, view)),
         Exposure::Percent { share: Ppm::EVERYBODY, .. } => true,
         Exposure::Percent { share: Ppm::NOBODY, .. } => false,
         Exposure::Percent { share, basis: Basis::Hash } => {

@@ -36,13 +36,8 @@ impl Device<'_> {
         if self.next(candidate).is_none() && release.rollout.state == RolloutState::Active {
             as_critical |= self.checks_14_to_16(release)?;
         }
-        if self.is_waitlisted(release)
-            && !(self.request.mode == Mode::Interactive && self.policy(release).interactive_bypasses_phase)
-        {
-            if !self.is_critical(release) {
-                return Err(Reason::NotInPhase.into());
-            }
-            as_critical = true;
+        if self.is_waitlisted(release) {
+            as_critical |= self.without_slot(release)?;
         }
         // 17: a device that enters with an invalid version may run something newer.
         let enters = self.position().is_some_and(|(current, _)| current.is_none());
@@ -81,6 +76,18 @@ impl Device<'_> {
     pub(crate) fn is_waitlisted(&self, release: &Release) -> bool {
         let waitlist = tidegate_model::waitlist::of(release, &self.policy(release));
         waitlist.into_iter().flatten().any(|device| Some(device.as_str()) == self.key())
+    }
+
+    pub(crate) fn needs_slot(&self, release: &Release) -> bool {
+        tidegate_model::waitlist::is_open(release, &self.policy(release))
+            && !release.rollout.admitted.iter().any(|device| Some(device.as_str()) == self.key())
+    }
+
+    pub(crate) fn without_slot(&self, release: &Release) -> Result<bool, Denial> {
+        if self.request.mode == Mode::Interactive && self.policy(release).interactive_bypasses_phase {
+            return Ok(false);
+        }
+        if self.is_critical(release) { Ok(true) } else { Err(Reason::NotInPhase.into()) }
     }
 
     fn policy(&self, release: &Release) -> Policy {
@@ -149,6 +156,11 @@ impl Device<'_> {
             }
             if !self.domain_is_open(release, stage, index < current) {
                 code = Reason::DomainClosed.into();
+                continue;
+            }
+            let is_listed = release.rollout.dismissed.iter().any(|device| Some(device.as_str()) == self.key());
+            if is_listed && tidegate_model::waitlist::is_carried(release, &policy, index) {
+                code = Reason::NotInPhase.into();
                 continue;
             }
             match self.exposed(release, stage, index == current) {

@@ -52,11 +52,14 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     clear_held(rollout);
     let next = index.saturating_add(1);
     if next < policy.stages.len() {
+        if edit.settings.cluster_version >= EXPOSURE_RULES && !pacing::continues_pace(policy, next) {
+            super::waitlist::open_previous(rollout, policy, index);
+        }
         open_stage(release, policy, next, edit.now);
     } else {
         rollout.stage_state = StageState::Passed;
         if by == PassedBy::Operator && edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
-            super::waitlist::end(&mut release.rollout);
+            super::waitlist::end(&mut release.rollout, policy);
         }
     }
 }

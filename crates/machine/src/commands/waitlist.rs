@@ -1,20 +1,37 @@
 //! Ends [waitlists](tidegate_model::waitlist), and moves them to the release that their devices would get instead.
 
-use tidegate_model::{Exposure, Policy, Release, ReleaseId, Rollout, RolloutState, waitlist};
+use tidegate_model::{Exposure, Policy, Release, ReleaseId, Rollout, RolloutState, limits, pacing, waitlist};
 
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
+use crate::roster;
 use crate::settings::EXPOSURE_RULES;
 
-/// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of that stage.
-pub(crate) fn end(rollout: &mut Rollout) {
+/// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of its stages.
+pub(crate) fn end(rollout: &mut Rollout, policy: &Policy) {
     rollout.dismissed.clear();
-    if let [.., previous, _] = rollout.passed.as_mut_slice() {
+    (0..rollout.passed.len()).for_each(|index| open_previous(rollout, policy, index));
+}
+
+/// Records that the passed stage at `index` has no waitlist.
+pub(crate) fn open_previous(rollout: &mut Rollout, policy: &Policy, index: usize) {
+    if pacing::continues_pace(policy, index)
+        && let Some(previous) = rollout.passed.get_mut(index - 1)
+    {
         previous.exposure = Exposure::All;
     }
 }
 
-/// A waitlist also keeps its devices from earlier releases, so theirs can be emptied. This bounds the lists of a cohort. Devices are
+/// Keeps the waitlist of a release that is being widened, if the added stages can have one and the roster has room for them.
+pub(crate) fn carry(release: &mut Release, before: &Policy, widened: &Policy) {
+    let can_continue = pacing::continues_pace(widened, widened.stages.len() - 1)
+        && roster::slots(&release.rollout) <= limits::DEVICE_KEYS_MAX / 2;
+    if waitlist::is_open(release, before) && (!can_continue || release.rollout.dismissed.is_empty()) {
+        end(&mut release.rollout, before);
+    }
+}
+
+/// A waitlist also keeps its devices from earlier releases that are still paced, so theirs can be emptied. This bounds the lists of a cohort. Devices are
 /// offered a required release without regard to later ones, so that keeps its own.
 pub(crate) fn take_over(edit: &mut Edit, latest: &Release) {
     if latest.next.is_some() || !has_waitlist(edit, latest) {
@@ -43,7 +60,7 @@ pub(crate) fn hand_back(edit: &mut Edit, withdrawn: &Release) {
         // Absent devices may have slots of the withdrawn release, and earned none here.
         let rollout = &withdrawn.rollout;
         let waiting = rollout.dismissed.iter().chain(&rollout.admitted).filter(|key| !earlier.rollout.admitted.contains(*key));
-        let room = tidegate_model::limits::DEVICE_KEYS_MAX.saturating_sub(earlier.rollout.admitted.len());
+        let room = limits::DEVICE_KEYS_MAX.saturating_sub(earlier.rollout.admitted.len());
         earlier.rollout.dismissed = waiting.take(room).cloned().collect();
         edit.put(earlier, BumpRevision::No);
     }

@@ -3,11 +3,11 @@
 use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Selector, Stage, StageState, Trigger};
 
 use super::Item;
-use crate::commands::stage_change;
+use crate::commands::{stage_change, waitlist};
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::{Action, Step, step_of};
 use crate::rejection::Cause;
-use crate::settings::GROWING_DEVICE_LISTS;
+use crate::settings::{EXPOSURE_RULES, GROWING_DEVICE_LISTS};
 use crate::{roster, stages};
 
 /// Validates the edit and adjusts the rollout. Salt, stage and ramp origin are preserved.
@@ -86,8 +86,8 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
     }
     let has_more = index.saturating_add(1) < wanted.stages.len();
     if release.rollout.stage_state == StageState::Passed && has_more {
-        if tidegate_model::waitlist::of(release, before).is_some() {
-            crate::commands::waitlist::end(&mut moved.rollout);
+        if edit.settings.cluster_version >= EXPOSURE_RULES {
+            waitlist::carry(&mut moved, before, wanted);
         }
         stage_change::open_stage(&mut moved, wanted, index.saturating_add(1), edit.now);
         bump = BumpRevision::Yes;

@@ -81,7 +81,7 @@ pub(super) fn end_waitlist(edit: &mut Edit, context: &StepContext) -> Result<(),
         return Err(context.illegal("its last stage has passed"));
     }
     let mut release = context.body().clone();
-    crate::commands::waitlist::end(&mut release.rollout);
+    crate::commands::waitlist::end(&mut release.rollout, context.policy());
     edit.put(release, BumpRevision::No);
     Ok(())
 }

@@ -18,7 +18,7 @@ pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Opti
     }
     if request.body().rollout.state != RolloutState::Paused && waitlist::of(request.body(), &policy.body).is_some() {
         let mut release = request.moved_on();
-        crate::commands::waitlist::end(&mut release.rollout);
+        crate::commands::waitlist::end(&mut release.rollout, &policy.body);
         edit.put(release, BumpRevision::Yes);
         return Ok(());
     }

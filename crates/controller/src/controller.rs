@@ -12,9 +12,10 @@ use crate::explain::{self, Progress};
 use crate::grace::Outage;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
+use crate::rollbacks::Rollbacks;
 use crate::rollout_view::RolloutView;
 use crate::status::Counters;
-use crate::{limits, quota, rollbacks};
+use crate::{limits, quota};
 
 /// Computes the commands that are due.
 ///
@@ -26,6 +27,7 @@ pub struct Controller {
     ledgers: Ledgers,
     idle: Idle,
     backoffs: Backoffs,
+    rollbacks: Rollbacks,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
     /// The latest time in which the cluster took no reports. After it, gated rollouts wait for devices to resend them.
@@ -62,7 +64,8 @@ impl Controller {
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
         let mut commands = quota::holds_due(state, health, self.is_log_full, now);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
-        commands.extend(rollbacks::halts_due(state.catalog(), health));
+        let heard_since = (!self.is_log_full).then(|| self.outage.map(Outage::end).unwrap_or_default());
+        commands.extend(self.rollbacks.due(state.catalog(), health, heard_since, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
         // Stopping a bad release must not wait for the steps of other rollouts.
@@ -76,11 +79,12 @@ impl Controller {
     pub fn next_due(&mut self, state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
         // The next slice is left to `due`, which can act on it.
         let scan_rows_max = if self.scan_rows_max.is_some() { 0 } else { u64::MAX };
+        let silence_at = self.rollbacks.next_due(now);
         let (reports, idle) = self.update(state, health, now, scan_rows_max);
         if reports.ledgers.incomplete().next().is_some() {
             return Some(now.plus(Span::from_millis(1)));
         }
-        next_due_by(state, &reports, idle, now)
+        next_due_by(state, &reports, idle, now).into_iter().chain(silence_at).min()
     }
 
     /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout. It ignores

@@ -29,6 +29,11 @@ pub(crate) struct Grace {
 }
 
 impl Outage {
+    /// When all agents have sent the reports that it delayed.
+    pub(crate) fn end(self) -> Timestamp {
+        self.resent_by
+    }
+
     /// The last `length` before `to`; `None` if that is too short to have lost reports.
     #[must_use]
     pub fn ending(to: Timestamp, length: Span) -> Option<Self> {

@@ -289,6 +289,11 @@ impl Health {
         self.tables.attempts.get(self.trials.get(release)?.table, device)
     }
 
+    /// When a device last reported on a release.
+    pub(crate) fn last_report_at(&self, release: &ReleaseId) -> Option<Timestamp> {
+        self.trials.get(release)?.last_report_at
+    }
+
     /// The attempts at a release, in key order.
     pub(crate) fn attempts(&self, release: &ReleaseId) -> impl Iterator<Item = (DeviceKey, Arc<Trial>)> + use<'_> {
         self.attempts_from(release, None)

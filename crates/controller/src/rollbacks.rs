@@ -1,19 +1,61 @@
 //! Halts a rollback when the old version fails on the devices that go back to it.
 
-use tidegate_model::withdrawal::{ROLLBACK_FAILED, Withdrawal};
-use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, StepAction, Timestamp};
+use std::collections::BTreeMap;
 
+use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, Withdrawal};
+use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
+
+use crate::contact::Contact;
 use crate::health::Health;
 use crate::health::index::min_key;
-use crate::limits::{FALSE_ALARMS, STRIKE_RATES};
+use crate::health::trial::Trial;
+use crate::limits::{FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_SAMPLE_MAX, ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
-/// The steps that are due.
-pub(crate) fn halts_due(catalog: &Catalog, health: &Health) -> Vec<Command> {
-    let failing = catalog.releases().values().filter(|stored| is_failing(health, &stored.body));
-    let halt = || StepAction::Fail { domain: None, reason: ROLLBACK_FAILED.to_owned(), evidence: Evidence::default() };
-    failing.map(|stored| RolloutView::of(catalog, stored).command(halt())).collect()
+/// Watches the rollbacks in progress.
+#[derive(Clone, Default)]
+pub(crate) struct Rollbacks {
+    samples: BTreeMap<ReleaseId, Sample>,
+}
+
+/// The devices that have begun to go back, among the first that had the bad release.
+#[derive(Clone, Copy)]
+struct Sample {
+    /// When the rollback began, and when the sample is outdated.
+    valid: (Timestamp, Timestamp),
+    silent: u64,
+    others: u64,
+}
+
+impl Rollbacks {
+    /// The halts that are due. Silence counts from `heard_since`; `None` while the cluster takes no reports.
+    pub(crate) fn due(
+        &mut self,
+        catalog: &Catalog,
+        health: &Health,
+        heard_since: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Vec<Command> {
+        let (mut samples, mut commands) = (std::mem::take(&mut self.samples), Vec::new());
+        for stored in catalog.releases().values() {
+            let Some(rollback) = InProgress::of(health, &stored.body) else { continue };
+            let last = samples.remove(&stored.body.id).filter(|it| it.valid.0 == rollback.since && now < it.valid.1);
+            let is_needed = rollback.running() > 0 && health.last_report_at(rollback.target) > Some(rollback.since);
+            let sample = heard_since.filter(|_| is_needed).map(|at| last.unwrap_or_else(|| rollback.sample(catalog, at, now)));
+            self.samples.extend(sample.map(|sample| (stored.body.id.clone(), sample)));
+            if rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others)) {
+                let halt = StepAction::Fail { domain: None, reason: ROLLBACK_FAILED.to_owned(), evidence: Evidence::default() };
+                commands.push(RolloutView::of(catalog, stored).command(halt));
+            }
+        }
+        commands
+    }
+
+    /// When silence may halt a rollback.
+    pub(crate) fn next_due(&self, now: Timestamp) -> Option<Timestamp> {
+        self.samples.values().map(|sample| sample.valid.1).filter(|at| *at > now).min()
+    }
 }
 
 /// Whether the device has failed to install `target` since then, other than by a download error, and has not recovered.
@@ -22,27 +64,75 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
     last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error && last.ingested.at > since)
 }
 
-/// A rollback is urgent, so it tolerates as many failures as a gate does strikes. Devices without an outcome count as healthy.
-fn is_failing(health: &Health, release: &Release) -> bool {
-    let Some(Withdrawal::Rollback { since, is_halted: false }) = Withdrawal::of(&release.rollout) else { return false };
-    let Some(target) = &release.rollout.revert_to else { return false };
-    let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(|((of, _), _)| of == target);
-    let recent: Vec<&DeviceKey> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
-    if recent.is_empty() {
-        return false;
+/// A rollback is urgent, so it tolerates as many failures as a gate does strikes.
+fn stops(failed: u64, healthy: u64) -> bool {
+    Weights::between(STRIKE_RATES.0, STRIKE_RATES.1).stop(failed, healthy, FALSE_ALARMS)
+}
+
+struct InProgress<'a> {
+    health: &'a Health,
+    bad: &'a Release,
+    target: &'a ReleaseId,
+    since: Timestamp,
+}
+
+impl<'a> InProgress<'a> {
+    fn of(health: &'a Health, bad: &'a Release) -> Option<Self> {
+        let Some(Withdrawal::Rollback { since, is_halted: false }) = Withdrawal::of(&bad.rollout) else { return None };
+        Some(Self { health, bad, target: bad.rollout.revert_to.as_ref()?, since })
     }
-    let total = |id: &ReleaseId, count: fn(&Outcomes) -> u64| health.outcomes(id).values().map(count).sum::<u64>();
-    let running = health.current_versions(&release.product).filter(|(runs, _)| *runs == Some(&release.id));
-    let back = total(&release.id, |it| it.succeeded).saturating_sub(running.map(|(_, devices)| devices).sum());
-    let offered: u64 =
-        health.offers(&release.product, target).into_iter().flat_map(|it| it.iter()).map(|(_, devices)| devices).sum();
-    let healthy = back + offered + total(target, |it| it.running);
-    let stops = |failed: usize| Weights::between(STRIKE_RATES.0, STRIKE_RATES.1).stop(failed as u64, healthy, FALSE_ALARMS);
-    let had_release = |device: &DeviceKey| {
-        health.trial(&release.id, device).is_some()
-            || health.running_release(&release.product, device).as_ref() == Some(&release.id)
-    };
-    // The first test reads no device.
-    stops(recent.len())
-        && stops(recent.iter().filter(|it| has_failed_since(health, target, it, since) && had_release(it)).count())
+
+    /// The devices that still run the bad release.
+    fn running(&self) -> u64 {
+        let versions = self.health.current_versions(&self.bad.product);
+        versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
+    }
+
+    /// Tests the reported failures. Devices without an outcome count as healthy.
+    fn is_failing(&self) -> bool {
+        let Self { health, bad, target, since } = *self;
+        let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(|((of, _), _)| of == target);
+        let recent: Vec<&DeviceKey> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
+        if recent.is_empty() {
+            return false;
+        }
+        let total = |id: &ReleaseId, count: fn(&Outcomes) -> u64| health.outcomes(id).values().map(count).sum::<u64>();
+        let back = total(&bad.id, |it| it.succeeded).saturating_sub(self.running());
+        let offered: u64 =
+            health.offers(&bad.product, target).into_iter().flat_map(|it| it.iter()).map(|(_, devices)| devices).sum();
+        let healthy = back + offered + total(target, |it| it.running);
+        let had_release = |device: &DeviceKey| {
+            health.trial(&bad.id, device).is_some() || health.running_release(&bad.product, device).as_ref() == Some(&bad.id)
+        };
+        let failed = || recent.iter().filter(|it| has_failed_since(health, target, it, since) && had_release(it)).count();
+        // The first test reads no device.
+        stops(recent.len() as u64, healthy) && stops(failed() as u64, healthy)
+    }
+
+    /// Counts the devices that fell silent while they installed the old version. It reads each, so it is repeated rarely.
+    fn sample(&self, catalog: &Catalog, heard_since: Timestamp, now: Timestamp) -> Sample {
+        let patience = withdrawal::patience(catalog, self.bad).max(ROLLBACK_INSTALL_MIN);
+        let until = now.plus(Span::from_millis(patience.as_millis() / 4));
+        let mut sample = Sample { valid: (self.since, until), silent: 0, others: 0 };
+        for (key, of_bad) in self.health.attempts(&self.bad.id).take(ROLLBACK_SAMPLE_MAX) {
+            let Some(trial) = self.health.trial(self.target, &key).filter(|it| it.reported_at > Some(self.since)) else {
+                continue;
+            };
+            let seen = self.health.device(&self.bad.product, &key);
+            let seen =
+                seen.filter(|seen| trial.is_installing() && !trial.is_deferred && seen.runs.as_ref() == Some(&self.bad.id));
+            let is_silent = seen.is_some_and(|seen| {
+                let overdue_after = Contact::of(Some(&seen), self.target).overdue_after.unwrap_or_default();
+                let limit = patience.max(overdue_after).max(duration(&of_bad).times(ROLLBACK_SILENCE_INSTALLS));
+                seen.at.max(heard_since).max(trial.reported_at.unwrap_or_default()).plus(limit) < now
+            });
+            *if is_silent { &mut sample.silent } else { &mut sample.others } += 1;
+        }
+        sample
+    }
+}
+
+/// How long a device took for its first outcome.
+fn duration(trial: &Trial) -> Span {
+    trial.outcomes.first().zip(trial.began_at).map_or(Span::ZERO, |(outcome, began_at)| outcome.ingested.at.since(began_at))
 }

@@ -196,6 +196,24 @@ fn it_halts_when_the_old_version_fails_and_continues_once_that_is_acknowledged()
 }
 
 #[test]
+fn it_halts_when_the_old_version_silences_the_devices_that_go_back() {
+    // The seconds that the bad release took to install, the devices that come back, and whether it has halted after an hour.
+    for (took, come_back, is_halted) in [(0, 0, true), (0, 8, false), (HOUR / 2, 0, false)] {
+        let mut runner = completed();
+        (0..100).for_each(|device| checks(&mut runner, device, "r2", None));
+        runner.reported(0..100, "r2", Installing).at(took).reported(0..100, "r2", Succeeded);
+        roll_back(&mut runner, "r2", None, false).unwrap();
+        runner.at(took + 60).reported(0..10, "r1", Installing).at(took + 120).reported(0..come_back, "r1", Succeeded);
+        assert_eq!(next(runner.at(took + 600), "r2", &[]), "OFFER_REVERT r1");
+        assert_eq!(next(runner.at(took + HOUR), "r2", &[]) == "WITHDRAWN -", is_halted, "{took} {come_back}");
+        if is_halted {
+            roll_back(&mut runner, "r2", None, true).unwrap();
+            assert_eq!(next(runner.at(3 * HOUR), "r2", &[]), "OFFER_REVERT r1");
+        }
+    }
+}
+
+#[test]
 fn a_few_failures_among_many_that_went_back_do_not_halt_it() {
     let mut runner = completed();
     (0..100).for_each(|device| checks(&mut runner, device, "r2", None));
@@ -249,6 +267,8 @@ fn a_failed_gate_rolls_back_only_if_that_is_asked_for_and_its_reports_are_truste
         let rollout = &runner.release("r1").rollout;
         assert_eq!((rollout.state == RolloutState::RolledBack, rollout.gate_failed), (is_automatic, true), "{flags:04b}");
         assert_eq!(next(&runner, "r1", &[]) == "OFFER_REVERT r0", is_automatic, "{flags:04b}");
+        let is_audited = runner.audited.iter().any(|action| action == "fail r1; roll back r1 to r0");
+        assert_eq!(is_audited, is_automatic, "{flags:04b}");
     }
 }
 

@@ -218,6 +218,10 @@ fn write_audit(
     let done = objects.iter().zip(replaced).filter(|_| result.is_ok());
     let Description { action, reason } = Description::of(entry, done, state.settings.cluster_version);
     let action = if result.is_err() && !changes.is_empty() { with_stops(&action, changes) } else { action };
+    let action = match crate::audit::effect_of_step(&entry.command, changes) {
+        Some(effect) => format!("{action}; {effect}"),
+        None => action,
+    };
     let reason = match entry.command.as_trust() {
         Some(TrustChange::Approve(id) | TrustChange::Reject(id)) if result.is_ok() => {
             state.trust.proposals.get(id).map(|proposal| format!("{} proposed: {}", proposal.proposer, proposal.action))

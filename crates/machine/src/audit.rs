@@ -4,7 +4,7 @@ mod description;
 
 use tidegate_model::{Digest, ObjectRef, Principal, RequestId, Timestamp};
 
-pub(crate) use self::description::Description;
+pub(crate) use self::description::{Description, effect_of_step};
 
 /// What one entry did, for the caller to store.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -144,6 +144,8 @@ pub struct Runner {
     events: u64,
     /// Config versions at which the controller changed something.
     pub steered: Vec<u64>,
+    /// The actions of the audit records.
+    pub audited: Vec<String>,
 }
 
 impl Runner {
@@ -163,6 +165,7 @@ impl Runner {
             index: 0,
             events: 0,
             steered: Vec::new(),
+            audited: Vec::new(),
         };
         let mut specs = vec![Spec::Product(product()), Spec::Cohort(cohort("stable"))];
         specs.extend((0..3).map(|number| Spec::Bundle(bundle(&format!("b{number}")))));
@@ -200,6 +203,7 @@ impl Runner {
         };
         let applied = apply(&mut self.state, self.index, &entry);
         self.health.apply_changes(&applied.changes, self.now);
+        self.audited.push(applied.audit.action.clone());
         if let Some((release, device)) = cleared.filter(|_| applied.result.is_ok()) {
             let bundle = self.release(release.as_str()).bundle.clone();
             self.health.clear(&os(), &device, &bundle);

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{
-    BundleState, Command, DeviceState, Document, Entry, FleetLimitOverrides, FleetLimitsChange, HoldKind, HoldScope, ObjectRef,
-    Principal, Rollback, RollbackSettings, RollbackSettingsChange, SettingsChange, Spec, TokenChange, Transition, Verb,
+    BundleState, CatalogChange, Command, ControllerStep, DeviceState, Document, Entry, FleetLimitOverrides, FleetLimitsChange,
+    HoldKind, HoldScope, Object, ObjectRef, Principal, Rollback, RollbackSettings, RollbackSettingsChange, SettingsChange, Spec,
+    StepAction, TokenChange, Transition, Verb,
 };
 
 use crate::lifecycle::Action;
@@ -186,4 +188,16 @@ fn reason(command: &Command) -> Option<String> {
 
 fn shortened(text: &str) -> String {
     text.chars().take(AUDIT_REASON_CHARS_MAX).collect()
+}
+
+/// What a failure that the controller reported has done to a rollback. Those exist from cluster version 8.
+pub(crate) fn effect_of_step(command: &Command, changes: &[CatalogChange]) -> Option<String> {
+    let Command::ControllerStep(ControllerStep { release: id, step: StepAction::Fail { .. }, .. }) = command else { return None };
+    let rollout = changes.iter().find_map(|change| match change {
+        CatalogChange::Put(Object::Release(release)) if release.body.id == *id => Some(&release.body.rollout),
+        _ => None, // Another object.
+    })?;
+    let Withdrawal::Rollback { is_halted, .. } = Withdrawal::of(rollout)? else { return None };
+    let verb = if is_halted { "halt the rollback of" } else { "roll back" };
+    Some(format!("{verb} {id} to {}", rollout.revert_to.as_ref()?))
 }

@@ -494,6 +494,7 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
         &site.run("rollback --product app --for 1s", 5).await.1,
         &["plan: withdraw app-3.0.0", "back to app-2.0.0", "5 pending"],
     );
+    assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["rollback: 0 of 5 devices back, 5 pending"]);
     check("app-3.0.0").await;
     check("app-2.0.0").await;
     assert_has(&site.run("rollback app", 0).await.1, &["already being rolled back to app-2.0.0", " back"]);

@@ -1,12 +1,14 @@
 //! The rollback operation, and the settings that allow it without an operator or a reviewer.
 
 use tidegate_controller::scans::RollbackScan;
-use tidegate_eligibility::compile;
-use tidegate_model::{CohortId, Command, IdentityMode, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, Span};
+use tidegate_eligibility::{Snapshot, compile};
+use tidegate_model::{
+    CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, Span,
+};
 use tidegate_planning::graph;
 use tidegate_planning::rollback::{self, Options, Selection};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_replica::{DryRun, RequestError, Result};
+use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
@@ -52,12 +54,40 @@ impl Admin {
                 let run = self.dry_run(caller, "", command).await?;
                 (response.outcome, response.is_in_effect) = (Some(warnings::dry_outcome(&run)), run.changes.is_empty());
                 if let Some(way) = plan.way_back.ok().filter(|_| request.count_devices) {
-                    response.progress = progress(node, &selection.product, &run, &way.releases).await;
+                    let snapshot = compile(&run.before, &run.after, &run.changes, run.before.stamp());
+                    response.progress = progress(node, snapshot, &way.releases, Demand::User, run.changes.is_empty()).await.ok();
                 }
             }
             Some(command) => response.outcome = Some(self.execute(caller, &request.request_id, command).await?),
         }
         Ok(response)
+    }
+
+    /// Counts the devices of a release that is being rolled back.
+    pub async fn get_rollback_progress(
+        &self,
+        caller: &Caller,
+        request: admin::GetRollbackProgressRequest,
+    ) -> Result<admin::RollbackProgress> {
+        self.authorize(caller, Action::ReadFleet)?.replica.read_linearizable().await?;
+        self.rollback_progress(caller, &id("release", &request.release, ReleaseId::new)?, Demand::User).await
+    }
+
+    /// The same from this node's state, for a page.
+    pub async fn rollback_progress(
+        &self,
+        caller: &Caller,
+        release: &ReleaseId,
+        demand: Demand,
+    ) -> Result<admin::RollbackProgress> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (snapshot, name) = (node.replica.published()?.snapshot.clone(), ObjectRef::Release(release.clone()));
+        caller.require_object(snapshot.catalog(), &name)?;
+        let stored = snapshot.catalog().releases().get(release).ok_or_else(|| RequestError::not_found(&name))?;
+        if stored.body.rollout.revert_to.is_none() {
+            return Ok(admin::RollbackProgress::default());
+        }
+        progress(node, snapshot, std::slice::from_ref(release), demand, true).await
     }
 
     /// The cluster version for which a page plans a rollback.
@@ -115,15 +145,21 @@ pub(crate) async fn require_authenticated_reports(node: &Backends, field: &str, 
     Err(RequestError::field(field, "true", rule))
 }
 
-/// Counts the devices in the background. `None` if the fleet cannot be read.
-async fn progress(node: &Backends, product: &ProductId, run: &DryRun, releases: &[ReleaseId]) -> Option<admin::RollbackProgress> {
-    let bad = run.after.releases().get(releases.first()?)?;
+/// Counts the devices of `releases` in the background. The first is the bad one.
+async fn progress(
+    node: &Backends,
+    snapshot: Snapshot,
+    releases: &[ReleaseId],
+    demand: Demand,
+    is_in_effect: bool,
+) -> Result<admin::RollbackProgress> {
+    let bad = releases.first().and_then(|id| snapshot.catalog().releases().get(id)).cloned();
+    let scan = bad.as_ref().and_then(|bad| RollbackScan::new(snapshot, &bad.body.id, releases));
+    let Some((bad, scan)) = bad.zip(scan) else { return Ok(admin::RollbackProgress::default()) };
     // A count for the plan must not be taken for one of the rollback in progress.
-    let key = format!("rollback {} {} {:?} {}", bad.body.id, bad.version, bad.body.rollout.revert_to, run.changes.is_empty());
-    let snapshot = compile(&run.before, &run.after, &run.changes, run.before.stamp());
-    let scan = RollbackScan::new(snapshot, &bad.body.id, releases)?;
-    let rows = node.events.evidence().usage(product).devices;
-    let scanned = node.scans.get(key, (Demand::User, rows), async move { Ok(scan) }).await.ok()?;
+    let key = format!("rollback {releases:?} {} {:?} {is_in_effect}", bad.version, bad.body.rollout.revert_to);
+    let rows = node.events.evidence().usage(&bad.body.product).devices;
+    let scanned = node.scans.get(key, (demand, rows), async move { Ok(scan) }).await?;
     let mut progress = admin::RollbackProgress::default();
     (progress.is_partial, progress.as_of_ms) = (scanned.percent.is_some(), scanned.as_of.as_millis());
     for (state, returns) in scanned.value.iter() {
@@ -132,5 +168,5 @@ async fn progress(node: &Backends, product: &ProductId, run: &DryRun, releases: 
         devices.reasons = returns.named.iter().map(|(key, reason)| (key.to_string(), reason.as_str().to_owned())).collect();
         progress.devices.push(devices);
     }
-    Some(progress)
+    Ok(progress)
 }

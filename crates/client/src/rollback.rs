@@ -1,9 +1,10 @@
 //! The rollback operation.
 
-use tidegate_model::RequestId;
+use tidegate_model::{ReleaseId, RequestId};
 use tidegate_proto::admin::v1::rollback_service_client::RollbackServiceClient;
 use tidegate_proto::admin::v1::{
-    GetRollbackSettingsRequest, RollbackRequest, RollbackResponse, RollbackSettings, SetRollbackSettingsRequest,
+    GetRollbackProgressRequest, GetRollbackSettingsRequest, RollbackProgress, RollbackRequest, RollbackResponse,
+    RollbackSettings, SetRollbackSettingsRequest,
 };
 
 use crate::client::{Client, Kind, rpc};
@@ -18,6 +19,16 @@ impl Client {
         request.request_id = request_id.to_string();
         let kind = if request.dry_run { Kind::Read } else { Kind::Write(request_id) };
         self.call(kind, &request, rpc!(RollbackServiceClient::rollback)).await
+    }
+
+    /// Counts the devices of a release that is being rolled back.
+    ///
+    /// # Errors
+    /// [`Error::Refused`]: `NOT_FOUND`, or `UNIMPLEMENTED` from a node that predates this call.
+    pub async fn rollback_progress(&self, release: &ReleaseId) -> Result<RollbackProgress, Error> {
+        let mut request = GetRollbackProgressRequest::default();
+        request.release = release.to_string();
+        self.call(Kind::Read, &request, rpc!(RollbackServiceClient::get_rollback_progress)).await
     }
 
     /// Reads a product's rollback settings.

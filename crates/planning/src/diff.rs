@@ -6,8 +6,8 @@ use tidegate_manifest::print::{Value, view};
 use tidegate_model::Object;
 
 /// Fields that depend on when a write is committed, so a preview cannot know them.
-const BOOKKEEPING: [&str; 5] =
-    ["status.version", "status.created", "status.salt", "status.activated_at", "status.stage_opened_at"];
+const BOOKKEEPING: [&str; 6] =
+    ["status.flag", "status.version", "status.created", "status.salt", "status.activated_at", "status.stage_opened_at"];
 
 /// Write-only fields: they are never stored, so there is nothing to compare.
 const WRITE_ONLY: [&str; 5] = ["previous", "next", "adopt", "replace", "expected_version"];

@@ -34,7 +34,8 @@ const READ: &str =
     ListExclusions ListKnownDevices GetKnownDevice CountVersions CountOutcomes ListReboots GetHold ListHolds GetOverride
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
     ListRolloutPolicies ListRollouts GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
-    GetTrust ChangeTrust GetRollbackSettings ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
+    GetTrust ChangeTrust GetRollbackProgress GetRollbackSettings
+    ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.
 fn allowed(path: &str) -> &'static [&'static str] {

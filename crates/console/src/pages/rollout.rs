@@ -1,6 +1,7 @@
 //! One rollout: its state, stages, gates and failures.
 
 mod failures;
+mod rollback;
 mod stages;
 
 use askama::Template;
@@ -31,6 +32,7 @@ struct RolloutPage<'a> {
     sentence: String,
     buttons: Vec<Button>,
     figures: Vec<(&'static str, String)>,
+    rollback: Table,
     stages: Table,
     cells: Table,
     findings: Vec<String>,
@@ -68,6 +70,7 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         sentence: summary::sentence(cx, release, counters.as_ref()) + &paused_by(cx, release).await.unwrap_or_default(),
         buttons: buttons(cx, release, &policy),
         figures: figures(cx, release, counters.as_ref(), &timeline),
+        rollback: rollback::table(cx, release).await,
         stages: stages::stages(cx, release, &policy, progress),
         cells: stages::cells(cx, release, progress),
         findings: progress.map(|progress| findings(&view, &cx.status(release), progress)).unwrap_or_default(),

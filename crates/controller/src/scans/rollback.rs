@@ -73,6 +73,22 @@ impl Return {
     pub fn is_awaited(self) -> bool {
         matches!(self, Self::Pending | Self::Window)
     }
+
+    /// Why a device is not expected to go back, as the rest of a sentence about it.
+    #[must_use]
+    pub fn obstacle<'a>(self) -> Option<&'a str> {
+        match self {
+            Self::Back | Self::Pending | Self::Window => None,
+            Self::Offline => Some("is offline"),
+            Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
+            Self::Failed => Some(
+                "failed to install the old version, or refused it; see `tidegate device history`, and retry with `tidegate rollout clear`",
+            ),
+            Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
+            Self::Epoch => Some("has run a higher security epoch, so it needs a fix"),
+            Self::Blocked => Some("is not offered the old version"),
+        }
+    }
 }
 
 impl RollbackScan {

@@ -12329,6 +12329,12 @@ pub struct RollbackResponse {
     #[prost(message, optional, tag = "10")]
     pub progress: ::core::option::Option<RollbackProgress>,
 }
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetRollbackProgressRequest {
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+}
 /// The active devices that have installed or attempted one of the releases.
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12497,6 +12503,36 @@ pub mod rollback_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Counts the devices of a release that is being rolled back or reverted; none for any other release. It needs the role read.
+        pub async fn get_rollback_progress(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetRollbackProgressRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackProgress>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.RollbackService/GetRollbackProgress",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "tidegate.admin.v1.RollbackService",
+                        "GetRollbackProgress",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// Reads a product's settings.
         pub async fn get_rollback_settings(
             &mut self,
@@ -12579,6 +12615,14 @@ pub mod rollback_service_server {
             request: tonic::Request<super::RollbackRequest>,
         ) -> std::result::Result<
             tonic::Response<super::RollbackResponse>,
+            tonic::Status,
+        >;
+        /// Counts the devices of a release that is being rolled back or reverted; none for any other release. It needs the role read.
+        async fn get_rollback_progress(
+            &self,
+            request: tonic::Request<super::GetRollbackProgressRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RollbackProgress>,
             tonic::Status,
         >;
         /// Reads a product's settings.
@@ -12705,6 +12749,55 @@ pub mod rollback_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RollbackSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.RollbackService/GetRollbackProgress" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetRollbackProgressSvc<T: RollbackService>(pub Arc<T>);
+                    impl<
+                        T: RollbackService,
+                    > tonic::server::UnaryService<super::GetRollbackProgressRequest>
+                    for GetRollbackProgressSvc<T> {
+                        type Response = super::RollbackProgress;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetRollbackProgressRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as RollbackService>::get_rollback_progress(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetRollbackProgressSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -28,6 +28,18 @@ async fn an_action_needs_a_reason_and_the_state_and_options_of_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollback_shows_its_plan_and_then_its_devices() {
+    let (cluster, mut browser) = start_rollout().await;
+    cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
+    browser.wait_for("/actions/rollback?release=r1", "sends 1 device back to r0").await.expect(200, &["!status.flag"]);
+    browser.get("/rollouts/r1").await.expect(200, &[">Roll back<", "!<h2>Rollback</h2>"]);
+    browser.act("/actions/rollback?release=r1", &["tidegate rollback os --version r1"]).await;
+    browser.wait_for("/rollouts/r1", "PENDING").await.expect(200, &["<h2>Rollback</h2>", "!>Roll back<"]);
+    assert_eq!(cluster.clients[0].check("r1").await.reason, "OFFER_REVERT");
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_release_goes_through_its_whole_lifecycle() {
     let (cluster, mut browser) = start(1, &[]).await;
     let preview = browser.get("/actions/publish?release=r1").await.expect(200, &["all devices in cohort stable at once"]);

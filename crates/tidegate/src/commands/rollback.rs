@@ -1,6 +1,6 @@
 //! `rollback`: prints the plan, applies it, and follows the devices until they are back.
 
-mod progress;
+pub mod progress;
 
 use std::time::Duration;
 

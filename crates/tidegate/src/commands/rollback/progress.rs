@@ -13,7 +13,7 @@ use crate::output::{map, note, number, text};
 /// Devices that are named for each state; `-o json` has more.
 const NAMES_MAX: usize = 10;
 
-pub struct Progress(RollbackProgress);
+pub struct Progress(pub RollbackProgress);
 
 impl Progress {
     pub fn of(response: &RollbackResponse) -> Option<Self> {
@@ -46,7 +46,9 @@ impl Progress {
     /// Prints those that are not expected to go back, and why.
     pub fn name_devices(&self) {
         for devices in &self.0.devices {
-            let Some(why) = Return::parse(&devices.state).map_or(Some(devices.state.as_str()), obstacle) else { continue };
+            let Some(why) = Return::parse(&devices.state).map_or(Some(devices.state.as_str()), Return::obstacle) else {
+                continue;
+            };
             for (key, reason) in devices.reasons.iter().take(NAMES_MAX) {
                 let code =
                     if Return::parse(&devices.state) == Some(Return::Blocked) { format!(" ({reason})") } else { String::new() };
@@ -68,20 +70,6 @@ impl Progress {
 
     fn count(&self, is_counted: impl Fn(Option<Return>) -> bool) -> u64 {
         self.0.devices.iter().filter(|devices| is_counted(Return::parse(&devices.state))).map(|devices| devices.count).sum()
-    }
-}
-
-fn obstacle<'a>(state: Return) -> Option<&'a str> {
-    match state {
-        Return::Back | Return::Pending | Return::Window => None,
-        Return::Offline => Some("is offline"),
-        Return::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
-        Return::Failed => Some(
-            "failed to install the old version, or refused it; see `tidegate device history`, and retry with `tidegate rollout clear`",
-        ),
-        Return::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
-        Return::Epoch => Some("has run a higher security epoch, so it needs a fix"),
-        Return::Blocked => Some("is not offered the old version"),
     }
 }
 

@@ -15,6 +15,7 @@ use tokio::time::MissedTickBehavior;
 use super::fetch;
 use super::render::{self, counts};
 use crate::cli::Output;
+use crate::commands::rollback::progress::Progress;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
 use crate::time::instant;
@@ -26,6 +27,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     let status = read.value;
     let stored = lookup::downcast::<Release>(&status.release)?;
     let rollout = &stored.body.rollout;
+    let rollback = rollback_progress(client, &stored.body).await;
     let value = map([
         ("release", text(release.as_str())),
         ("state", text(rollout.state.as_str())),
@@ -44,6 +46,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("config_version", number(read.config_version)),
         ("as_of", instant(status.as_of.as_millis())),
         ("progress", status.progress.as_ref().map_or(Value::Null, progress)),
+        ("rollback", rollback.as_ref().map_or(Value::Null, Progress::to_value)),
     ]);
     let columns = [
         ("release", "release"),
@@ -58,11 +61,21 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&summary, &status);
+        if let Some(rollback) = rollback {
+            print_line(format!("rollback: {rollback}"));
+            rollback.name_devices();
+        }
         if rollout.state == RolloutState::Active {
             super::ramp::keyless_effects(client, &super::view(&status)?).await.iter().for_each(print_line);
         }
     }
     Ok(())
+}
+
+/// `None` unless devices are sent back from the release, and the node can count them.
+async fn rollback_progress(client: &Client, release: &Release) -> Option<Progress> {
+    release.rollout.revert_to.as_ref()?;
+    client.rollback_progress(&release.id).await.ok().map(Progress)
 }
 
 /// Progress for JSON and YAML output.

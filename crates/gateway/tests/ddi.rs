@@ -8,7 +8,9 @@ use tidegate_model::RolloutState;
 use tidegate_proto::device::v1::InstallEventKind::{Deferred, Failed, Installing, Succeeded};
 use tidegate_proto::edge::v1::RelayRequest;
 
-use crate::support::{Fake, TestResponse, plain, send, send_with, snapshot, snapshot_of, with_all_protocols, with_edited_os};
+use crate::support::{
+    Fake, TestResponse, plain, send, send_with, snapshot, snapshot_of, snapshot_with, with_all_protocols, with_edited_os,
+};
 
 const DEVICE: &str = "/os/controller/v1/d1";
 
@@ -184,6 +186,23 @@ async fn a_started_action_lists_no_files_of_a_withdrawn_release() {
     let withdrawn = snapshot_of(&[plain("os", [RolloutState::Completed, RolloutState::RolledBack])], 10);
     fake.set(|script| script.snapshot = Some(withdrawn));
     assert_eq!(get(&gateway, &path).await.json()["deployment"]["chunks"][0]["artifacts"], json!([]));
+}
+
+#[tokio::test]
+async fn a_device_that_has_gone_back_gets_no_second_action_unless_it_reports_the_bad_version_again() {
+    let (fake, states) = (Fake::new(), [RolloutState::Completed, RolloutState::RolledBack]);
+    let reverted = snapshot_with(&[plain("os", states)], 10, |release| {
+        release.rollout.revert_to = tidegate_model::ReleaseId::new("os-r0").ok().filter(|to| *to != release.id);
+        release.rollout.revert_share = tidegate_model::Ppm::EVERYBODY;
+    });
+    let bad = reverted.catalog().releases()["os-r1"].body.version.clone().unwrap();
+    fake.set(|script| script.snapshot = Some(reverted));
+    let gateway = with_all_protocols(&fake);
+    report_version(&gateway, bad.as_str()).await;
+    send_feedback(&gateway, &link(&gateway).await.unwrap().1, "closed", "success").await;
+    assert_eq!(link(&gateway).await, None);
+    report_version(&gateway, bad.as_str()).await;
+    assert!(link(&gateway).await.is_some());
 }
 
 #[tokio::test]

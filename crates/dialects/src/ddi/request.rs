@@ -4,7 +4,7 @@ use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId};
 
 use super::fallback::attribute;
-use super::{DdiAction, Fact};
+use super::{DdiActionState, DdiDevice, Fact};
 use crate::version_of;
 
 /// Whether a device may get no update only because its stored attributes are out of date, and would stay excluded if nobody
@@ -34,7 +34,7 @@ pub fn may_have_stale_attributes(product: &Product, reason: Reason, attributes: 
 }
 
 /// `last_seen_release` reads what the device runs according to sources other than its actions. That may need the disk, so it is only
-/// called if `installed`, the last successful action, is absent.
+/// called if the device has no successful action. `attributes` replace the device's.
 ///
 /// # Errors
 /// The stored attributes exceed a limit of a request.
@@ -42,10 +42,11 @@ pub fn check_request(
     catalog: &Catalog,
     product: &Product,
     key: &str,
-    installed: Option<&DdiAction>,
+    device: &DdiDevice,
     attributes: &[Fact],
     last_seen_release: impl FnOnce() -> Option<ReleaseId>,
 ) -> Result<CheckRequest, BadRequest> {
+    let installed = device.installed.as_ref();
     let last_seen = installed.is_none().then(last_seen_release).flatten();
     let (release, bundle) = match installed {
         Some(installed) => (installed.release.as_str(), installed.bundle.as_str()),
@@ -59,8 +60,9 @@ pub fn check_request(
         (own, imported) => imported.or(own),
     };
     // Many devices report a constant from their configuration file, so a lower version means nothing. A higher one means that
-    // the device was updated in another way.
-    let versions = reported.zip(version_of(catalog, release, bundle));
+    // the device was updated in another way, unless it dates from before a rollback.
+    let is_outdated = !device.has_told && device.action.as_ref().is_some_and(|last| last.state() == DdiActionState::Finished);
+    let versions = reported.filter(|_| !is_outdated).zip(version_of(catalog, release, bundle));
     let is_ahead = versions.is_some_and(|(reported, installed)| is_newer(product.version_scheme, reported, installed));
     let mut request = CheckRequest {
         product: product.id.to_string(),

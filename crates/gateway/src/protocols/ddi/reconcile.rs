@@ -82,7 +82,7 @@ impl Device<'_, '_> {
         let catalog = view.catalog();
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
         let runs = || state.running_release(&self.product, &self.key);
-        let request = ddi::check_request(catalog, product, self.key.as_str(), before.installed.as_ref(), attributes, runs)?;
+        let request = ddi::check_request(catalog, product, self.key.as_str(), before, attributes, runs)?;
         let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false, needs_attributes: false };
         if let Trigger::Start(id) = trigger {
             action::restart(&mut after.device, id);

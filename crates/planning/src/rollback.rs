@@ -88,9 +88,11 @@ impl Selection {
         own.or_else(|| catalog.products().get(&self.product)?.body.default_cohort.clone())
     }
 
-    /// Naming one environment must not stop the release of another, as after a typo.
+    /// Naming one environment must not stop the release of another, as after a typo. The environment to which a release was last
+    /// widened names it too, because that is where it goes after the others.
     fn require_own_environment(&self, catalog: &Catalog, release: &Release) -> Result<(), Invalid> {
-        let Some(name) = self.environment.as_ref().filter(|name| !is_only_for(catalog, release, name)) else { return Ok(()) };
+        let is_named_by = |name: &str| is_only_for(catalog, release, name) || was_widened_to(catalog, release, name);
+        let Some(name) = self.environment.as_ref().filter(|name| !is_named_by(name)) else { return Ok(()) };
         let rule = format!(
             "has no release of its own. {} is not limited to it; to act on that release, name it with --version and omit --env",
             release.id
@@ -137,6 +139,8 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     let mut notices = Vec::new();
     if let Ok(plan) = &way_back {
         let product = &release.product;
+        let shared = options.environment.as_ref().filter(|name| !is_only_for(catalog, release, name));
+        notices.extend(shared.map(|name| format!("{} was widened to {name}; its earlier targets go back too", release.id)));
         notices.extend(plan.passed_over.iter().map(|id| {
             let is_paused = catalog.releases().get(id).is_some_and(|other| other.body.rollout.state == RolloutState::Paused);
             let instead = if is_paused { "; to go back to it instead, resume it first" } else { "" };
@@ -157,6 +161,13 @@ fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool 
     let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
     cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()])
         || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))
+}
+
+/// Whether the release has begun its stages for this environment, and has none for another after them.
+fn was_widened_to(catalog: &Catalog, release: &Release, environment: &str) -> bool {
+    let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
+    let mut remaining = policy.stages.iter().skip(release.rollout.stage_index as usize);
+    !release.rollout.was_completed && remaining.all(|stage| rule.covers(&stage.selector))
 }
 
 fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<ReleaseId, Refusal> {

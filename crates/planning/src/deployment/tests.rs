@@ -259,6 +259,25 @@ fn a_release_is_widened_once() {
 }
 
 #[test]
+fn a_widened_release_is_rolled_back_by_the_environment_that_it_reached_last() {
+    use crate::rollback::{Options, Selection, plan};
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let notices = |cluster: &Cluster, env: &str| {
+        let (catalog, environment) = (cluster.catalog(), Some(env.to_owned()));
+        let selection =
+            Selection { product: ProductId::new("web").unwrap(), environment: environment.clone(), cohort: None, version: None };
+        let release = selection.resolve(catalog).ok()?;
+        Some(plan(catalog, release, &Options { environment, ..Options::default() }, u32::MAX).notices.concat())
+    };
+    cluster.deploy(to("2.0.0", "test"));
+    cluster.deploy(to("2.0.0", "prod"));
+    assert_eq!(notices(&cluster, "prod"), None, "production does not have it yet");
+    cluster.transition("web-2.0.0", ADVANCE);
+    assert!(notices(&cluster, "prod").unwrap().contains("its earlier targets go back too"));
+    assert_eq!([notices(&cluster, "test"), notices(&cluster, "staging")], [None, None]);
+}
+
+#[test]
 fn a_skipped_stage_admits_no_device_that_appears_later() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "empty") });

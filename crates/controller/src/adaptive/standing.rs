@@ -242,7 +242,7 @@ impl Standing {
     }
 
     /// Whether it counts neither as an outcome nor as an attempt in progress.
-    pub(crate) const fn is_untried(self) -> bool {
+    pub(crate) const fn is_uncounted(self) -> bool {
         matches!(self, Self::Waiting | Self::Deferred | Self::Missing)
     }
 

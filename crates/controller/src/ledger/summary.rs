@@ -43,7 +43,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, standing, site_hour } => {
-                let tried = devices * u64::from(!standing.is_untried());
+                let tried = devices * u64::from(!standing.is_uncounted());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 add_outcomes(
                     sums.summary.by_stage_with_strikes.entry(began_in).or_default(),
@@ -115,13 +115,13 @@ impl Sums<'_> {
                 .add(scope, slices, standing, devices);
         }
         let (ending, is_own) = (standing.ending(), scope != Scope::Outside);
-        let (is_untried, awaited) = (standing.is_untried(), devices * u64::from(is_own));
+        let (is_uncounted, awaited) = (standing.is_uncounted(), devices * u64::from(is_own));
         self.each_target(group, |counts| {
             counts.awaited += awaited * u64::from(ending.is_none());
-            counts.all.silent += awaited * u64::from(is_untried);
-            counts.own.silent += awaited * u64::from(is_untried);
+            counts.all.silent += awaited * u64::from(is_uncounted);
+            counts.own.silent += awaited * u64::from(is_uncounted);
         });
-        if is_untried {
+        if is_uncounted {
             return;
         }
         self.each_target(group, |counts| {

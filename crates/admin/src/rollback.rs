@@ -3,7 +3,8 @@
 use tidegate_controller::scans::RollbackScan;
 use tidegate_eligibility::{Snapshot, compile};
 use tidegate_model::{
-    CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, Span,
+    CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, RolloutState,
+    Span,
 };
 use tidegate_planning::graph;
 use tidegate_planning::rollback::{self, Options, Selection};
@@ -45,6 +46,9 @@ impl Admin {
                 let version = catalog.releases().get(&way.target).and_then(|target| graph::version_of(catalog, &target.body));
                 (response.target, response.target_version) = (Some(way.target.to_string()), version.map(ToString::to_string));
                 response.releases = way.releases.iter().map(ToString::to_string).collect();
+                let others = way.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+                let withdrawn = others.filter(|other| other.rollout.state == RolloutState::RolledBack);
+                response.withdrawn_before = withdrawn.map(|other| other.id.to_string()).collect();
             }
             Err(refusal) => response.refusal = Some(refusal.to_string()),
         }

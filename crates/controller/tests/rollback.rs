@@ -9,8 +9,8 @@ use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_model::withdrawal::{NO_ROLLBACK, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
     AttestationKind, AttestationSpec, Bundle, BundleState, Command, Exposure, HoldKind, HoldScope, HoldSpec, IdentityMode,
-    Policy, ProductChange, ReleaseSpec, Rollback, RollbackSettings, RollbackSettingsChange, RolloutState, Selector, Spec, Stage,
-    TrustChange, Verb,
+    Policy, ProductChange, ReleaseSpec, Rollback, RollbackSettings, RollbackSettingsChange, RolloutState, Selector, Span, Spec,
+    Stage, TrustChange, Verb,
 };
 
 use crate::adaptive::{built_in, play, with_fleet};
@@ -237,6 +237,28 @@ fn progress_tells_the_devices_that_are_on_their_way_from_those_that_cannot_go_ba
     checks(runner.at(80).reported(1..2, "r1", Failed), 0, "r1", None);
     assert_eq!(progress(&runner, "r2"), "BACK 1, PENDING 2, FAILED 1, BLOCKED 1");
     assert_eq!(progress(runner.at(HOUR), "r2"), "BACK 1, OFFLINE 1, FAILED 1, NOT_STARTED 1, BLOCKED 1");
+}
+
+#[test]
+fn a_device_that_refused_the_old_version_is_back_once_it_runs_a_fix() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r2", Succeeded), 0, "r2", None);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!(progress(runner.at(60).reported(0..1, "r1", Failed), "r2"), "FAILED 1");
+    runner.apply(vec![Spec::Bundle(bundle("b3")), Spec::Release(Box::new(release(3)))]).act("r3", PUBLISH);
+    assert_eq!(progress(runner.at(120).reported(0..1, "r3", Succeeded), "r2"), "BACK 1");
+}
+
+#[test]
+fn devices_on_a_release_in_between_are_heard_from_as_often_as_those_on_the_bad_one() {
+    let mut runner = Runner::new();
+    let mut quick = Policy { release: release_id("r2"), ..built_in() };
+    quick.stages.truncate(1);
+    (quick.stages[0].exposure, quick.stages[0].gate.as_mut().unwrap().bake) = (Exposure::All, Span::from_secs(40));
+    runner.apply(vec![Spec::Policy(quick)]).act("r1", PUBLISH).act_because("r1", Verb::Complete, "test").act("r2", PUBLISH);
+    roll_back(&mut runner, "r2", Some("r0"), false).unwrap();
+    let interval = |id| tidegate_model::withdrawal::contact_interval(runner.state.catalog(), runner.release(id));
+    assert_eq!(["r0", "r1", "r2"].map(interval), [None, Some(Span::from_secs(10)), Some(Span::from_secs(10))]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_controller::{Event, Health};
 use tidegate_gateway::refresh_interval;
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Catalog, DeviceKey, ProductId, Span, Timestamp, withdrawal};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, withdrawal};
 use tidegate_proto::peer::v1 as wire;
 
 use crate::convert::{SightingReader, TimedSighting};
@@ -19,6 +19,8 @@ pub(crate) struct NewsFilter<'a> {
     changed: BTreeSet<(ProductId, DeviceKey)>,
     /// Read at the first sighting.
     tracking: Option<BTreeMap<&'a ProductId, Tracking>>,
+    /// Of the releases that the batch has named.
+    contact_intervals: BTreeMap<&'a ReleaseId, Option<Span>>,
 }
 
 /// A sighting that the evidence needs.
@@ -29,7 +31,7 @@ pub(crate) struct News {
 
 impl<'a> NewsFilter<'a> {
     pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, at: Timestamp) -> Self {
-        Self { catalog, health, at, changed: BTreeSet::new(), tracking: None }
+        Self { catalog, health, at, changed: BTreeSet::new(), tracking: None, contact_intervals: BTreeMap::new() }
     }
 
     /// A sighting is news if it implies an outcome, a gate awaits it, or the device is new, has changed, or would soon count as inactive or absent.
@@ -40,7 +42,10 @@ impl<'a> NewsFilter<'a> {
         let usual = product.map_or(Span::ZERO, |product| refresh_interval(&product.body));
         let held_on =
             sighting.runs.as_ref().filter(|_| sighting.offered.is_none()).and_then(|id| self.catalog.releases().get(id));
-        let usual = held_on.and_then(|it| withdrawal::contact_interval(self.catalog, &it.body)).map_or(usual, |it| it.min(usual));
+        let contact = held_on.and_then(|it| {
+            *self.contact_intervals.entry(&it.body.id).or_insert_with(|| withdrawal::contact_interval(self.catalog, &it.body))
+        });
+        let usual = contact.map_or(usual, |it| it.min(usual));
         let refresh_ms = Tracking::refresh_age(tracking, usual, self.at).as_millis();
         let device = (sighting.product.clone(), sighting.device.clone());
         if inferred.is_none()

@@ -77,7 +77,11 @@ pub fn patience(catalog: &Catalog, release: &Release) -> Span {
 /// must not look offline when that opens.
 #[must_use]
 pub fn contact_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
-    rollback_since(&release.rollout).map(|_| Span::from_millis(patience(catalog, release).as_millis() / 4))
+    let since = rollback_since(&release.rollout)?;
+    // One rollback can withdraw several releases, and waits with the patience of the one that the operator named.
+    let all = catalog.releases().values().map(|stored| &stored.body);
+    let together = all.filter(|other| other.product == release.product && rollback_since(&other.rollout) == Some(since));
+    together.map(|other| Span::from_millis(patience(catalog, other).as_millis() / 4)).min()
 }
 
 /// Whether its rollback has stopped, because the old version fails too.

@@ -82,7 +82,7 @@ impl Return {
             Self::Offline => Some("is offline"),
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
             Self::Failed => Some(
-                "failed to install the old version, or refused it; see `tidegate device history`, and retry with `tidegate rollout clear`",
+                "refused the old version, or that failed on it; `tidegate device history` says why. Unless it retries by itself, it needs `tidegate rollout clear TARGET --device KEY`, or a fix",
             ),
             Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
             Self::Epoch => Some("has run a higher security epoch, so it needs a fix"),
@@ -146,8 +146,10 @@ impl Subject {
             return None;
         }
         let is_target_unhealthy = known.attribute(UNHEALTHY_ATTRIBUTE).is_some_and(|id| self.targets.contains(id));
+        let needs_target = bad.is_some() || seen.runs.as_ref().is_none_or(|runs| self.targets.contains(runs));
         let attempt = match self.installing_since(health, known.key, seen) {
-            _ if self.has_failed(health, known.key) => Some(Return::Failed),
+            // A device that has moved on to a fix no longer needs the target.
+            _ if needs_target && self.has_failed(health, known.key) => Some(Return::Failed),
             Some(at) if at.plus(self.patience.max(ROLLBACK_INSTALL_MIN)) < now => Some(Return::Silent),
             Some(_) => Some(Return::Pending),
             None => is_target_unhealthy.then_some(Return::Failed),

@@ -12328,6 +12328,9 @@ pub struct RollbackResponse {
     /// With `count_devices`, if the node has the fleet state.
     #[prost(message, optional, tag = "10")]
     pub progress: ::core::option::Option<RollbackProgress>,
+    /// Those of `releases`, after the first, that were withdrawn before this call. Only their remaining devices are affected.
+    #[prost(string, repeated, tag = "11")]
+    pub withdrawn_before: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

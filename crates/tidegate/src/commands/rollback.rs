@@ -111,10 +111,12 @@ fn describe(plan: &RollbackResponse) {
     match &plan.target {
         Some(target) if plan.is_in_effect => note(format!("{release} is already being rolled back to {target}")),
         Some(target) => {
-            note(format!(
-                "plan: withdraw {} in cohort {cohort}, and send its devices back to {target}",
-                plan.releases.join(" and ")
-            ));
+            let live: Vec<_> =
+                plan.releases.iter().filter(|id| !plan.withdrawn_before.contains(id)).map(String::as_str).collect();
+            note(format!("plan: withdraw {} in cohort {cohort}, and send its devices back to {target}", live.join(" and ")));
+            if !plan.withdrawn_before.is_empty() {
+                note(format!("any devices that are still on the withdrawn {} go there too", plan.withdrawn_before.join(" or ")));
+            }
         }
         None if plan.is_in_effect => {}
         None => note(format!("plan: only stop {release} in cohort {cohort}")),

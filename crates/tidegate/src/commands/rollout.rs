@@ -106,8 +106,9 @@ async fn current(client: &Client, release: &ReleaseId) -> Outcome<(Release, Move
 async fn report_unchanged(client: &Client, output: Output, release: &Release, moved: &Moved) {
     report(output, &release.id, moved, None);
     note(format!("nothing was changed: {} is {}", release.id, release.rollout.state.as_str()));
-    if release.rollout.revert_to.is_some() {
+    if let Some(to) = &release.rollout.revert_to {
         describe_revert(client, &release.id).await;
+        note(format!("to interrupt that: tidegate pause {} --version {to}", release.product));
     }
 }
 

@@ -71,7 +71,8 @@ fn select<'a>(caller: &Caller, catalog: &'a Catalog, request: &admin::ListRollou
         token => Bound::Included(ReleaseId::new(token).map_err(|_| invalid_page_token(token))?),
     };
     let matches = |Stored { body, .. }: &&Stored<Release>| {
-        let is_in_progress = tidegate_model::waitlist::is_watched(catalog, body);
+        let is_in_progress =
+            tidegate_model::waitlist::is_watched(catalog, body) || tidegate_model::withdrawal::needs_operator(body);
         (request.all || is_in_progress) && is_of_product(body) && caller.sees(Some(&body.product))
     };
     let releases = catalog.releases().range((start, Bound::Unbounded)).map(|(_, stored)| &**stored);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::{Arc, Mutex};
 
-use tidegate_model::{Catalog, ProductId, Release, RolloutState, Stored, Timestamp};
+use tidegate_model::{Catalog, ProductId, Release, RolloutState, Stored, Timestamp, withdrawal};
 
 type Releases = Vec<Arc<Stored<Release>>>;
 
@@ -13,7 +13,7 @@ pub struct ReleaseIndex {
     /// Drafts, then the most recently published. The next two keep this order.
     pub newest: Releases,
     pub active: Releases,
-    /// Those that are neither completed nor withdrawn.
+    /// Those that are neither completed nor withdrawn, or whose rollback has stopped.
     pub open: Releases,
     by_product: Releases,
 }
@@ -40,8 +40,11 @@ impl ReleaseIndex {
             Reverse((stored.body.rollout.activated_at.map_or(i64::MAX, Timestamp::as_millis), stored.created))
         });
         let active = newest.iter().filter(|stored| stored.body.rollout.state == RolloutState::Active).cloned().collect();
-        let is_open = |state| !matches!(state, RolloutState::Completed | RolloutState::RolledBack);
-        let open = newest.iter().filter(|stored| is_open(stored.body.rollout.state)).cloned().collect();
+        let is_open = |release: &Release| {
+            !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
+                || withdrawal::needs_operator(release)
+        };
+        let open = newest.iter().filter(|stored| is_open(&stored.body)).cloned().collect();
         Self { catalog: catalog.clone(), newest, active, open, by_product }
     }
 

@@ -24,11 +24,15 @@ pub(crate) struct Contact {
 }
 
 impl Contact {
+    pub(crate) fn overdue_after(seen: &Seen) -> Option<Span> {
+        Some(seen.checks?.cadence.usual()?.times(OVERDUE_INTERVALS))
+    }
+
     pub(crate) fn of(seen: Option<&Seen>, release: &ReleaseId) -> Self {
         let checks = seen.and_then(|seen| seen.checks);
         Self {
             last_at: checks.map(|checks| checks.last_at),
-            overdue_after: checks.and_then(|checks| checks.cadence.usual()).map(|interval| interval.times(OVERDUE_INTERVALS)),
+            overdue_after: seen.and_then(Self::overdue_after),
             runs_release: seen.is_some_and(|seen| seen.runs.as_ref() == Some(release)),
         }
     }

@@ -160,5 +160,5 @@ pub const ROLLBACK_INSTALL_MIN: Span = Span::from_secs(60);
 pub const ROLLBACK_INSTALL_MAX: Span = Span::from_secs(60 * 60);
 /// The devices of a rollback whose silence is tested.
 pub const ROLLBACK_SAMPLE_MAX: usize = 1_000;
-/// A device that goes back may be silent for this many times as long as it took to install the bad release.
+/// A device that goes back may be silent for this many times as long as its earlier installations took.
 pub const ROLLBACK_SILENCE_INSTALLS: u64 = 3;

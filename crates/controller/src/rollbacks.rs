@@ -6,9 +6,9 @@ use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::Contact;
-use crate::health::Health;
 use crate::health::index::min_key;
 use crate::health::trial::Trial;
+use crate::health::{Health, Seen};
 use crate::limits::{FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_SAMPLE_MAX, ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -22,14 +22,18 @@ pub(crate) struct Rollbacks {
 /// The devices that have begun to go back, among the first that had the bad release.
 #[derive(Clone, Copy)]
 struct Sample {
-    /// When the rollback began, and when the sample is outdated.
-    valid: (Timestamp, Timestamp),
+    /// When the rollback began, and the last report if it is halted.
+    subject: (Timestamp, Option<Timestamp>),
+    valid_until: Timestamp,
     silent: u64,
+    /// Those of the others that have succeeded, and that have failed.
+    succeeded: u64,
+    failed: u64,
     others: u64,
 }
 
 impl Rollbacks {
-    /// The halts that are due. Silence counts from `heard_since`; `None` while the cluster takes no reports.
+    /// The halts that are due, and their ends. Silence counts from `heard_since`; `None` while the cluster takes no reports.
     pub(crate) fn due(
         &mut self,
         catalog: &Catalog,
@@ -40,21 +44,27 @@ impl Rollbacks {
         let (mut samples, mut commands) = (std::mem::take(&mut self.samples), Vec::new());
         for stored in catalog.releases().values() {
             let Some(rollback) = InProgress::of(health, &stored.body) else { continue };
-            let last = samples.remove(&stored.body.id).filter(|it| it.valid.0 == rollback.since && now < it.valid.1);
-            let is_needed = rollback.running() > 0 && health.last_report_at(rollback.target) > Some(rollback.since);
+            let last = samples.remove(&stored.body.id).filter(|it| it.subject == rollback.subject() && now < it.valid_until);
+            let is_needed =
+                (rollback.is_halted || rollback.running() > 0) && health.last_report_at(rollback.target) > Some(rollback.since);
             let sample = heard_since.filter(|_| is_needed).map(|at| last.unwrap_or_else(|| rollback.sample(catalog, at, now)));
             self.samples.extend(sample.map(|sample| (stored.body.id.clone(), sample)));
-            if rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others)) {
-                let halt = StepAction::Fail { domain: None, reason: ROLLBACK_FAILED.to_owned(), evidence: Evidence::default() };
-                commands.push(RolloutView::of(catalog, stored).command(halt));
-            }
+            let fails = || rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others));
+            let (domain, evidence) = (None, Evidence::default());
+            let step = if rollback.is_halted {
+                let has_recovered = sample.is_some_and(|it| weights().pass(it.silent + it.failed, it.succeeded)) && !fails();
+                has_recovered.then_some(StepAction::Pass { domain, evidence })
+            } else {
+                fails().then(|| StepAction::Fail { domain, reason: ROLLBACK_FAILED.to_owned(), evidence })
+            };
+            commands.extend(step.map(|step| RolloutView::of(catalog, stored).command(step)));
         }
         commands
     }
 
-    /// When silence may halt a rollback.
+    /// When a new sample may halt or continue a rollback.
     pub(crate) fn next_due(&self, now: Timestamp) -> Option<Timestamp> {
-        self.samples.values().map(|sample| sample.valid.1).filter(|at| *at > now).min()
+        self.samples.values().map(|sample| sample.valid_until).filter(|at| *at > now).min()
     }
 }
 
@@ -65,8 +75,12 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
 }
 
 /// A rollback is urgent, so it tolerates as many failures as a gate does strikes.
+fn weights() -> Weights {
+    Weights::between(STRIKE_RATES.0, STRIKE_RATES.1)
+}
+
 fn stops(failed: u64, healthy: u64) -> bool {
-    Weights::between(STRIKE_RATES.0, STRIKE_RATES.1).stop(failed, healthy, FALSE_ALARMS)
+    weights().stop(failed, healthy, FALSE_ALARMS)
 }
 
 struct InProgress<'a> {
@@ -74,12 +88,18 @@ struct InProgress<'a> {
     bad: &'a Release,
     target: &'a ReleaseId,
     since: Timestamp,
+    is_halted: bool,
 }
 
 impl<'a> InProgress<'a> {
     fn of(health: &'a Health, bad: &'a Release) -> Option<Self> {
-        let Some(Withdrawal::Rollback { since, is_halted: false }) = Withdrawal::of(&bad.rollout) else { return None };
-        Some(Self { health, bad, target: bad.rollout.revert_to.as_ref()?, since })
+        let Some(Withdrawal::Rollback { since, is_halted }) = Withdrawal::of(&bad.rollout) else { return None };
+        Some(Self { health, bad, target: bad.rollout.revert_to.as_ref()?, since, is_halted })
+    }
+
+    /// A halted rollback gets few reports, and each may end the halt.
+    fn subject(&self) -> (Timestamp, Option<Timestamp>) {
+        (self.since, self.health.last_report_at(self.target).filter(|_| self.is_halted))
     }
 
     /// The devices that still run the bad release.
@@ -90,7 +110,7 @@ impl<'a> InProgress<'a> {
 
     /// Tests the reported failures. Devices without an outcome count as healthy.
     fn is_failing(&self) -> bool {
-        let Self { health, bad, target, since } = *self;
+        let Self { health, bad, target, since, .. } = *self;
         let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(|((of, _), _)| of == target);
         let recent: Vec<&DeviceKey> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
         if recent.is_empty() {
@@ -112,8 +132,8 @@ impl<'a> InProgress<'a> {
     /// Counts the devices that fell silent while they installed the old version. It reads each, so it is repeated rarely.
     fn sample(&self, catalog: &Catalog, heard_since: Timestamp, now: Timestamp) -> Sample {
         let patience = withdrawal::patience(catalog, self.bad).max(ROLLBACK_INSTALL_MIN);
-        let until = now.plus(Span::from_millis(patience.as_millis() / 4));
-        let mut sample = Sample { valid: (self.since, until), silent: 0, others: 0 };
+        let valid_until = now.plus(Span::from_millis(patience.as_millis() / 4));
+        let mut sample = Sample { subject: self.subject(), valid_until, silent: 0, succeeded: 0, failed: 0, others: 0 };
         for (key, of_bad) in self.health.attempts(&self.bad.id).take(ROLLBACK_SAMPLE_MAX) {
             let Some(trial) = self.health.trial(self.target, &key).filter(|it| it.reported_at > Some(self.since)) else {
                 continue;
@@ -122,17 +142,21 @@ impl<'a> InProgress<'a> {
             let seen =
                 seen.filter(|seen| trial.is_installing() && !trial.is_deferred && seen.runs.as_ref() == Some(&self.bad.id));
             let is_silent = seen.is_some_and(|seen| {
-                let overdue_after = Contact::of(Some(&seen), self.target).overdue_after.unwrap_or_default();
-                let limit = patience.max(overdue_after).max(duration(&of_bad).times(ROLLBACK_SILENCE_INSTALLS));
+                let limit = silence_limit(patience, &seen, [&*of_bad, &*trial]);
                 seen.at.max(heard_since).max(trial.reported_at.unwrap_or_default()).plus(limit) < now
             });
+            let outcome = trial.outcomes.last().filter(|last| last.ingested.at > self.since && !last.is_download_error);
+            sample.succeeded += u64::from(outcome.is_some_and(|last| !last.ending.is_failure()));
+            sample.failed += u64::from(outcome.is_some_and(|last| last.ending.is_failure()));
             *if is_silent { &mut sample.silent } else { &mut sample.others } += 1;
         }
         sample
     }
 }
 
-/// How long a device took for its first outcome.
-fn duration(trial: &Trial) -> Span {
-    trial.outcomes.first().zip(trial.began_at).map_or(Span::ZERO, |(outcome, began_at)| outcome.ingested.at.since(began_at))
+/// For how long a device may be silent while it installs, judging by its check interval and its earlier installations.
+pub(crate) fn silence_limit<'a>(patience: Span, seen: &Seen, earlier: impl IntoIterator<Item = &'a Trial>) -> Span {
+    let took = |trial: &Trial| Some(trial.outcomes.first()?.ingested.at.since(trial.began_at?));
+    let installs = earlier.into_iter().filter_map(took).map(|span| span.times(ROLLBACK_SILENCE_INSTALLS));
+    installs.chain(Contact::overdue_after(seen)).fold(patience.max(ROLLBACK_INSTALL_MIN), Span::max)
 }

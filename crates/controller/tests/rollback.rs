@@ -214,6 +214,16 @@ fn it_halts_when_the_old_version_silences_the_devices_that_go_back() {
 }
 
 #[test]
+fn a_halt_ends_by_itself_when_the_silent_devices_were_only_slow() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..100, "r2", Succeeded), "r2", None, false).unwrap();
+    runner.at(60).reported(0..10, "r1", Installing).at(HOUR).reported(0..3, "r1", Succeeded);
+    assert_eq!(next(runner.at(2 * HOUR), "r2", &[]), "WITHDRAWN -");
+    assert_eq!(next(runner.reported(3..10, "r1", Succeeded).at(3 * HOUR), "r2", &[]), "OFFER_REVERT r1");
+    assert_eq!(runner.audited.last().unwrap(), "pass r2; continue the rollback of r2 to r1");
+}
+
+#[test]
 fn a_few_failures_among_many_that_went_back_do_not_halt_it() {
     let mut runner = completed();
     (0..100).for_each(|device| checks(&mut runner, device, "r2", None));

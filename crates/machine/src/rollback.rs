@@ -47,7 +47,9 @@ pub enum Refusal {
     Unavailable(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
     NoWayBack { release: ReleaseId, reason: String },
-    #[error("{0} fails on the devices that went back. Choose another version with --to, or continue with --acknowledge")]
+    #[error(
+        "devices that went back to {0} have failed or fallen silent. Choose another version with --to, or continue with --acknowledge"
+    )]
     Halted(ReleaseId),
     #[error("{0} would be rolled back too, and is for other environments as well. To include those, omit --env")]
     OtherEnvironment(ReleaseId),

@@ -110,3 +110,9 @@ pub fn is_superseded_healthy(release: &Release) -> bool {
         && !rollout.gate_failed
         && rollout.revert_to.is_none()
 }
+
+/// Whether its rollback has stopped, and no newer release has been published for its devices.
+#[must_use]
+pub fn needs_operator(release: &Release) -> bool {
+    release.next.is_none() && is_halted(&release.rollout)
+}

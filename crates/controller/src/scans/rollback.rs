@@ -11,8 +11,8 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX};
-use crate::rollbacks::has_failed_since;
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_NAMES_MAX};
+use crate::rollbacks::{has_failed_since, silence_limit};
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.
@@ -150,7 +150,7 @@ impl Subject {
         let attempt = match self.installing_since(health, known.key, seen) {
             // A device that has moved on to a fix no longer needs the target.
             _ if needs_target && self.has_failed(health, known.key) => Some(Return::Failed),
-            Some(at) if at.plus(self.patience.max(ROLLBACK_INSTALL_MIN)) < now => Some(Return::Silent),
+            Some(at) if at.plus(silence_limit(self.patience, seen, trials.iter().map(|it| &**it))) < now => Some(Return::Silent),
             Some(_) => Some(Return::Pending),
             None => is_target_unhealthy.then_some(Return::Failed),
         };

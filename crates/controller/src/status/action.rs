@@ -155,8 +155,9 @@ impl Status<'_> {
             }
             Action::CheckHolds => format!("get hold --product {}", self.release.product),
             Action::CheckDevices => format!("device list --known --product {}", self.release.product),
+            // The last report of a silent device is no failure.
             Action::CheckOutcomes if let Some(to) = &self.release.rollout.revert_to => {
-                format!("events tail --release {to} --kind failed")
+                format!("events tail --release {to}")
             }
             Action::CheckOutcomes => format!("rollout outcomes {id}"),
         };

@@ -190,14 +190,25 @@ fn shortened(text: &str) -> String {
     text.chars().take(AUDIT_REASON_CHARS_MAX).collect()
 }
 
-/// What a failure that the controller reported has done to a rollback. Those exist from cluster version 8.
+/// What a step of the controller has done to a rollback. Those exist from cluster version 8.
 pub(crate) fn effect_of_step(command: &Command, changes: &[CatalogChange]) -> Option<String> {
-    let Command::ControllerStep(ControllerStep { release: id, step: StepAction::Fail { .. }, .. }) = command else { return None };
+    let Command::ControllerStep(ControllerStep {
+        release: id,
+        step: step @ (StepAction::Fail { .. } | StepAction::Pass { .. }),
+        ..
+    }) = command
+    else {
+        return None;
+    };
     let rollout = changes.iter().find_map(|change| match change {
         CatalogChange::Put(Object::Release(release)) if release.body.id == *id => Some(&release.body.rollout),
         _ => None, // Another object.
     })?;
     let Withdrawal::Rollback { is_halted, .. } = Withdrawal::of(rollout)? else { return None };
-    let verb = if is_halted { "halt the rollback of" } else { "roll back" };
+    let verb = match step {
+        _ if is_halted => "halt the rollback of",
+        StepAction::Pass { .. } => "continue the rollback of",
+        _ => "roll back", // After a failed gate.
+    };
     Some(format!("{verb} {id} to {}", rollout.revert_to.as_ref()?))
 }

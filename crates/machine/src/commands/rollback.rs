@@ -47,12 +47,13 @@ pub(super) fn after_failed_gate(edit: &mut Edit, release: &Release, gate: Option
     }
 }
 
-/// Stops the offers of the old version.
-pub(super) fn halt(edit: &mut Edit, release: &Release) -> bool {
-    let Some(Withdrawal::Rollback { since, is_halted: false }) = Withdrawal::of(&release.rollout) else { return false };
+/// Stops the offers of the old version, or continues them. False unless that changes a rollback.
+pub(super) fn set_halted(edit: &mut Edit, release: &Release, is_halted: bool) -> bool {
+    let since = withdrawal::rollback_since(&release.rollout).filter(|_| withdrawal::is_halted(&release.rollout) != is_halted);
+    let Some(since) = since else { return false };
     let mut release = release.clone();
-    release.rollout.revert_share = Ppm::NOBODY;
-    Withdrawal::Rollback { since, is_halted: true }.write(&mut release.rollout);
+    release.rollout.revert_share = if is_halted { Ppm::NOBODY } else { Ppm::EVERYBODY };
+    Withdrawal::Rollback { since, is_halted }.write(&mut release.rollout);
     edit.put(release, BumpRevision::Yes);
     true
 }

@@ -5,7 +5,7 @@ use tidegate_proto::admin::v1::RolloutSummary;
 
 use super::Finding;
 
-/// Warns about a rollout in progress that is held or blocked.
+/// Warns about a rollout in progress that is held or blocked, or a rollback that has stopped.
 pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let RolloutSummary { release, cause, message, .. } = rollout;
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
@@ -13,6 +13,9 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
         (State::Held, _) => format!("{release} is held: {cause}: {message}"),
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
+        _ if rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::RollbackFailed)) => {
+            format!("{release}: {message}")
+        }
         _ => return None, // It progresses, or waits for an operator by design.
     };
     Some(Finding::warning("rollout", found, format!("tidegate rollout status {release}")))

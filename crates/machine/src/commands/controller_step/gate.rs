@@ -120,7 +120,7 @@ pub(super) fn fail(
     reason: &str,
     evidence: &Evidence,
 ) -> Result<(), Cause> {
-    if reason == ROLLBACK_FAILED && rollback::halt(edit, context.body()) {
+    if reason == ROLLBACK_FAILED && rollback::set_halted(edit, context.body(), true) {
         return Ok(());
     }
     let mut release: Release = context.body().clone();

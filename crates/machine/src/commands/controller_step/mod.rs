@@ -16,7 +16,7 @@ use tidegate_model::{
     waitlist,
 };
 
-use crate::commands::{delete, stage_change, transition};
+use crate::commands::{delete, rollback, stage_change, transition};
 use crate::edit::{BumpRevision, Edit};
 use crate::exclusions;
 use crate::rejection::Cause;
@@ -38,6 +38,7 @@ pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), C
         StepAction::OpenCells(domains) => open_cells(edit, &context, domains),
         StepAction::Settle { domain } => gate::settle(edit, &context, domain.as_deref()),
         StepAction::Doubt { domain, lack } => gate::mark_inconclusive(edit, &context, domain.as_deref(), *lack),
+        StepAction::Pass { domain: None, .. } if rollback::set_halted(edit, context.body(), false) => Ok(()),
         StepAction::Pass { domain: None, .. } if context.has_open_waitlist(edit) => roster::end_waitlist(edit, &context),
         StepAction::Pass { .. } if edit.trust.distrusts_gates(&context.body().product) => {
             Err(context.illegal("under review, reports of unproven devices pass no gate"))

@@ -1,7 +1,10 @@
 //! Whether a rollout has reached a state or stage.
 
+use std::time::Duration;
+
 use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Invalid, Policy, RolloutState, StageState};
+use tidegate_model::{Invalid, Policy, RolloutState, Stage, StageState, waitlist};
+use tidegate_proto::admin::v1::RolloutCounts;
 
 use crate::RolloutView;
 
@@ -35,6 +38,30 @@ impl Until {
             RolloutState::Active => is_reached,
             RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack => false,
         })
+    }
+}
+
+/// Tells a waitlist whose devices are being updated from one whose devices are absent.
+#[derive(Default)]
+pub struct WaitlistWatch {
+    /// The successes at the last poll.
+    succeeded: Option<u64>,
+    /// When devices were last seen to start or succeed.
+    moved_at: Option<Duration>,
+}
+
+impl WaitlistWatch {
+    /// Whether more of its devices are about to get the release. Between two steps, the devices of the first soak.
+    pub fn is_moving(&mut self, view: &RolloutView<'_>, counts: &RolloutCounts, elapsed: Duration) -> bool {
+        let policy = view.policy();
+        let period = policy.stages.last().and_then(Stage::period).filter(|_| waitlist::of(view.release, &policy).is_some());
+        let Some(period) = period else { return false };
+        // The first slots are given just after the last stage has passed.
+        let Some(before) = self.succeeded.replace(counts.succeeded) else { return true };
+        if counts.succeeded > before || self.moved_at.is_none() && counts.silent + counts.running > 0 {
+            self.moved_at = Some(elapsed);
+        }
+        self.moved_at.is_some_and(|at| elapsed < at + Duration::from(period.times(3)))
     }
 }
 
@@ -75,6 +102,27 @@ mod tests {
         assert!(is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Passed));
         assert!(!is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Open));
         assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Passed));
+    }
+
+    #[test]
+    fn a_waitlist_is_awaited_only_while_its_devices_are_being_updated() {
+        let mut release = release("r1", RolloutState::Completed, None);
+        (release.rollout.stage_index, release.rollout.stage_state) = (1, StageState::Passed);
+        release.rollout.dismissed.insert(tidegate_model::DeviceKey::new("d1").unwrap());
+        let policy = crate::staging::built_in(tidegate_model::Span::from_secs(10)).of(release.id.clone());
+        let view = RolloutView { policy: Some(&policy), ..view(&release) };
+        let watch = |polls: &[(u64, u64, u64)]| {
+            let mut watch = WaitlistWatch::default();
+            Vec::from_iter(polls.iter().map(|&(secs, succeeded, silent)| {
+                watch.is_moving(
+                    &view,
+                    &RolloutCounts { succeeded, silent, ..RolloutCounts::default() },
+                    Duration::from_secs(secs),
+                )
+            }))
+        };
+        assert_eq!(watch(&[(0, 5, 0), (1, 5, 0)]), [true, false]);
+        assert_eq!(watch(&[(0, 5, 0), (1, 5, 3), (20, 6, 2), (45, 6, 2), (50, 6, 2)]), [true, true, true, true, false]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
 use tidegate_model::{Policy, Release, ReleaseId};
 use tidegate_planning::plural;
-use tidegate_planning::wait::Until;
+use tidegate_planning::wait::{Until, WaitlistWatch};
 use tokio::time::Instant;
 
 use super::narrator::{Narrator, Observation};
@@ -49,12 +49,14 @@ pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
 pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, timeout: Option<Duration>) -> Outcome<Reached> {
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
-    let mut narrator = Narrator::default();
+    let (mut narrator, mut waitlist) = (Narrator::default(), WaitlistWatch::default());
     loop {
         let now = match fetch::one(client, release).await {
             Ok((summary, read)) => {
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
-                if until.is_reached(&view).map_err(Failure::flag("--until"))? {
+                let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
+                let counts = progress.and_then(|progress| progress.counts).unwrap_or_default();
+                if is_reached && !(*until == Until::Finished && waitlist.is_moving(&view, &counts, started.elapsed())) {
                     return Ok(Reached {
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),

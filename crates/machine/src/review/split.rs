@@ -147,7 +147,8 @@ pub fn describe_stops(stops: &[CatalogChange]) -> String {
                 RolloutState::RolledBack => "withdrawn",
                 RolloutState::Paused if !release.body.disabled => "paused",
                 _ if release.body.dead_end && !release.body.disabled => "a dead end",
-                _ => "disabled", // That is the only other stop.
+                _ if release.body.disabled => "disabled",
+                _ => "given back its waitlist", // By the withdrawal of a later release.
             },
             CatalogChange::Put(Object::Bundle(_)) => "recalled",
             _ => "set", // A hold.

@@ -9,7 +9,7 @@ mod summary;
 mod waitlist;
 
 pub(crate) use self::assessment::{Assessment, Tests};
-pub(crate) use self::census::{Census, Population, Scope};
+pub(crate) use self::census::{Census, Membership, Population, Scope};
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{Offer, Standing, Timing};
 pub(crate) use self::summary::{findings, summary};

@@ -18,6 +18,7 @@ use self::entry::{Entry, Labels, Period};
 use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
+use crate::adaptive::Membership;
 use crate::adaptive::Population;
 use crate::ages::Ages;
 use crate::bucket::add;
@@ -80,10 +81,8 @@ pub(crate) struct Candidate<'a> {
     pub(crate) key: &'a DeviceKey,
     /// False for a dismissed device.
     pub(crate) is_new: bool,
-    /// Empty if it has none, or the gate is not adaptive.
-    pub(crate) model: &'a str,
-    /// Whether it has a maintenance window, under a paced stage.
-    pub(crate) is_windowed: bool,
+    /// Its slices under an adaptive gate.
+    pub(crate) slices: Membership<'a>,
     /// Whether it has checked since an adaptive stage opened.
     pub(crate) is_present: bool,
 }
@@ -223,8 +222,7 @@ impl Ledger {
             key,
             is_new: false,
             is_present: turn.is_present,
-            model: turn.slices.resolve(&self.labels).0,
-            is_windowed: turn.slices.is_windowed,
+            slices: turn.slices.resolve(&self.labels),
         })
     }
 
@@ -233,8 +231,7 @@ impl Ledger {
             key: &rank.key,
             is_new: rank.is_new,
             is_present: details.is_present,
-            model: details.slices.resolve(&self.labels).0,
-            is_windowed: details.slices.is_windowed,
+            slices: details.slices.resolve(&self.labels),
         })
     }
 

@@ -7,8 +7,8 @@ use tidegate_controller::EventKind::{self, Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
 use tidegate_model::{
-    Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Stage, Verb,
-    Window,
+    Cohort, HoldKind, HoldScope, HoldSpec, Policy, Ppm, ProductTrust, ReleaseSpec, RolloutState, Selector, Spec, Stage,
+    StageState, Verb, Window,
 };
 
 use crate::adaptive::{built_in, play, with_fleet};
@@ -223,12 +223,12 @@ fn of_devices(numbers: Range<usize>) -> Selector {
 fn a_waitlist_outlives_a_widening() {
     for to in [of_devices(202..302), Selector::default()] {
         let mut runner = widened_with_waitlist(&to);
-        assert_eq!(runner.offered(202, "r1").len(), 2);
+        assert_eq!((runner.offered(202, "r1").len(), has_waitlist(&runner, "r1")), (2, true));
         // With 20 of the others online, they need a waitlist too.
         assert_eq!(play(&mut runner, 202..222, 24, |_| &[Succeeded]).len(), 20);
         assert!(has_waitlist(&runner, "r1"));
         let harmed = comes_back(&mut runner, 2..202, &[Rebooting]).len();
-        assert!((1..=10 + 3 * 20).contains(&harmed), "{harmed}");
+        assert!((1..=10).contains(&harmed), "the other targets earn them no slots: {harmed}");
         assert_eq!(runner.release("r1").rollout.state, RolloutState::Paused);
 
         let mut runner = widened_with_waitlist(&to);
@@ -238,7 +238,18 @@ fn a_waitlist_outlives_a_widening() {
 }
 
 #[test]
-fn a_carried_waitlist_ends_with_the_pacing_of_the_added_stages() {
-    let mut runner = widened_with_waitlist(&of_devices(202..302));
-    assert_eq!(runner.act_because("r1", ADVANCE, "urgent").offered(302, "r1").len(), 302);
+fn a_carried_waitlist_outlives_the_advance_of_the_added_stages() {
+    for (to, bakes_before) in [(of_devices(202..302), 0), (of_devices(202..302), 4), (Selector::default(), 0)] {
+        let mut runner = widened_with_waitlist(&to);
+        let mut updated = play(&mut runner, 202..302, bakes_before, |_| &[Succeeded]).len();
+        while runner.release("r1").rollout.stage_state != StageState::Passed {
+            runner.act_because("r1", ADVANCE, "urgent");
+        }
+        updated = updated.max(play(&mut runner, 202..302, 4, |_| &[Succeeded]).len());
+        assert!(updated == 100 && has_waitlist(&runner, "r1"), "{updated}");
+        let harmed = comes_back(&mut runner, 2..202, &[Rebooting]).len();
+        assert!((1..=10).contains(&harmed), "{harmed}");
+        runner.act_because("r1", Verb::Resume { acknowledge: true }, "known").act("r1", ADVANCE);
+        assert_eq!(runner.offered(302, "r1").len(), 302);
+    }
 }

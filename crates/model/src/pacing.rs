@@ -1,14 +1,16 @@
 //! Stages that admit devices at the pace at which others prove the release.
 
-use crate::{Exposure, Policy, Release, Stage};
+use crate::{Exposure, Policy, Release, Stage, StageState};
 
 /// The exposure with which the current stage admits devices. A stage that [continues](continues_pace) the previous one has
-/// nothing left to pace once that admits all devices.
+/// nothing left to pace once that admits all devices, except for a [carried](carries_waitlist) waitlist after the last stage.
 #[must_use]
 pub fn current_exposure<'a>(release: &Release, policy: &'a Policy) -> Option<&'a Exposure> {
     let index = release.rollout.stage_index as usize;
     let previous = index.checked_sub(1).and_then(|previous| release.rollout.passed.get(previous));
-    let is_open = previous.is_some_and(|previous| previous.exposure == Exposure::All) && continues_pace(policy, index);
+    let is_open = previous.is_some_and(|previous| previous.exposure == Exposure::All)
+        && continues_pace(policy, index)
+        && !(release.rollout.stage_state == StageState::Passed && (0..index).any(|it| carries_waitlist(release, policy, it)));
     policy.stages.get(index).map(|stage| if is_open { &Exposure::All } else { &stage.exposure })
 }
 
@@ -17,6 +19,22 @@ pub fn current_exposure<'a>(release: &Release, policy: &'a Policy) -> Option<&'a
 pub fn continues_pace(policy: &Policy, index: usize) -> bool {
     let Some([previous, stage]) = index.checked_sub(1).and_then(|from| policy.stages.get(from..=index)) else { return false };
     is_paced(previous) && is_paced(stage) && (&previous.exposure, &previous.selector) == (&stage.exposure, &stage.selector)
+}
+
+/// Whether the passed stage at `index` had a [waitlist](crate::waitlist) when the release was widened, and admits no device of it.
+#[must_use]
+pub fn carries_waitlist(release: &Release, policy: &Policy, index: usize) -> bool {
+    index < release.rollout.stage_index as usize
+        && continues_pace(policy, index)
+        && !continues_pace(policy, index + 1)
+        && release.rollout.passed.get(index - 1).is_some_and(|previous| previous.exposure != Exposure::All)
+        && can_have_waitlist(policy)
+}
+
+/// Whether the last stage can have a waitlist.
+#[must_use]
+pub fn can_have_waitlist(policy: &Policy) -> bool {
+    continues_pace(policy, policy.stages.len().saturating_sub(1))
 }
 
 /// Whether the stage has an adaptive gate and a `proven` exposure.

@@ -2,7 +2,7 @@
 //! slots for. They need a slot even after completion, while all other devices are offered the release.
 //!
 //! It is stored as the rollout's `dismissed` devices, and applies for as long as the rollout's exposure stays `proven`. If the release
-//! is widened, the list is [carried](is_carried) through the added stages, and becomes part of their waitlist.
+//! is widened, the list is [carried](pacing::carries_waitlist) through the added stages, and becomes part of their waitlist.
 
 use crate::{Catalog, DeviceKey, Exposure, Policy, Release, RolloutState, StageState, pacing};
 
@@ -14,19 +14,6 @@ pub fn is_open(release: &Release, policy: &Policy) -> bool {
         && rollout.state != RolloutState::RolledBack
         && pacing::continues_pace(policy, rollout.stage_index as usize)
         && matches!(pacing::current_exposure(release, policy), Some(Exposure::Proven(_)))
-}
-
-/// Whether the passed stage at `index` had a waitlist when the release was widened, and still admits no device of it.
-#[must_use]
-pub fn is_carried(release: &Release, policy: &Policy, index: usize) -> bool {
-    let is_still_paced = |index: usize| {
-        pacing::continues_pace(policy, index)
-            && release.rollout.passed.get(index - 1).is_none_or(|previous| previous.exposure != Exposure::All)
-    };
-    index < release.rollout.stage_index as usize
-        && !pacing::continues_pace(policy, index + 1)
-        && is_still_paced(index)
-        && is_still_paced(policy.stages.len() - 1)
 }
 
 /// The devices that wait for a slot; `None` if there are none.
@@ -46,4 +33,20 @@ pub fn exists(catalog: &Catalog, release: &Release) -> bool {
 #[must_use]
 pub fn is_watched(catalog: &Catalog, release: &Release) -> bool {
     matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused) || exists(catalog, release)
+}
+
+/// Whether devices from the waitlist of an earlier stage wait for the stages that a widening has added.
+#[must_use]
+pub fn is_carried(release: &Release, policy: &Policy) -> bool {
+    let rollout = &release.rollout;
+    rollout.stage_state != StageState::Passed
+        && !rollout.dismissed.is_empty()
+        && (0..rollout.stage_index as usize).any(|index| pacing::carries_waitlist(release, policy, index))
+}
+
+/// Whether the waitlist of a release would outlive a widening to this policy. The added stages need room on the roster.
+#[must_use]
+pub fn can_be_carried(release: &Release, widened: &Policy) -> bool {
+    let rollout = &release.rollout;
+    pacing::can_have_waitlist(widened) && rollout.admitted.len() + rollout.dismissed.len() <= crate::limits::DEVICE_KEYS_MAX / 2
 }

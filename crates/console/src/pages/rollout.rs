@@ -10,7 +10,7 @@ use tidegate_controller::scans::Timeline;
 use tidegate_controller::status::{self, Counters, Status};
 use tidegate_machine::lifecycle::Action;
 use tidegate_machine::stages::last_stage_has_passed;
-use tidegate_model::{ObjectRef, Policy, Release, RolloutState, withdrawal};
+use tidegate_model::{ObjectRef, Policy, Release, RolloutState, waitlist, withdrawal};
 use tidegate_planning::reach::Reach;
 use tidegate_planning::{RolloutView, Size, diagnosis};
 use tidegate_proto::admin::v1::{Consistency, GetHistoryRequest, RolloutProgress};
@@ -120,7 +120,7 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
     let buttons =
         offers.into_iter().filter(|offer| offer.2).filter_map(|(action, label, _)| summary::button(cx, release, action, label));
     // The lifecycle has no such step for a completed rollout.
-    let end_waitlist = (cx.may_write() && status.has(status::Cause::Waitlist) && status.is_offered()).then(|| {
+    let end_waitlist = (cx.may_write() && waitlist::of(release, policy).is_some() && status.is_offered()).then(|| {
         Button::link("End waitlist", release.id.as_str(), link("/actions/advance", &[("release", release.id.as_str())]))
     });
     let is_rolling_back = withdrawal::rollback_since(rollout).is_some() && !withdrawal::is_halted(rollout);

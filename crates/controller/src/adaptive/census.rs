@@ -98,6 +98,17 @@ pub(crate) enum Scope {
     Outside,
 }
 
+/// The slices that a device belongs to.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Membership<'a> {
+    /// Empty if it has none.
+    pub(crate) model: &'a str,
+    /// Whether it has a maintenance window, under a paced stage.
+    pub(crate) is_windowed: bool,
+    /// Whether it was on the waitlist when the release was widened.
+    pub(crate) is_carried: bool,
+}
+
 /// The devices of a stage or cell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Population {
@@ -111,6 +122,8 @@ pub(crate) struct Population {
     pub(crate) models: BTreeMap<String, Census>,
     /// The admitted devices that have a maintenance window. They often come last, and differ from the others.
     pub(crate) windowed: Census,
+    /// The admitted devices from the waitlist of an earlier stage. Those of other targets prove nothing about them.
+    pub(crate) carried: Census,
     /// Devices that have the release although the stage does not admit them, and those that lost their slot.
     pub(crate) outside: Census,
 }
@@ -119,18 +132,20 @@ impl Population {
     /// The parts of the admitted devices that have their own canaries and tests, each with the failure that it stands for.
     pub(crate) fn slices(&self) -> impl Iterator<Item = (&Census, Failure)> {
         let windowed = self.is_partly_windowed().then_some((&self.windowed, Failure::Windowed));
-        self.models.values().map(|census| (census, Failure::Model)).chain(windowed)
+        let carried = (self.carried.total() > 0).then_some((&self.carried, Failure::Test));
+        self.models.values().map(|census| (census, Failure::Model)).chain(windowed).chain(carried)
     }
 
     pub(crate) fn slice_count(&self) -> usize {
-        self.models.len() + usize::from(self.is_partly_windowed())
+        self.models.len() + usize::from(self.is_partly_windowed()) + usize::from(self.carried.total() > 0)
     }
 
     pub(crate) fn is_partly_windowed(&self) -> bool {
         (1..self.admitted.total()).contains(&self.windowed.total())
     }
 
-    pub(crate) fn add(&mut self, scope: Scope, (model, is_windowed): (&str, bool), standing: Standing, devices: u64) {
+    pub(crate) fn add(&mut self, scope: Scope, slices: Membership<'_>, standing: Standing, devices: u64) {
+        let Membership { model, is_windowed, is_carried } = slices;
         if scope == Scope::Outside {
             return self.outside.add(standing, devices);
         }
@@ -138,6 +153,7 @@ impl Population {
         self.current.add(standing, devices * u64::from(scope == Scope::Current));
         self.inherited.add(standing, devices * u64::from(scope == Scope::Inherited));
         self.windowed.add(standing, devices * u64::from(is_windowed));
+        self.carried.add(standing, devices * u64::from(is_carried));
         if !self.models.contains_key(model) {
             self.models.insert(model.to_owned(), Census::default());
         }

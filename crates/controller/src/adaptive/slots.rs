@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Timestamp};
 
 use super::assessment::Outlook;
-use super::{Census, Population, Tests};
+use super::{Census, Membership, Population, Tests};
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
@@ -271,12 +271,18 @@ impl<'a> Slots<'a> {
         }
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
         let mut free_windowed = self.free_in(Some(&self.population.windowed));
-        for Candidate { key, model, is_windowed, is_new, .. } in self.candidates() {
+        let mut free_carried = self.free_in(Some(&self.population.carried));
+        for Candidate { key, slices: Membership { model, is_windowed, is_carried }, is_new, .. } in self.candidates() {
             let left = free_by_model.entry(model).or_insert_with(|| self.free_in(self.population.models.get(model)));
-            if *left == 0 || (is_windowed && free_windowed == 0) || !joining.insert(key.clone()) {
+            if *left == 0
+                || (is_windowed && free_windowed == 0)
+                || (is_carried && free_carried == 0)
+                || !joining.insert(key.clone())
+            {
                 continue;
             }
             free_windowed -= u64::from(is_windowed);
+            free_carried -= u64::from(is_carried);
             (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);
             if free == 0 || (is_new && capacity == 0) {
                 break;

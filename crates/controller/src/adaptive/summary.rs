@@ -51,6 +51,9 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     if population.is_partly_windowed() && is_notable(&population.windowed) {
         lines.push(format!("devices with a maintenance window: {}", summary(&population.windowed)));
     }
+    if population.carried.total() > 0 && is_notable(&population.carried) {
+        lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
+    }
     if let weak @ 1.. = population.admitted.weakly_proven {
         lines.push(format!("weaker evidence: {weak} of the healthy devices do not check regularly, so their own report counts"));
     }

@@ -14,7 +14,9 @@ impl Slots<'_> {
         let targets = admitted.started() + unstarted.admitted.total();
         let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
         let (uncovered_models, covers_windowed) = self.slice_coverage();
-        let is_covered = covers_all && covers_windowed && uncovered_models.is_empty() && !self.tests.is_suspect(admitted);
+        let covers_carried = self.covers(Some(&self.population.carried), &unstarted.carried);
+        let is_covered =
+            covers_all && covers_windowed && covers_carried && uncovered_models.is_empty() && !self.tests.is_suspect(admitted);
         if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
             return (!self.view.rollout().dismissed.is_empty()).then(end);
@@ -23,7 +25,12 @@ impl Slots<'_> {
         let joining: BTreeSet<_> = self
             .ledger
             .candidates()
-            .filter(|it| !covers_all || uncovered_models.contains(it.model) || it.is_windowed && !covers_windowed)
+            .filter(|it| {
+                !covers_all
+                    || uncovered_models.contains(it.slices.model)
+                    || it.slices.is_windowed && !covers_windowed
+                    || it.slices.is_carried && !covers_carried
+            })
             .take(ROSTER_KEYS_MAX.saturating_sub(self.taken()).min(ADMIT_KEYS_MAX))
             .take_while(|candidate| {
                 bytes += candidate.key.as_str().len();
@@ -45,11 +52,12 @@ impl Slots<'_> {
     /// The models whose slots do not suffice for their unstarted targets, and whether those of the devices with a window do.
     fn slice_coverage(&self) -> (BTreeSet<&str>, bool) {
         let unstarted = &self.ledger.summary().unstarted;
-        let covers = |slice: Option<&Census>, unstarted: &Census| {
-            let census = slice.copied().unwrap_or_default();
-            unstarted.total() == 0 || census.started() + unstarted.total() <= self.slice_allowance(&census)
-        };
-        let models = unstarted.models.iter().filter(|(model, left)| !covers(self.population.models.get(*model), left));
-        (models.map(|(model, _)| model.as_str()).collect(), covers(Some(&self.population.windowed), &unstarted.windowed))
+        let models = unstarted.models.iter().filter(|(model, left)| !self.covers(self.population.models.get(*model), left));
+        (models.map(|(model, _)| model.as_str()).collect(), self.covers(Some(&self.population.windowed), &unstarted.windowed))
+    }
+
+    fn covers(&self, slice: Option<&Census>, unstarted: &Census) -> bool {
+        let census = slice.copied().unwrap_or_default();
+        unstarted.total() == 0 || census.started() + unstarted.total() <= self.slice_allowance(&census)
     }
 }

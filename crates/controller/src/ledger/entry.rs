@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
-use crate::adaptive::{Scope, Standing};
+use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::limits::COMPARISON_ATTRIBUTES;
 
@@ -68,12 +68,13 @@ pub(super) struct Group {
 pub(super) struct Slices {
     pub(super) model: Option<Label>,
     pub(super) is_windowed: bool,
+    pub(super) is_carried: bool,
 }
 
 impl Slices {
-    /// The model is empty if the device has none.
-    pub(super) fn resolve(self, labels: &Labels) -> (&str, bool) {
-        (self.model.map_or("", |model| labels.text(model)), self.is_windowed)
+    pub(super) fn resolve(self, labels: &Labels) -> Membership<'_> {
+        let Self { model, is_windowed, is_carried } = self;
+        Membership { model: model.map_or("", |model| labels.text(model)), is_windowed, is_carried }
     }
 }
 

@@ -76,6 +76,8 @@ pub(crate) struct Rules {
     open_selectors: Vec<Selector>,
     /// Of these, the ones whose waitlist has become part of the last stage's.
     carried_selectors: Vec<Selector>,
+    /// Whether the last stage admits all its own targets. Those that had missed a slot are on the list all the same.
+    is_pacing_ended: bool,
 }
 
 /// The device records that limit the roster to registered devices.
@@ -96,11 +98,14 @@ impl Rules {
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
         let timing = Timing::of(catalog, view, health);
-        let earlier = || view.policy.stages.iter().zip(&rollout.passed).filter(|(earlier, _)| earlier.selector != stage.selector);
+        let passed = || view.policy.stages.iter().zip(&rollout.passed);
+        let earlier = || passed().filter(|(earlier, _)| earlier.selector != stage.selector);
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
         let has_passed = cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, &view.policy);
-        let stages = view.policy.stages.iter().enumerate();
-        let carried = stages.filter(|(index, _)| has_passed && waitlist::is_carried(release, &view.policy, *index));
+        let carries = |index: &usize| has_passed && pacing::carries_waitlist(release, &view.policy, *index);
+        let carried = (0..view.policy.stages.len()).filter(carries).map(|index| view.policy.stages[index].selector.clone());
+        let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
+        let ended = ended.map(|_| stage.selector.clone());
         Some(Self {
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
@@ -111,8 +116,9 @@ impl Rules {
                 false => LimitingRecords::Any,
             },
             earlier_selectors: earlier().map(|(earlier, _)| earlier.selector.clone()).collect(),
-            open_selectors: open.map(|(earlier, _)| earlier.selector.clone()).collect(),
-            carried_selectors: carried.map(|(_, earlier)| earlier.selector.clone()).collect(),
+            open_selectors: open.map(|(earlier, _)| earlier.selector.clone()).chain(ended.clone()).collect(),
+            carried_selectors: carried.collect(),
+            is_pacing_ended: ended.is_some(),
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
             timing,
@@ -295,8 +301,8 @@ impl Rules {
 
     /// Whether the device came from the waitlist of an earlier stage, and now counts for the last one.
     fn is_carried(&self, row: &DeviceRow<'_>) -> bool {
-        (row.is_dismissed || row.is_on_roster)
-            && self.carried_selectors.iter().any(|selector| selector.matches(&row.known))
+        let is_of_earlier_stage = || self.carried_selectors.iter().any(|selector| selector.matches(&row.known));
+        (row.is_dismissed && self.is_pacing_ended || (row.is_dismissed || row.is_on_roster) && is_of_earlier_stage())
             && row.trial.is_none_or(|trial| trial.began_in(self.index))
     }
 

@@ -6,7 +6,7 @@ use tidegate_model::Exposure;
 
 use super::entry::{Attempt, Entry, Group, Labels};
 use super::{Rules, Summary};
-use crate::adaptive::{Scope, Standing};
+use crate::adaptive::{Membership, Scope, Standing};
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
 use crate::limits::SITE_FAILURES_MAX;
@@ -105,7 +105,7 @@ impl Sums<'_> {
     }
 
     /// Counts a device for the adaptive tests, and for the fixed limits beside them.
-    fn standing(&mut self, group: Group, slices: (&str, bool), scope: Scope, standing: Standing, devices: u64) {
+    fn standing(&mut self, group: Group, slices: Membership<'_>, scope: Scope, standing: Standing, devices: u64) {
         self.summary.population.add(scope, slices, standing, devices);
         if let Some(cell) = group.cell {
             self.summary

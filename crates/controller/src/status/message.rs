@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{CellState, Ppm, RolloutState, Stage, Timestamp};
+use tidegate_model::{CellState, Ppm, RolloutState, Stage, StageState, Timestamp};
 
 use super::{Cause, Condition, Status};
 
@@ -108,6 +108,9 @@ impl Status<'_> {
                 Some(_) => format!("Completed; {id} is the next release in cohort {cohort}."),
                 None => format!("Completed; devices in cohort {cohort} are offered it at their next check."),
             },
+            Cause::Waitlist if rollout.stage_state != StageState::Passed => {
+                "Targets on the waitlist of an earlier stage get it in steps, once the last stage has passed.".into()
+            }
             Cause::Waitlist => format!(
                 "Targets that were offline or blocked at its last gate ({}) get it in steps, as the first of them prove it; \
                  `tidegate rollout advance {id}` offers it to them at once.",
@@ -162,7 +165,9 @@ impl Status<'_> {
         }
         match &rollout.revert_to {
             Some(to) if self.has(Cause::RollbackFailed) => {
-                format!("Withdrawn{because}; its rollback has stopped, because {to} fails on the devices that went back.")
+                format!(
+                    "Withdrawn{because}; its rollback has stopped, because devices that went back to {to} have failed or fallen silent."
+                )
             }
             Some(to) if self.has(Cause::RevertBlocked) => {
                 format!(

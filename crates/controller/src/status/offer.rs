@@ -29,7 +29,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (Cause::Disabled, release.disabled),
         (Cause::DeadEnd, release.dead_end),
         (Cause::ReportsUnavailable, (inputs.is_withheld)(&inputs.catalog, release)),
-        (Cause::Waitlist, waitlist::of(release, &status.policy).is_some()),
+        (Cause::Waitlist, waitlist::of(release, &status.policy).is_some() || waitlist::is_carried(release, &status.policy)),
         (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);

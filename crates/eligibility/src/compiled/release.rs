@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_model::{
     InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Stored, Trigger, Urgency, Version,
-    VersionRequirement, VersionText, waitlist,
+    VersionRequirement, VersionText, pacing, waitlist,
 };
 
 use crate::compiled::bundle::BundleView;
@@ -210,7 +210,7 @@ fn reached(release: &Release, policy: &Policy) -> Vec<Reached> {
             passed: rollout.passed.iter().position(|passed| passed.name == of_policy.name),
             is_passed: stage < current || rollout.stage_state == tidegate_model::StageState::Passed,
             tops_up_share: of_policy.tops_up_share(),
-            carries_waitlist: waitlist::is_carried(release, policy, stage),
+            carries_waitlist: pacing::carries_waitlist(release, policy, stage),
         })
         .collect()
 }

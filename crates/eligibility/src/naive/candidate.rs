@@ -159,7 +159,7 @@ impl Device<'_> {
                 continue;
             }
             let is_listed = release.rollout.dismissed.iter().any(|device| Some(device.as_str()) == self.key());
-            if is_listed && tidegate_model::waitlist::is_carried(release, &policy, index) {
+            if is_listed && tidegate_model::pacing::carries_waitlist(release, &policy, index) {
                 code = Reason::NotInPhase.into();
                 continue;
             }

@@ -59,7 +59,12 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     } else {
         rollout.stage_state = StageState::Passed;
         if by == PassedBy::Operator && edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
-            super::waitlist::end(&mut release.rollout, policy);
+            // The gate that was skipped says nothing about the devices on a list from before a widening.
+            if (0..index).any(|earlier| pacing::carries_waitlist(release, policy, earlier)) {
+                super::waitlist::open_previous(&mut release.rollout, policy, index);
+            } else {
+                super::waitlist::end(&mut release.rollout, policy);
+            }
         }
     }
 }

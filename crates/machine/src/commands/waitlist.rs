@@ -4,7 +4,6 @@ use tidegate_model::{Exposure, Policy, Release, ReleaseId, Rollout, RolloutState
 
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
-use crate::roster;
 use crate::settings::EXPOSURE_RULES;
 
 /// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of its stages.
@@ -22,11 +21,10 @@ pub(crate) fn open_previous(rollout: &mut Rollout, policy: &Policy, index: usize
     }
 }
 
-/// Keeps the waitlist of a release that is being widened, if the added stages can have one and the roster has room for them.
+/// Keeps the waitlist of a release that is being widened, if that is possible.
 pub(crate) fn carry(release: &mut Release, before: &Policy, widened: &Policy) {
-    let can_continue = pacing::continues_pace(widened, widened.stages.len() - 1)
-        && roster::slots(&release.rollout) <= limits::DEVICE_KEYS_MAX / 2;
-    if waitlist::is_open(release, before) && (!can_continue || release.rollout.dismissed.is_empty()) {
+    let is_carried = waitlist::can_be_carried(release, widened) && !release.rollout.dismissed.is_empty();
+    if waitlist::is_open(release, before) && !is_carried {
         end(&mut release.rollout, before);
     }
 }

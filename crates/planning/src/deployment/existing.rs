@@ -2,6 +2,7 @@
 
 use tidegate_model::{
     Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Selector, Spec, Stage, Stored, Transition, Verb,
+    waitlist,
 };
 
 use super::order::Allowed;
@@ -66,7 +67,10 @@ fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan)
         None if rollout.state == RolloutState::Paused => return Err(Refusal::Paused(id.clone())),
         None => {
             plan.notices.push(Notice::StagesAdded(id.clone()));
-            targeting::widen(&current, &wanted)
+            let widened = targeting::widen(&current, &wanted);
+            let ended = waitlist::of(release, &current).filter(|_| !waitlist::can_be_carried(release, &widened));
+            plan.notices.extend(ended.map(|devices| Notice::WaitlistEnded(id.clone(), devices.len())));
+            widened
         }
     };
     plan.action = Action::Widen;

@@ -23,6 +23,8 @@ pub enum Notice {
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
+    #[error("these stages cannot take over the waitlist of {0}, so its {1} devices are offered the release at once")]
+    WaitlistEnded(ReleaseId, usize),
     #[error("the draft {0} was for more devices; its stages are narrowed by --to")]
     DraftNarrowed(ReleaseId),
     #[error("{0} is gated, so its copy is gated too")]
@@ -71,6 +73,7 @@ impl Notice {
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::StagesAdded(_) => "STAGES_ADDED",
+            Self::WaitlistEnded(..) => "PACING_ENDED",
             Self::DraftNarrowed(_) => "DRAFT_NARROWED",
             Self::GatesKept(_) => "GATES_KEPT",
             Self::OptionsIgnored(_) => "OPTIONS_IGNORED",

@@ -100,6 +100,7 @@ impl Rules {
         Slices {
             model: row.known.attribute(MODEL_ATTRIBUTE).filter(|_| self.timing.is_some()).map(|model| labels.intern(model)),
             is_windowed: self.windows.as_ref().is_some_and(|windows| windows.restricts(&row.known)),
+            is_carried: self.is_carried(row),
         }
     }
 

@@ -12,6 +12,7 @@ use crate::explain::{self, Progress};
 use crate::grace::Outage;
 use crate::health::Health;
 use crate::ledgers::{Coverage, Ledgers};
+use crate::queries::{DueQuery, Queries, Series};
 use crate::rollbacks::Rollbacks;
 use crate::rollout_view::RolloutView;
 use crate::status::Counters;
@@ -28,6 +29,7 @@ pub struct Controller {
     idle: Idle,
     backoffs: Backoffs,
     rollbacks: Rollbacks,
+    queries: Queries,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
     /// The latest time in which the cluster took no reports. After it, gated rollouts wait for devices to resend them.
@@ -58,6 +60,24 @@ fn needs_operator(state: &State, command: &Command) -> bool {
 }
 
 impl Controller {
+    /// A controller for tools that have no Prometheus: it takes the queries of gates to hold.
+    #[must_use]
+    pub fn offline() -> Self {
+        Self { queries: Queries::assumed_to_hold(), ..Self::default() }
+    }
+
+    /// The Prometheus queries to run now. Pass each result to [`Self::record_query`].
+    #[must_use]
+    pub fn take_due_queries(&mut self, state: &State, now: Timestamp) -> Vec<DueQuery> {
+        self.queries.take_due(state.catalog(), now)
+    }
+
+    /// Records the series that a query returned, or why it failed. A step may then be due.
+    pub fn record_query(&mut self, query: &DueQuery, result: Result<Vec<Series>, String>, now: Timestamp) {
+        self.queries.record(query, result, now);
+        self.idle.forget(&query.release);
+    }
+
     /// The commands due at `now`, in order: one per log entry, at most one per release. Apply them and call again until the result
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
     #[must_use]
@@ -173,7 +193,7 @@ impl Controller {
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(has_counters);
         let stale = self.ledgers.update(state, health, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
-        (DeviceReports { catalog, health, ledgers: &self.ledgers, now }, &mut self.idle)
+        (DeviceReports { catalog, health, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
     }
 }
 

@@ -9,6 +9,7 @@ use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::Ledgers;
+use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::roster;
 
@@ -17,6 +18,7 @@ pub(crate) struct DeviceReports<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) health: &'a Health,
     pub(crate) ledgers: &'a Ledgers,
+    pub(crate) queries: &'a Queries,
     pub(crate) now: Timestamp,
 }
 
@@ -59,6 +61,7 @@ impl DeviceReports<'_> {
         let mut counted = ledger.summary().counts.clone();
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        counted.stage.query = self.queries.state(rollout, self.now);
         ledger.ages().count(rollout, self.now, &mut counted);
         counted
     }

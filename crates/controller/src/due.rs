@@ -36,6 +36,11 @@ impl Idle {
         self.until.retain(|id, until| is_forward && !stale.contains(id) && until.is_none_or(|until| now < until));
         self.as_of = now;
     }
+
+    /// Has the rollout judged again.
+    pub(crate) fn forget(&mut self, release: &ReleaseId) {
+        self.until.remove(release);
+    }
 }
 
 /// The commands that are due for all rollouts.
@@ -157,7 +162,9 @@ impl<'a> Round<'a> {
         let step = if is_frozen || has_failed(&judged) {
             judged.or_else(held)
         } else {
-            let widening = self.reports.roster_step(view).or_else(|| self.open(view, &counted, tokens));
+            let may_admit = !counted.stage.awaits_query() || !view.is_stage_open();
+            let roster = self.reports.roster_step(view).filter(|step| may_admit || !matches!(step, StepAction::Admit { .. }));
+            let widening = roster.or_else(|| self.open(view, &counted, tokens));
             // The cause comes before the inconclusive state, so that one notification has both.
             let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)

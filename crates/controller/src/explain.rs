@@ -13,6 +13,7 @@ use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
 use crate::ledgers::Ledgers;
+use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 use crate::status::{Cause, Counters, Status, Statuses};
@@ -82,7 +83,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
     ledgers.update(state, health, std::iter::once(view), None, now, u64::MAX);
-    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, now }, release, now)
+    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, queries: &Queries::default(), now }, release, now)
 }
 
 /// Like [`explain`], from a ledger that is complete and up to date.
@@ -123,6 +124,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
     if view.is_watched() || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
+        progress.waits.extend(reports.queries.describe(&view).filter(|_| view.rollout().stage_state != StageState::Passed));
     }
     progress.waits.extend(
         isolation::held(catalog, release)
@@ -219,6 +221,7 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
         Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing".to_owned(),
         Some(ReasonCode::MoreCrashes) => "its devices crash or restart more than similar devices".to_owned(),
         Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices".to_owned(),
+        Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds".to_owned(),
         Some(ReasonCode::NewProblem) => {
             let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
             let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
@@ -380,6 +383,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Fail(Failure::NewProblem) => "a failure code that is new to the product",
+            Self::Fail(Failure::Query) => "the Prometheus query is out of bounds",
             Self::Fail(Failure::Share) => "failure rate above max_failure_percent",
             Self::Fail(Failure::Number) => "max_failures reached",
             Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",

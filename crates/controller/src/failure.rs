@@ -5,6 +5,8 @@
 pub enum Failure {
     /// A problem that no other release of the product has shown.
     NewProblem,
+    /// The Prometheus query is out of bounds.
+    Query,
     /// The failure rate exceeds `max_failure_percent`.
     Share,
     /// The failures reached `max_failures`.

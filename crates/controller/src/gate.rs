@@ -5,6 +5,7 @@ use tidegate_model::{Gate, Lack};
 use crate::failure::Failure;
 use crate::gate_counts::{Counts, GateCounts};
 use crate::limits::FALSE_ALARMS;
+use crate::queries::QueryState;
 use crate::sequential::Weights;
 
 /// A gate's result for a stage or cell.
@@ -41,6 +42,7 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
     match bake_state {
         BakeState::Open => Verdict::Unsettled,
         BakeState::Baking => Verdict::Baking,
+        BakeState::Baked if gate.prometheus.is_some() && counts.query != Some(QueryState::Holds) => Verdict::Baking,
         // Devices that installed late are still baking.
         BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
             Verdict::Baking
@@ -54,6 +56,9 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
 fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if gate.fail_on_new_problem && counts.new_problems > 0 {
         return Some(Failure::NewProblem);
+    }
+    if gate.prometheus.is_some() && counts.query == Some(QueryState::Failed) {
+        return Some(Failure::Query);
     }
     if gate.sequential_test.is_some() && counts.is_worse {
         return Some(Failure::Crashes);

@@ -6,6 +6,7 @@ use tidegate_model::{Evidence, Outcomes};
 
 use crate::adaptive::Assessment;
 use crate::event::Ending;
+use crate::queries::QueryState;
 
 /// Outcome counts.
 pub type Counts = Outcomes;
@@ -50,9 +51,16 @@ pub(crate) struct GateCounts {
     pub(crate) is_growing: bool,
     /// What the tests of an adaptive gate say.
     pub(crate) adaptive: Assessment,
+    /// What the gate's Prometheus query says, if it has one.
+    pub(crate) query: Option<QueryState>,
 }
 
 impl GateCounts {
+    /// Whether the query must hold before more devices are admitted. Until one runs the release, there may be nothing to measure.
+    pub(crate) fn awaits_query(&self) -> bool {
+        self.query.is_some_and(|query| query != QueryState::Holds) && self.all.succeeded + self.adaptive.census.healthy() > 0
+    }
+
     /// The outcomes on which a failure rests.
     pub(crate) fn against(&self) -> Counts {
         self.with_strikes.map_or(self.all, |counts| Counts { silent: self.all.silent, ..counts })
@@ -103,7 +111,7 @@ impl StageCounts {
     pub(crate) fn of(&self, domain: Option<&str>) -> GateCounts {
         match domain {
             None => self.stage,
-            Some(domain) => self.cells.get(domain).copied().unwrap_or_default(),
+            Some(domain) => GateCounts { query: self.stage.query, ..self.cells.get(domain).copied().unwrap_or_default() },
         }
     }
 

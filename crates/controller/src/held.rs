@@ -10,6 +10,7 @@ use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
 use crate::ledger::Ledger;
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
+use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
@@ -21,6 +22,11 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     }
     if is_frozen {
         return quota::held(reports.catalog, &view.release().id);
+    }
+    if lacks_query(view, counted, now) {
+        let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
+        let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
+        return Some(Held { cause: HeldCause::NoReports, message });
     }
     let is_held = |target: &&GateTarget<'_>| {
         let counts = counted.of(target.domain);
@@ -40,6 +46,14 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     let target = targets.iter().find(is_held)?;
     let barred = reports.ledgers.get(view.release()).map_or(0, |ledger| ledger.summary().barred);
     Some(describe(view, target, &counted.of(target.domain), barred))
+}
+
+/// Whether the gate's query has no usable result, although devices have run the release for a bake.
+pub(crate) fn lacks_query(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp) -> bool {
+    let has_baked = |target: &GateTarget<'_>| target.bake_ends_at().is_some_and(|at| at <= now);
+    counted.stage.query == Some(QueryState::Unavailable)
+        && view.is_stage_open()
+        && (counted.stage.adaptive.census.proven > 0 || automatic_targets(view).iter().any(has_baked))
 }
 
 /// When the rollout may become held without a new report.

@@ -162,3 +162,16 @@ pub const ROLLBACK_INSTALL_MAX: Span = Span::from_secs(60 * 60);
 pub const ROLLBACK_SAMPLE_MAX: usize = 1_000;
 /// A device that goes back may be silent for this many times as long as its earlier installations took.
 pub const ROLLBACK_SILENCE_INSTALLS: u64 = 3;
+
+/// How often a gate runs its Prometheus query per bake, within the next two limits.
+pub const QUERIES_PER_BAKE: u64 = 10;
+/// The shortest interval between two queries of one gate.
+pub const QUERY_INTERVAL_MIN: Span = Span::from_secs(1);
+/// The longest one.
+pub const QUERY_INTERVAL_MAX: Span = Span::from_secs(60);
+/// The time limit of one query.
+pub const QUERY_TIMEOUT: Span = Span::from_secs(10);
+/// A result counts for this many intervals, plus the time limit.
+pub const QUERY_FRESH_INTERVALS: u64 = 2;
+/// This many results out of bounds fail a gate, and this many without data hold it.
+pub const QUERY_MISSES_MAX: u32 = 3;

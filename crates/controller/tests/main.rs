@@ -16,6 +16,7 @@ mod life;
 mod missing_files;
 mod outcomes;
 mod problems;
+mod prometheus;
 mod queries;
 mod quotas;
 mod rollback;

@@ -58,6 +58,7 @@ pub(crate) async fn run(service: Arc<Events>) {
                 changed = versions.changed() => changed.is_ok(),
                 changed = leadership.changed() => changed.is_ok(),
                 () = service.records.changed() => true,
+                () = service.controller.query_results.notified() => true,
                 () = service.monitor.controller.idle() => true,
             }
         };

@@ -48,6 +48,7 @@ mod peer_requests;
 mod progress;
 mod propose;
 mod purge;
+mod queries;
 mod read;
 mod records;
 mod registers;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_controller::Controller;
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
 /// The locks are fair, and a request that waits for one occupies no thread.
 #[derive(Default)]
@@ -13,6 +13,8 @@ pub(crate) struct SharedController {
     pub(crate) readers: Mutex<()>,
     /// Progress requests that need a long scan take turns, so that they use one core and do not crowd the queue of `readers`.
     scanners: Arc<Mutex<()>>,
+    /// Wakes the control loop for the result of a query.
+    pub(crate) query_results: Notify,
 }
 
 impl SharedController {

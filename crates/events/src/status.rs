@@ -95,6 +95,7 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         blocked: counters.blocked,
         awaits_blocked: counters.waits.targets.is_some(),
         awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
+        awaits_query: counters.waits.query,
         held: counters.held.as_ref().map(Into::into),
         resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
     }
@@ -110,6 +111,7 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),
             resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
+            query: counters.awaits_query,
         },
     }
 }

@@ -14,6 +14,8 @@ named_enum! {
         MoreCrashes = "MORE_CRASHES",
         /// Its devices go silent more often than similar devices.
         MoreSilent = "MORE_SILENT",
+        /// The Prometheus query of its gate is out of bounds.
+        QueryFailed = "QUERY_FAILED",
         /// Devices of a passed stage are failing.
         LateTrouble = "LATE_TROUBLE",
         /// Its stage, or one of its cells, has no known device.
@@ -29,7 +31,12 @@ impl ReasonCode {
     pub fn of(release: &Release) -> Option<Self> {
         let rollout = &release.rollout;
         Self::parse(&rollout.reason).filter(|code| match code {
-            Self::GateFailed | Self::NewProblem | Self::MoreCrashes | Self::MoreSilent | Self::LateTrouble => rollout.gate_failed,
+            Self::GateFailed
+            | Self::NewProblem
+            | Self::MoreCrashes
+            | Self::MoreSilent
+            | Self::QueryFailed
+            | Self::LateTrouble => rollout.gate_failed,
             Self::EmptyStage => matches!(rollout.state, RolloutState::Active | RolloutState::Paused),
             Self::Superseded => rollout.state == RolloutState::RolledBack && release.next.is_some(),
         })

@@ -2,7 +2,9 @@
 
 #[doc(hidden)]
 pub mod field;
+mod query;
 
+pub use self::query::{PrometheusQuery, Threshold};
 use crate::canonical::{Canonical, bitmap, encode_fields};
 use crate::invalid::Invalid;
 use crate::limits;
@@ -47,6 +49,8 @@ pub struct Gate {
     pub auto_rollback: bool,
     /// It does so even if the product does not.
     pub trust_anonymous_reports: bool,
+    /// A query that must stay within its bounds. Without data, the stage neither grows nor passes.
+    pub prometheus: Option<PrometheusQuery>,
 }
 
 field::gate_fields! {
@@ -66,6 +70,7 @@ field::gate_fields! {
     manual: Flag, "manual", 6;
     auto_rollback: Flag, "auto_rollback", 8;
     trust_anonymous_reports: Flag, "trust_anonymous_reports", 8;
+    prometheus: Query, "prometheus", 8;
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
@@ -84,7 +89,10 @@ impl Gate {
         let mut errors = FieldErrors::default();
         errors.span("bake", self.bake);
         // `fail_on_new_problem` needs no wait: it applies while the stage is open. A sequential test waits for its own sample.
-        let has_limit = self.max_failure_share.is_some() || self.max_failures.is_some() || self.min_success_share.is_some();
+        let has_limit = self.max_failure_share.is_some()
+            || self.max_failures.is_some()
+            || self.min_success_share.is_some()
+            || self.prometheus.is_some();
         let waits = self.min_sample >= 1 || self.bake > Span::ZERO || self.sequential_test.is_some();
         let rule = "must be at least 1, or bake more than 0s: a gate with a limit would pass as soon as its stage opens";
         errors.rule(!has_limit || waits, "min_sample", self.min_sample.to_string(), rule);
@@ -111,6 +119,7 @@ impl Gate {
         if let Some(site) = &self.site {
             errors.name("site", site);
         }
+        errors.part("prometheus", self.prometheus.as_ref().map(PrometheusQuery::validate).unwrap_or_default());
         let has_test = self.sequential_test.is_some() && self.deadline.is_some();
         errors.rule(!self.adaptive || has_test, "adaptive", "true", "needs tolerate_percent, stop_percent and deadline");
         errors.into_vec()

@@ -73,7 +73,7 @@ pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};
 pub use exposure::{Basis, Exposure, Proven, Ramp, RampStep};
 pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
-pub use gate::{Gate, SequentialTest};
+pub use gate::{Gate, PrometheusQuery, SequentialTest, Threshold};
 pub use held::{Held, HeldCause};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{

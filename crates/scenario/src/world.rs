@@ -55,7 +55,7 @@ impl World {
             entries: 0,
             event_ids: 0,
             health: Health::default(),
-            controller: Controller::default(),
+            controller: Controller::offline(),
             actions: Vec::new(),
             actions_omitted: 0,
         }

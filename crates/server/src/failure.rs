@@ -17,6 +17,9 @@ pub enum StartFailure {
     /// The file with the receivers of webhooks cannot be used.
     #[error("cannot use webhooks.file")]
     Webhooks(#[from] FileError),
+    /// The file with the Prometheus endpoints cannot be used.
+    #[error("cannot use prometheus.file")]
+    Prometheus(#[from] tidegate_analysis::FileError),
     /// The file with the identity providers cannot be used.
     #[error("cannot use auth.providers: {0}")]
     Providers(String),

@@ -47,6 +47,8 @@ pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> V
         .map(|error| merged.problem("node.data_dir", format!("cannot be created or written to: {error}")))
         .collect();
     problems.extend(providers(config, platform).err().map(|error| merged.problem("auth.providers", error)));
+    let endpoints = tidegate_analysis::Endpoints::read(config.prometheus_file.as_deref(), platform);
+    problems.extend(endpoints.err().map(|error| merged.problem("prometheus.file", error.to_string())));
     let webhooks = config.webhooks_file.as_ref().and_then(|file| Webhooks::read(&*platform.vfs, file).err());
     problems.extend(webhooks.map(|error| merged.problem("webhooks.file", error.to_string())));
     for ListenerTls { name: listener, listen, connect } in tls_listeners(&config.tls) {

@@ -203,6 +203,14 @@ impl Node {
         }
     }
 
+    /// Reloads the Prometheus endpoints. An invalid file is logged, and the previous endpoints stay in use.
+    pub fn reload_prometheus(&self, file: Option<&Path>) {
+        match tidegate_analysis::Endpoints::read(file, &self.services.replica.platform) {
+            Ok(endpoints) => self.services.analysis.configure(endpoints),
+            Err(error) => tracing::error!(%error, "cannot reload prometheus.file; keeping the previous endpoints"),
+        }
+    }
+
     /// The address of the peer listener.
     #[must_use]
     pub fn peer_addr(&self) -> SocketAddr {

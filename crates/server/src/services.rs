@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership, Repairs, Scans};
+use tidegate_analysis::{Analysis, Endpoints};
 use tidegate_consensus::{Service, Settings};
 use tidegate_events::{Events, EventsBuilder, EventsConfig, Records};
 use tidegate_payloads::{Payloads, PayloadsConfig};
@@ -32,6 +33,7 @@ pub struct Services {
     /// The members of both Raft groups.
     pub membership: Arc<Membership>,
     pub(crate) webhooks: Arc<Dispatcher>,
+    pub(crate) analysis: Analysis,
     pub(crate) backups: Arc<Backups>,
     config_group: Service,
     event_group: EventGroup,
@@ -59,6 +61,7 @@ impl Services {
     pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &Arc<L>) -> Result<Self, StartFailure> {
         let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
+        let endpoints = Endpoints::read(config.prometheus_file.as_deref(), &platform)?;
         let providers = crate::networks::providers(config, &platform).map_err(StartFailure::Providers)?;
         let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
         let home =
@@ -94,6 +97,7 @@ impl Services {
         let events = events.start(&config_peers, &log_peers, &tasks);
         payloads.start(events.log.clone(), [&config_peers, &log_peers], &tasks);
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
+        let analysis = Analysis::start(endpoints, Arc::clone(&events), &tasks);
         let membership = Membership::start(Arc::clone(&replica), Arc::clone(&events), config.peer_addr(), &config_peers);
         let backups = Arc::new(Backups::default());
         let admin = Arc::new(Admin::new(
@@ -117,7 +121,7 @@ impl Services {
             let _is_loaded = tokio::time::timeout(FLEET_LOAD_WAIT, events.loaded()).await.is_ok();
         }
         replica.set_open(true);
-        Ok(Self { replica, events, payloads, admin, membership, webhooks, backups, config_group, event_group, tasks })
+        Ok(Self { replica, events, payloads, admin, membership, webhooks, analysis, backups, config_group, event_group, tasks })
     }
 
     /// This node as the gateway sees it.

@@ -16,6 +16,7 @@ mod keep_alive;
 mod login;
 mod new_epoch;
 mod nodes;
+mod prometheus;
 mod released_data;
 mod single_node;
 mod three_nodes;

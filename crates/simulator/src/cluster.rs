@@ -48,7 +48,7 @@ impl Cluster {
         let mut cluster = Self {
             state,
             health: Health::new(),
-            controller: Controller::default(),
+            controller: Controller::offline(),
             product: ProductId::new("fleet").expect("a plain word is an id"),
             previous: ReleaseId::new("simulated-before").expect("letters and a dash"),
             release: policy.release.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
-use tidegate_controller::{CheckTiming, Controller, Event, EventKind, Health, Outage, ReportedRelease, Sighting};
+use tidegate_controller::{CheckTiming, Controller, Event, EventKind, Health, Outage, ReportedRelease, Series, Sighting};
 use tidegate_eligibility::{Reason, Request, Snapshot, Stamp, compile};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
@@ -30,6 +30,8 @@ pub struct Cluster {
     pub controller: Controller,
     pub now: Timestamp,
     pub fault: Option<Fault>,
+    /// What Prometheus has for each version that a device has installed.
+    pub memory_growth: BTreeMap<String, f64>,
     snapshot: Snapshot,
     /// The snapshot of the edge, and when it lost its upstream.
     cut_edge: Option<(Snapshot, Timestamp)>,
@@ -77,6 +79,7 @@ impl Cluster {
             controller: Controller::default(),
             now: time_of(0),
             fault,
+            memory_growth: BTreeMap::new(),
             snapshot: Snapshot::empty(),
             cut_edge: None,
             refusing_since: None,
@@ -120,6 +123,7 @@ impl Cluster {
 
     fn converge(&mut self) -> Verdict {
         for _ in 0..ROUNDS_MAX {
+            self.run_queries();
             let mut due = self.controller.due(&self.state, &self.health, self.now);
             self.fault.inspect(|fault| fault.alter_steps(self.state.catalog(), &mut due));
             if due.is_empty() {
@@ -131,6 +135,15 @@ impl Cluster {
             }
         }
         Property::Termination.require(false, || "the controller does not converge".to_owned())
+    }
+
+    fn run_queries(&mut self) {
+        for query in self.controller.take_due_queries(&self.state, self.now) {
+            let planted = (self.fault == Some(Fault::QueriesAlwaysHold)).then_some(0.0);
+            let value = planted.or(self.memory_growth.get(&query.promql).copied());
+            let series = value.map(|value| Series { labels: String::new(), value });
+            self.controller.record_query(&query, Ok(series.into_iter().collect()), self.now);
+        }
     }
 
     /// A check through the device's node or edge, which records the sighting if it can.

@@ -18,6 +18,8 @@ pub enum Fault {
     RevertMissesSplit,
     /// A rollback misses the devices that the release has broken
     RollbackSkipsBroken,
+    /// The controller takes every Prometheus query to hold
+    QueriesAlwaysHold,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
     /// The controller puts no device on a waitlist

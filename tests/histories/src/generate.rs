@@ -7,6 +7,22 @@ use rand_chacha::ChaCha8Rng;
 use crate::history::{Action, Build, Env, Feature, Group, History, Quality, Ring, Scope, Step, Which};
 
 pub fn history(seed: u64) -> History {
+    let (mut history, mut dice) = (without_queries(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 2)));
+    if dice.percent(50) {
+        history.features.insert(Feature::Queries);
+        for step in &mut history.steps {
+            if let Step::Deploy { ring: Ring::Stable, build, .. } = step
+                && build.quality != Quality::Good
+                && dice.percent(60)
+            {
+                build.quality = Quality::LeaksMemory;
+            }
+        }
+    }
+    history
+}
+
+pub fn without_queries(seed: u64) -> History {
     let (mut history, mut dice) = (without_rollbacks(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 1)));
     if dice.percent(50) {
         history.features.insert(Feature::Rollbacks);
@@ -31,7 +47,7 @@ pub fn history(seed: u64) -> History {
 /// Rollbacks and later kinds of fault have dice of their own, so that the seeds of rare histories keep their meaning.
 pub fn without_rollbacks(seed: u64) -> History {
     let mut dice = Dice(ChaCha8Rng::seed_from_u64(seed));
-    let features = Feature::ALL.into_iter().filter(|feature| *feature != Feature::Rollbacks && dice.percent(50)).collect();
+    let features = Feature::ALL.into_iter().filter(|feature| *feature < Feature::Rollbacks && dice.percent(50)).collect();
     let mut history = History { seed, features, devices: dice.pick(&[5, 30, 30, 45, 45, 45, 60, 110]), steps: Vec::new() };
     let first_deploy = dice.pick(&[0, 0, 1, 2]);
     let mut sequels = Vec::new();

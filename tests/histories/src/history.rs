@@ -44,10 +44,12 @@ pub enum Feature {
     Outages,
     /// The operator uses `rollback`, and some releases break a service without the device going back by itself.
     Rollbacks,
+    /// The gates of the stable cohort have a Prometheus query, and some releases leak memory.
+    Queries,
 }
 
 impl Feature {
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Environments,
         Self::Promotion,
         Self::Followers,
@@ -61,6 +63,7 @@ impl Feature {
         Self::Latecomers,
         Self::Outages,
         Self::Rollbacks,
+        Self::Queries,
     ];
 }
 
@@ -151,6 +154,8 @@ pub enum Quality {
     RollsBack,
     /// Devices report a failure, and stay unhealthy until they install something else.
     BreaksService,
+    /// Devices succeed and keep checking. Only Prometheus sees the fault.
+    LeaksMemory,
     /// It bricks every device but the first.
     WorksOnBench,
 }

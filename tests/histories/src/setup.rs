@@ -2,8 +2,8 @@
 
 use tidegate_manifest::Source;
 use tidegate_model::{
-    Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, Role, Span, Spec, TokenGrant, TokenTerms,
-    TrustChange,
+    Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, PrometheusQuery, Role, Span, Spec, Threshold,
+    TokenGrant, TokenTerms, TrustChange,
 };
 use tidegate_planning::staging::built_in;
 
@@ -68,6 +68,13 @@ pub fn repository(history: &History) -> Vec<Document> {
             && cohort.follows.is_some()
         {
             cohort.default_policy = Some(built_in(BAKE));
+        } else if let Spec::Cohort(cohort) = &mut document.spec
+            && cohort.id.as_str() == Ring::Stable.name()
+            && history.has(Feature::Queries)
+        {
+            let query = PrometheusQuery::new("prod", "{{version}}").within(None, Threshold::parse("0.5").ok());
+            let stages = cohort.default_policy.insert(built_in(BAKE)).stages.iter_mut();
+            stages.flat_map(|stage| &mut stage.gate).for_each(|gate| gate.prometheus = Some(query.clone()));
         }
     }
     documents

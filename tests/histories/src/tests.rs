@@ -32,7 +32,7 @@ fn rare_histories_violate_no_property() {
 #[test]
 fn rare_histories_with_rollbacks_violate_no_property() {
     for seed in [18_081, 21_187, 94_301, 68_045] {
-        let (_, verdict) = crate::world::play(&crate::generate::history(seed), None);
+        let (_, verdict) = crate::world::play(&crate::generate::without_queries(seed), None);
         assert!(verdict.is_ok(), "seed {seed}: {verdict:?}");
     }
 }
@@ -47,6 +47,7 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (Fault::ResumeSkipsReview, Property::Permissions),
         (Fault::RevertMissesSplit, Property::Rollbacks),
         (Fault::RollbackSkipsBroken, Property::Rollbacks),
+        (Fault::QueriesAlwaysHold, Property::Pacing),
         (Fault::SlotsNeverExpire, Property::Progress),
         (Fault::NoWaitlist, Property::Pacing),
         (Fault::StatusIgnoresDisable, Property::Agreement),

@@ -144,7 +144,8 @@ impl World<'_> {
             self.run_controller()?;
             self.cluster.set_edge_cut(self.now < self.edge_cut_until);
             self.cluster.set_refusing_reports(self.now < self.refusing_until);
-            self.fleet.iter().filter(|device| device.is_online()).for_each(|device| self.oracle.note_running(device, self.now));
+            let is_healthy = |device: &&Device| device.is_online() && self.builds[&device.runs] != Quality::LeaksMemory;
+            self.fleet.iter().filter(is_healthy).for_each(|device| self.oracle.note_running(device, self.now));
             let mut responses = Vec::new();
             let verdict = (0..self.fleet.len()).try_for_each(|index| self.wake(index, &mut responses));
             self.log_offers(&responses);
@@ -196,7 +197,8 @@ impl World<'_> {
         let device = &mut self.fleet[index];
         device.life = Life::Idle;
         match (self.builds[&offer.version], index) {
-            (Quality::Good, _) | (Quality::WorksOnBench, 0) => {
+            (quality @ (Quality::Good | Quality::LeaksMemory), _) | (quality @ Quality::WorksOnBench, 0) => {
+                self.cluster.memory_growth.insert(offer.version.to_string(), f64::from(quality == Quality::LeaksMemory));
                 (device.runs, device.runs_since, device.installed_from) = (offer.version, self.now, offer.release.clone());
                 device.unhealthy = None;
                 self.cluster.report(device, offer, EventKind::Succeeded);

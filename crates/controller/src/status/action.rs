@@ -41,6 +41,8 @@ named_enum! {
         CheckOutcomes = "CHECK_OUTCOMES",
         /// Find out why the target of a rollback is stopped.
         CheckTarget = "CHECK_TARGET",
+        /// Find out why the Prometheus query has no result.
+        CheckQuery = "CHECK_QUERY",
     }
 }
 
@@ -63,6 +65,7 @@ impl Action {
             | Self::CheckHolds
             | Self::CheckDevices
             | Self::CheckTarget
+            | Self::CheckQuery
             | Self::CheckOutcomes => None,
         }
     }
@@ -96,6 +99,7 @@ impl Status<'_> {
             Cause::NotUploaded | Cause::Unsigned | Cause::NotAttested | Cause::FilesMissing => Some(Action::RepairBundle),
             Cause::ReportsRefused | Cause::ReportsUnavailable => Some(Action::CheckCluster),
             Cause::Suspended | Cause::TargetsBlocked => Some(Action::CheckHolds),
+            Cause::QueryUnavailable => Some(Action::CheckQuery),
             Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
             Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
                 Some(Action::CheckOutcomes)
@@ -149,6 +153,7 @@ impl Status<'_> {
             Action::RepairBundle if self.cause() == Cause::FilesMissing => "explain files-missing".to_owned(),
             Action::RepairBundle => format!("get bundle {}", self.release.bundle),
             Action::CheckTarget => format!("rollout status {}", self.release.rollout.revert_to.as_ref()?),
+            Action::CheckQuery => format!("get policy {id}"),
             Action::CheckCluster => "doctor".to_owned(),
             Action::CheckHolds if self.has(Cause::Pinned) && !self.has(Cause::DevicesHeld) && !self.has(Cause::Window) => {
                 format!("get override --product {}", self.release.product)

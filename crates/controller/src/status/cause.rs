@@ -74,6 +74,8 @@ named_enum! {
         ReportsUnavailable = "REPORTS_UNAVAILABLE",
         /// A hold on all targets of its stage suspends its ramp and bake.
         Suspended = "SUSPENDED",
+        /// The Prometheus query of its gate returns no data, or cannot be run.
+        QueryUnavailable = "QUERY_UNAVAILABLE",
         /// No known device matches its stage.
         NoDevices = "NO_DEVICES",
         /// No admitted device has been offered it.
@@ -195,6 +197,7 @@ impl Cause {
             | Self::Inconclusive => State::Waiting,
             Self::ReportsRefused
             | Self::Suspended
+            | Self::QueryUnavailable
             | Self::NoDevices
             | Self::NoOffers
             | Self::NoReports

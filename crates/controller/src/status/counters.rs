@@ -29,6 +29,8 @@ pub struct Waits {
     pub targets: Option<AwaitedTargets>,
     /// The end of the time in which devices may resend their reports.
     pub resends_until: Option<Timestamp>,
+    /// Whether its Prometheus query has no usable result.
+    pub query: bool,
 }
 
 /// What keeps most of a stage's blocked targets from the release.
@@ -55,6 +57,7 @@ impl Counters {
             waits: Waits {
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
+                query: view.is_running(round.now) && held::lacks_query(view, counted, round.now),
             },
         }
     }

@@ -230,7 +230,10 @@ impl Runner {
         let releases = Vec::from_iter(state.catalog().releases().keys().cloned());
         let has_stranded = self.controller.counters(state, health, &releases, now).values().any(|counters| counters.blocked > 0);
         self.had_blocked |= has_stranded || !state.catalog().holds().is_empty();
-        let has_own_times = |stage: &Stage| stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive());
+        // Nor does it have the results of queries.
+        let has_query = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.prometheus.is_some());
+        let has_own_times =
+            |stage: &Stage| stage.reassigns_slots() || (self.had_blocked && stage.is_adaptive()) || has_query(stage);
         let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(has_own_times));
         assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
         self.sliced.check(&mut self.controller, &commands, has_leases, (state, health, now));

@@ -173,6 +173,17 @@ fn a_test_has_both_rates() {
 }
 
 #[test]
+fn the_bounds_of_a_query_are_numbers_however_they_are_written() {
+    let policy = |bounds: &str| {
+        let gate = format!("{{bake: 1h, prometheus: {{endpoint: prod, query: 'up{{a=\"b\"}}', {bounds}}}}}");
+        read(&format!("{{kind: policy, release: r1, stages: [{{name: all, gate: {gate}}}]}}")).ok().map(|it| it[0].value.clone())
+    };
+    assert!(policy("min: -1, max: 0.001").is_some());
+    assert_eq!(policy("min: '-1.0', max: 1e-3"), policy("min: -1, max: 0.001"));
+    assert_eq!(["max: 1%", "max: .inf", "min: 0, max: ", "min: 2, max: 1"].map(policy), [None, None, None, None]);
+}
+
+#[test]
 fn gates_may_be_adaptive_or_manual() {
     let gate = |text: &str| format!("{{kind: policy, release: r1, stages: [{{name: all, gate: {{{text}}}}}]}}");
     let flags = |text: &str| match &read(&gate(text)).expect("it reads")[0].value.spec {

@@ -3,14 +3,17 @@
 use tidegate_eligibility::spelling::Tidy as _;
 use tidegate_model::gate::field::{Field, Slot};
 use tidegate_model::{
-    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, OnGateFail, Policy, ReleaseId, SequentialTest, Stage, Trigger,
+    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, OnGateFail, Policy, PrometheusQuery, ReleaseId, SequentialTest, Stage,
+    Threshold, Trigger,
 };
 
 use super::{Manifest, exposure, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::{reject_empty, reject_empty_with_hint};
-use crate::decode::values::{checked, flag, instant, list, nested, percent, small_number, span, text, word, word_or};
+use crate::decode::values::{
+    checked, checked_verbatim, flag, instant, list, nested, percent, small_number, span, text, word, word_or,
+};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
@@ -118,6 +121,7 @@ fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
             Slot::Name(value) => *value = fields.optional(name, text),
             Slot::Names(value) => *value = fields.optional(name, list(text)).unwrap_or_default(),
             Slot::Test(value) => *value = read_sequential_test(fields),
+            Slot::Query(value) => *value = fields.optional(name, nested(read_query)),
         }
     }
     Some(gate.tidied())
@@ -132,6 +136,13 @@ fn read_sequential_test(fields: &mut Fields<'_, '_, '_>) -> Option<SequentialTes
         }
     }
     Some(SequentialTest { tolerate: tolerate?, stop: stop? })
+}
+
+fn read_query(fields: &mut Fields<'_, '_, '_>) -> Option<PrometheusQuery> {
+    reject_empty(fields, &["min", "max"]);
+    let (endpoint, query) = (fields.required("endpoint", text), fields.required("query", text));
+    let [min, max] = ["min", "max"].map(|name| fields.optional(name, checked_verbatim(Threshold::parse)));
+    Some(PrometheusQuery::new(endpoint?, query?).within(min, max))
 }
 
 fn print_stage(stage: &Stage) -> Value {
@@ -167,6 +178,17 @@ fn print_gate(gate: &Gate) -> Value {
         Slot::Test(test) => map
             .optional(name, test.map(|test| exposure::print_percent(test.tolerate)))
             .optional("stop_percent", test.map(|test| exposure::print_percent(test.stop))),
+        Slot::Query(query) => map.optional(name, query.as_ref().map(print_query)),
     };
     gate.clone().fields().filter(|field| field.slot.is_set()).fold(Map::default(), print).into_value()
+}
+
+fn print_query(query: &PrometheusQuery) -> Value {
+    let number = |threshold: Threshold| Value::Number(threshold.to_string());
+    Map::default()
+        .text("endpoint", &query.endpoint)
+        .text("query", &query.query)
+        .optional("min", query.min.map(number))
+        .optional("max", query.max.map(number))
+        .into_value()
 }

@@ -1,6 +1,6 @@
 //! A gate as a list of fields, so that code which treats all fields alike need not name them.
 
-use super::{Gate, SequentialTest};
+use super::{Gate, PrometheusQuery, SequentialTest};
 use crate::canonical::Canonical;
 use crate::position::Ppm;
 use crate::time::Span;
@@ -63,6 +63,8 @@ slots! {
     Names(Vec<String>),
     /// The two rates of a sequential test.
     Test(Option<SequentialTest>),
+    /// A query with its bounds.
+    Query(Option<PrometheusQuery>),
 }
 
 /// Implements `Gate::fields` from rows of `field: Slot, "name", since;`. Omitting a field is a compile error.

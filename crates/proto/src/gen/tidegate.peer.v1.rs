@@ -287,6 +287,9 @@ pub struct RolloutCounters {
     /// Most of the awaited targets need a revert.
     #[prost(bool, tag = "7")]
     pub awaits_stranded: bool,
+    /// The gate's Prometheus query has no usable result.
+    #[prost(bool, tag = "8")]
+    pub awaits_query: bool,
 }
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]

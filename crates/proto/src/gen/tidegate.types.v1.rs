@@ -264,6 +264,24 @@ pub struct Gate {
     /// It does so even if they are not.
     #[prost(bool, tag = "17")]
     pub trust_anonymous_reports: bool,
+    /// Needs cluster version 8.
+    #[prost(message, optional, tag = "18")]
+    pub prometheus: ::core::option::Option<PrometheusQuery>,
+}
+/// A query whose values must stay within bounds. Without data, the stage neither grows nor passes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrometheusQuery {
+    /// The name of an endpoint in the nodes' `prometheus.file`.
+    #[prost(string, tag = "1")]
+    pub endpoint: ::prost::alloc::string::String,
+    /// PromQL. {{product}}, {{cohort}}, {{release}} and {{version}} are replaced.
+    #[prost(string, tag = "2")]
+    pub query: ::prost::alloc::string::String,
+    /// Decimal numbers; at least one is required.
+    #[prost(string, optional, tag = "3")]
+    pub min: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "4")]
+    pub max: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

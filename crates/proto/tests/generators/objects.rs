@@ -158,6 +158,11 @@ pub fn gate() -> BoxedStrategy<Gate> {
                     Slot::Name(value) => *value = names.pop(),
                     Slot::Names(value) => *value = names,
                     Slot::Test(value) => *value = is_set.then_some(SequentialTest { tolerate: share, stop }),
+                    Slot::Query(value) => {
+                        let threshold = tidegate_model::Threshold::parse(&format!("-{number}e-3")).ok();
+                        let query = names.pop().map(|name| tidegate_model::PrometheusQuery::new(name, names.concat()));
+                        *value = query.map(|query| query.within(threshold.filter(|_| is_set), threshold));
+                    }
                 }
             }
             gate

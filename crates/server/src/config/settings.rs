@@ -171,6 +171,12 @@ pub const SETTINGS: &[Setting] = &[
         None,
         "TOML file of OpenID Connect providers, the same on every node; default: no logins",
     ),
+    setting(
+        "prometheus.file",
+        Kind::Path,
+        None,
+        "TOML file of the Prometheus endpoints that gates may query, the same on every node",
+    ),
     setting("webhooks.file", Kind::Path, None, "TOML file of webhook receivers, the same on every node; default: no webhooks"),
     setting("limits.device_in_flight", Kind::Number, Some("4096"), "maximum waiting checks; more are shed"),
     setting("limits.device_connections", Kind::Number, Some("8192"), "maximum device connections; more are closed"),

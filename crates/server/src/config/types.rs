@@ -49,6 +49,8 @@ pub struct Config {
     pub payload_cache_bytes: u64,
     /// How long a file must have been unused before it is deleted.
     pub payload_gc_grace: Duration,
+    /// File with the Prometheus endpoints of gates.
+    pub prometheus_file: Option<PathBuf>,
     /// File with the receivers of webhooks.
     pub webhooks_file: Option<PathBuf>,
     /// The file with the OpenID Connect providers.

@@ -126,6 +126,7 @@ impl Validator<'_> {
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,
             providers_file: self.path("auth.providers"),
+            prometheus_file: self.path("prometheus.file"),
             webhooks_file: self.path("webhooks.file"),
             all_protocols: all_protocols?,
             public_url,

@@ -16,7 +16,8 @@ pub async fn serve(arguments: &Serve) -> Outcome {
     let (config, merged) = arguments.settings.load()?;
     let signals = Signals::listen(stop_with(arguments.stop_with_stdin)).map_err(anyhow::Error::new)?;
     logging::start(&config.log_level, config.log_format);
-    let mut reloadable = Reloadable { tls: config.tls.clone(), webhooks_file: config.webhooks_file.clone(), merged };
+    let (webhooks_file, prometheus_file) = (config.webhooks_file.clone(), config.prometheus_file.clone());
+    let mut reloadable = Reloadable { tls: config.tls.clone(), webhooks_file, prometheus_file, merged };
     let node = Node::start(config, Platform::system()).await.map_err(startup_failure)?;
     if arguments.tell_start {
         println!("started");
@@ -25,6 +26,7 @@ pub async fn serve(arguments: &Serve) -> Outcome {
         reloadable.reload(&arguments.settings);
         node.reload_certificates(&reloadable.tls);
         node.reload_webhooks(reloadable.webhooks_file.as_deref());
+        node.reload_prometheus(reloadable.prometheus_file.as_deref());
     });
     ended.await.map_err(|failure| Failure::Local(failure.into()))
 }
@@ -38,12 +40,13 @@ pub fn stop_with(stdin: bool) -> StopWith {
 struct Reloadable {
     tls: Tls,
     webhooks_file: Option<PathBuf>,
+    prometheus_file: Option<PathBuf>,
     /// The settings at startup.
     merged: Fragment,
 }
 
 impl Reloadable {
-    /// Applies the log level, TLS files and webhooks file, and logs changes that need a restart. Invalid settings change nothing.
+    /// Applies the log level, TLS, webhooks and Prometheus files, and logs changes that need a restart. Invalid settings change nothing.
     fn reload(&mut self, settings: &NodeSettings) {
         let (config, merged) = match settings.load() {
             Ok(loaded) => loaded,
@@ -53,7 +56,7 @@ impl Reloadable {
         // A listener can change its TLS files at runtime, but cannot turn TLS on or off.
         let has_tls = |merged: &Fragment, listener: &str| merged.get(&format!("tls.{listener}.cert")).is_some();
         let is_reloadable = |key: &&str| match key.split('.').collect::<Vec<_>>()[..] {
-            ["log", "level"] | ["webhooks", "file"] => true,
+            ["log", "level"] | ["webhooks" | "prometheus", "file"] => true,
             ["tls", listener, _] => has_tls(&self.merged, listener) && has_tls(&merged, listener),
             _ => false,
         };
@@ -61,7 +64,7 @@ impl Reloadable {
         if !later.is_empty() {
             tracing::warn!(settings = later.join(", "), "changed settings require a restart");
         }
-        (self.tls, self.webhooks_file) = (config.tls, config.webhooks_file);
+        (self.tls, self.webhooks_file, self.prometheus_file) = (config.tls, config.webhooks_file, config.prometheus_file);
         tracing::info!(log_level = config.log_level, "configuration reloaded");
     }
 }

@@ -1,8 +1,8 @@
 //! Policies, stages, exposures, gates.
 
-use tidegate_model::{Exposure, Gate, RampStep, SequentialTest, Trigger};
+use tidegate_model::{Exposure, Gate, PrometheusQuery, RampStep, SequentialTest, Threshold, Trigger};
 
-use crate::convert::fields::{Field, enumeration, inners, share};
+use crate::convert::fields::{Field, enumeration, inners, share, text};
 use crate::convert::message::{field, message};
 use crate::convert::oneof::oneof;
 use crate::error::Malformed;
@@ -49,6 +49,13 @@ field! {
     |field, value| inners(field, value.steps)
 }
 
+field! { Threshold: String => |threshold| threshold.to_string(), |field, value| text(field, &value, Self::parse) }
+field! {
+    PrometheusQuery: wire::PrometheusQuery =>
+    |it| wire::PrometheusQuery { endpoint: it.endpoint.clone(), query: it.query.clone(), min: it.min.write(), max: it.max.write() },
+    |_, it| Ok(Self::new(it.endpoint, it.query).within(Field::read("min", it.min)?, Field::read("max", it.max)?))
+}
+
 /// Like `message!`, but the sequential test is two fields on the wire.
 macro_rules! gate {
     ($($field:ident as $wire:ident,)*) => {
@@ -77,6 +84,7 @@ gate! {
     min_success_share as min_success_ppm, approvals as approvals, allow_empty as allow_empty,
     fail_on_new_problem as fail_on_new_problem, deadline as deadline_ms, isolate as isolate, site as site, adaptive as adaptive,
     manual as manual, auto_rollback as auto_rollback, trust_anonymous_reports as trust_anonymous_reports,
+    prometheus as prometheus,
 }
 
 fn sequential_test(tolerate: Option<u32>, stop: Option<u32>) -> Result<Option<SequentialTest>, Malformed> {

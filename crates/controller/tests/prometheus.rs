@@ -1,0 +1,134 @@
+//! Gates with a Prometheus query.
+
+use std::collections::BTreeSet;
+
+use tidegate_controller::EventKind::Succeeded;
+use tidegate_controller::status::{Cause, Statuses};
+use tidegate_controller::{Controller, Series};
+use tidegate_model::{Exposure, Gate, Policy, PrometheusQuery, RolloutState, Span, Threshold, Verb};
+
+use crate::adaptive::{built_in, with_fleet};
+use crate::support::{HOUR, Runner, START, domains, release_id, stage, staged};
+
+type QueryResult = Result<Vec<Series>, String>;
+
+fn with_query(mut policy: Policy) -> Policy {
+    let [min, max] = ["0", "0.01"].map(|text| Threshold::parse(text).ok());
+    let query = PrometheusQuery::new("prod", r#"errors{release="{{release}}"}"#).within(min, max);
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.prometheus = Some(query.clone()));
+    policy
+}
+
+/// One stage that only bakes.
+fn plain() -> Policy {
+    let gate = Gate { bake: Span::from_secs(HOUR), ..Gate::default() };
+    with_query(Policy { auto_complete: true, ..staged("r1", vec![stage("all", Exposure::All, Some(gate))]) })
+}
+
+fn values(values: &[f64]) -> QueryResult {
+    Ok((0..).zip(values).map(|(index, value)| Series { labels: format!("{{site=\"{index}\"}}"), value: *value }).collect())
+}
+
+/// Prometheus gives this result for some minutes, while 100 devices install what they are offered. Returns those with an offer.
+fn play(runner: &mut Runner, minutes: u64, result: &QueryResult) -> BTreeSet<usize> {
+    let mut reached = BTreeSet::new();
+    for minute in 0..minutes {
+        for query in runner.controller.take_due_queries(&runner.state, runner.now) {
+            assert_eq!((query.endpoint.as_str(), query.promql.as_str()), ("prod", r#"errors{release="r1"}"#));
+            runner.controller.record_query(&query, result.clone(), runner.now);
+        }
+        runner.settle();
+        if minute % 20 == 0 {
+            for device in runner.offered(100, "r1").into_iter().filter(|device| reached.insert(*device)).collect::<Vec<_>>() {
+                runner.offer(device);
+                runner.notes(device, "r1", Succeeded, "");
+            }
+            runner.settle();
+        }
+        runner.at(runner.now.since(START).as_millis() / 1_000 + 60);
+    }
+    reached
+}
+
+fn cause(runner: &mut Runner) -> Cause {
+    let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+    Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).cause()
+}
+
+fn waits(runner: &mut Runner) -> String {
+    runner.controller.explain(&runner.state, &runner.health, &release_id("r1"), runner.now).unwrap().waits.join("\n")
+}
+
+#[test]
+fn a_release_completes_while_all_series_are_within_bounds() {
+    let mut runner = with_fleet(with_query(built_in()), 100);
+    assert_eq!(play(&mut runner, 8 * 60, &values(&[0.0, 0.01, f64::NAN])).len(), 100);
+    runner.expect("r1", "Completed all -");
+    assert!(runner.controller.take_due_queries(&runner.state, runner.now).is_empty());
+}
+
+#[test]
+fn three_results_out_of_bounds_fail_the_gate_and_status_names_the_worst_series() {
+    for (bad, named) in [(0.5, "returned 0.5 for {site=\"1\"}, above its max of 0.01"), (-1.0, "below its min of 0")] {
+        let (mut runner, bad) = (with_fleet(with_query(built_in()), 100), values(&[0.02, bad, 0.0]));
+        for result in [&bad, &values(&[0.0]), &bad, &values(&[])] {
+            play(&mut runner, 2, result);
+        }
+        assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "a good result resets the count");
+        play(&mut runner, 1, &bad);
+        assert!(waits(runner.expect("r1", "Paused canary - QUERY_FAILED")).contains(named));
+
+        play(runner.act_because("r1", Verb::Resume { acknowledge: true }, "known"), 2, &bad);
+        assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "the count starts again");
+    }
+}
+
+#[test]
+fn without_data_a_stage_neither_grows_nor_passes_and_continues_when_there_is_some() {
+    let nothing =
+        [(values(&[]), "returned no data"), (values(&[f64::NAN]), "no data"), (Err("timeout".to_owned()), "failed: timeout")];
+    for ((result, named), (policy, first)) in nothing.iter().zip([(with_query(built_in()), 10), (plain(), 100), (plain(), 100)]) {
+        let mut runner = with_fleet(policy, 100);
+        play(&mut runner, 10, result);
+        assert_ne!(cause(&mut runner), Cause::QueryUnavailable, "a new release has no metrics yet");
+        assert_eq!(play(&mut runner, 3 * 60, result).len(), first);
+        assert_eq!(cause(&mut runner), Cause::QueryUnavailable);
+        assert!(runner.release("r1").rollout.held().is_some_and(|held| held.message.contains(named)));
+        play(&mut runner, 8 * 60, &values(&[0.0]));
+        runner.expect("r1", "Completed all -");
+    }
+}
+
+#[test]
+fn an_old_result_or_one_of_another_leader_passes_nothing() {
+    for changes_leader in [false, true] {
+        let mut runner = with_fleet(plain(), 100);
+        play(&mut runner, if changes_leader { 59 } else { 50 }, &values(&[0.0]));
+        if changes_leader {
+            runner.controller = Controller::default();
+        }
+        assert_eq!(runner.at(2 * HOUR).release("r1").rollout.state, RolloutState::Active);
+        play(&mut runner, 1, &values(&[0.0]));
+        runner.expect("r1", "Completed all -");
+    }
+}
+
+#[test]
+fn a_stage_with_domains_needs_the_query_whether_or_not_each_has_a_gate() {
+    for gate_each in [true, false] {
+        let mut policy = plain();
+        policy.stages[0].domains = domains(&["a", "b"], 1).map(|domains| tidegate_model::Domains { gate_each, ..domains });
+        let mut runner = with_fleet(policy, 100);
+        play(&mut runner, 3 * 60, &values(&[]));
+        assert_eq!(runner.release("r1").rollout.state, RolloutState::Active);
+        play(&mut runner, 3, &values(&[1.0]));
+        assert_eq!(runner.release("r1").rollout.reason, "QUERY_FAILED");
+    }
+}
+
+#[test]
+fn tools_without_prometheus_take_the_query_to_hold() {
+    let mut runner = with_fleet(plain(), 100);
+    runner.controller = Controller::offline();
+    runner.at(2 * HOUR).expect("r1", "Completed all -");
+}

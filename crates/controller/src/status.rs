@@ -140,6 +140,7 @@ impl Statuses {
         };
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
+        conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
         if is_active {
             let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);
             let waits = counters.map(|counters| counters.waits).or_else(|| recent().map(|(_, waits)| *waits));

@@ -253,3 +253,22 @@ fn a_carried_waitlist_outlives_the_advance_of_the_added_stages() {
         assert_eq!(runner.offered(302, "r1").len(), 302);
     }
 }
+
+#[test]
+fn status_says_whether_listed_devices_are_online_also_if_they_returned_during_a_widening() {
+    let is_online = |runner: &mut Runner| {
+        let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+        Statuses::new(&runner.state, runner.now).of(runner.release("r1"), counters.values().next()).has(Cause::WaitlistOnline)
+    };
+    let mut runner = completed_without(200);
+    assert!(!is_online(&mut runner));
+    play(&mut runner, 2..202, 1, |_| &[Succeeded]);
+    assert!(is_online(&mut runner));
+
+    let mut runner = widened_with_waitlist(&of_devices(202..302));
+    while runner.release("r1").rollout.stage_state != StageState::Passed {
+        assert!(!is_online(&mut runner));
+        play(&mut runner, 2..302, 1, |_| &[Succeeded]);
+    }
+    assert!(is_online(&mut runner));
+}

@@ -96,6 +96,7 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         awaits_blocked: counters.waits.targets.is_some(),
         awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
         awaits_query: counters.waits.query,
+        awaits_waitlist: counters.waits.waitlist,
         held: counters.held.as_ref().map(Into::into),
         resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
     }
@@ -112,6 +113,7 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
             targets: counters.awaits_blocked.then_some(awaited),
             resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
             query: counters.awaits_query,
+            waitlist: counters.awaits_waitlist,
         },
     }
 }

@@ -23,7 +23,8 @@ impl Tracking {
         let rollout = &release.rollout;
         let is_open = rollout.state == RolloutState::Active && rollout.stage_state != StageState::Passed;
         let is_mostly_absent = is_open && rollout.dismissed.len() >= rollout.admitted.len().max(1);
-        if !is_mostly_absent && !waitlist::exists(catalog, release) {
+        let is_carried = || catalog.policies().get(&release.id).is_some_and(|policy| waitlist::is_carried(release, &policy.body));
+        if !(is_mostly_absent || is_open && is_carried() || waitlist::exists(catalog, release)) {
             return None;
         }
         let stages = &catalog.policies().get(&release.id)?.body.stages;

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use tidegate_controller::status::Cause;
 use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Invalid, Policy, RolloutState, Stage, StageState, waitlist};
-use tidegate_proto::admin::v1::RolloutCounts;
+use tidegate_model::{Invalid, Policy, RolloutState, Stage, StageState};
+use tidegate_proto::admin::v1::RolloutSummary;
 
 use crate::RolloutView;
 
@@ -41,27 +42,21 @@ impl Until {
     }
 }
 
-/// Tells a waitlist whose devices are being updated from one whose devices are absent.
+/// Follows the online devices of a waitlist.
 #[derive(Default)]
 pub struct WaitlistWatch {
-    /// The successes at the last poll.
-    succeeded: Option<u64>,
-    /// When devices were last seen to start or succeed.
-    moved_at: Option<Duration>,
+    /// The successes so far, and when the last was seen.
+    last: Option<(u64, Duration)>,
 }
 
 impl WaitlistWatch {
-    /// Whether more of its devices are about to get the release. Between two steps, the devices of the first soak.
-    pub fn is_moving(&mut self, view: &RolloutView<'_>, counts: &RolloutCounts, elapsed: Duration) -> bool {
-        let policy = view.policy();
-        let period = policy.stages.last().and_then(Stage::period).filter(|_| waitlist::of(view.release, &policy).is_some());
-        let Some(period) = period else { return false };
-        // The first slots are given just after the last stage has passed.
-        let Some(before) = self.succeeded.replace(counts.succeeded) else { return true };
-        if counts.succeeded > before || self.moved_at.is_none() && counts.silent + counts.running > 0 {
-            self.moved_at = Some(elapsed);
-        }
-        self.moved_at.is_some_and(|at| elapsed < at + Duration::from(period.times(3)))
+    /// Whether more of them are about to get the release. A device may have gone offline again, so the wait has a limit.
+    pub fn is_moving(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
+        let is_online = rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::WaitlistOnline));
+        let Some(period) = policy.stages.last().and_then(Stage::period).filter(|_| is_online) else { return false };
+        let succeeded = rollout.total_counts.unwrap_or_default().succeeded;
+        let (_, since) = *self.last.insert(self.last.filter(|(before, _)| succeeded <= *before).unwrap_or((succeeded, elapsed)));
+        elapsed < since + Duration::from(period.times(3))
     }
 }
 
@@ -105,24 +100,19 @@ mod tests {
     }
 
     #[test]
-    fn a_waitlist_is_awaited_only_while_its_devices_are_being_updated() {
-        let mut release = release("r1", RolloutState::Completed, None);
-        (release.rollout.stage_index, release.rollout.stage_state) = (1, StageState::Passed);
-        release.rollout.dismissed.insert(tidegate_model::DeviceKey::new("d1").unwrap());
-        let policy = crate::staging::built_in(tidegate_model::Span::from_secs(10)).of(release.id.clone());
-        let view = RolloutView { policy: Some(&policy), ..view(&release) };
-        let watch = |polls: &[(u64, u64, u64)]| {
-            let mut watch = WaitlistWatch::default();
-            Vec::from_iter(polls.iter().map(|&(secs, succeeded, silent)| {
-                watch.is_moving(
-                    &view,
-                    &RolloutCounts { succeeded, silent, ..RolloutCounts::default() },
-                    Duration::from_secs(secs),
-                )
-            }))
+    fn a_waitlist_is_awaited_while_its_devices_are_online_and_succeed() {
+        use tidegate_proto::admin::v1::{RolloutCondition, RolloutCounts};
+        let (policy, mut watch) = (policy("{name: a, gate: {bake: 10s}}"), WaitlistWatch::default());
+        let mut is_moving = |(secs, succeeded, cause): (u64, u64, Cause)| {
+            let (mut rollout, mut condition) = (RolloutSummary::default(), RolloutCondition::default());
+            cause.as_str().clone_into(&mut condition.cause);
+            (rollout.conditions, rollout.total_counts) =
+                (vec![condition], Some(RolloutCounts { succeeded, ..Default::default() }));
+            watch.is_moving(&rollout, &policy, Duration::from_secs(secs))
         };
-        assert_eq!(watch(&[(0, 5, 0), (1, 5, 0)]), [true, false]);
-        assert_eq!(watch(&[(0, 5, 0), (1, 5, 3), (20, 6, 2), (45, 6, 2), (50, 6, 2)]), [true, true, true, true, false]);
+        assert!(!is_moving((100, 5, Cause::Waitlist)));
+        let polls = [(100, 5), (120, 6), (145, 6), (150, 6)].map(|(secs, succeeded)| (secs, succeeded, Cause::WaitlistOnline));
+        assert_eq!(polls.map(is_moving), [true, true, true, false]);
     }
 
     #[test]

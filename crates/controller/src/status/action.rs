@@ -117,6 +117,7 @@ impl Status<'_> {
             | Cause::Completing
             | Cause::Completed
             | Cause::Waitlist
+            | Cause::WaitlistOnline
             | Cause::RequiredRelease
             | Cause::DevicesHeld
             | Cause::Window

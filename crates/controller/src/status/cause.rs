@@ -116,6 +116,8 @@ named_enum! {
         Completed = "COMPLETED",
         /// Targets that were offline or blocked at its last gate wait for a slot.
         Waitlist = "WAITLIST",
+        /// Some of them are online.
+        WaitlistOnline = "WAITLIST_ONLINE",
         /// Devices cannot get past an earlier required release that is not offered.
         RequiredRelease = "REQUIRED_RELEASE",
         /// A hold covers some devices.
@@ -183,6 +185,7 @@ impl Cause {
             | Self::AwaitingOutcomes
             | Self::Completing
             | Self::Waitlist
+            | Self::WaitlistOnline
             | Self::RequiredRelease
             | Self::DevicesHeld
             | Self::Window

@@ -31,6 +31,8 @@ pub struct Waits {
     pub resends_until: Option<Timestamp>,
     /// Whether its Prometheus query has no usable result.
     pub query: bool,
+    /// Whether devices on its waitlist have checked since the last stage opened.
+    pub waitlist: bool,
 }
 
 /// What keeps most of a stage's blocked targets from the release.
@@ -46,6 +48,7 @@ impl Counters {
     pub(crate) fn of(round: &Round<'_>, view: &RolloutView<'_>, counted: &StageCounts) -> Self {
         let StageCounts { stage, cells, .. } = counted;
         let awaits_blocked = stage.awaits_blocked || cells.values().any(|cell| cell.awaits_blocked);
+        let ledger = round.reports.ledgers.get(view.release());
         let is_stranded = stage.stranded > 0 && 2 * stage.stranded >= stage.blocked;
         // The stored evidence ends at the verdict, but the devices that were installing then can still fail.
         let has_failed = view.rollout().gate_failed && view.stage().is_some_and(Stage::is_adaptive);
@@ -57,6 +60,7 @@ impl Counters {
             waits: Waits {
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
+                waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),
                 query: view.is_running(round.now) && held::lacks_query(view, counted, round.now),
             },
         }

@@ -117,6 +117,7 @@ impl Status<'_> {
                  `tidegate rollout advance {id}` offers it to them at once.",
                 rollout.dismissed.len()
             ),
+            Cause::WaitlistOnline => "Some of them are online.".into(),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),

@@ -290,6 +290,9 @@ pub struct RolloutCounters {
     /// The gate's Prometheus query has no usable result.
     #[prost(bool, tag = "8")]
     pub awaits_query: bool,
+    /// Devices on its waitlist are online.
+    #[prost(bool, tag = "9")]
+    pub awaits_waitlist: bool,
 }
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -55,8 +55,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
             Ok((summary, read)) => {
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
                 let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
-                let counts = progress.and_then(|progress| progress.counts).unwrap_or_default();
-                if is_reached && !(*until == Until::Finished && waitlist.is_moving(&view, &counts, started.elapsed())) {
+                if is_reached && !(*until == Until::Finished && waitlist.is_moving(&summary, &view.policy(), started.elapsed())) {
                     return Ok(Reached {
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),

@@ -162,9 +162,7 @@ impl<'a> Round<'a> {
         let step = if is_frozen || has_failed(&judged) {
             judged.or_else(held)
         } else {
-            let may_admit = !counted.stage.awaits_query() || !view.is_stage_open();
-            let roster = self.reports.roster_step(view).filter(|step| may_admit || !matches!(step, StepAction::Admit { .. }));
-            let widening = roster.or_else(|| self.open(view, &counted, tokens));
+            let widening = self.roster_step(view, &counted).or_else(|| self.open(view, &counted, tokens));
             // The cause comes before the inconclusive state, so that one notification has both.
             let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
             widening.or(judged).or_else(|| self.complete(view)).or_else(held)
@@ -177,7 +175,12 @@ impl<'a> Round<'a> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
         let failure = late::failure(view, &counted).map(|step| self.with_evidence(step, &counted));
-        failure.or_else(|| self.reports.roster_step(view).filter(|_| !self.is_suspended(view)))
+        failure.or_else(|| self.roster_step(view, &counted).filter(|_| !self.is_suspended(view)))
+    }
+
+    /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query does not hold.
+    fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+        self.reports.roster_step(view).filter(|step| matches!(step, StepAction::Dismiss(_)) || !counted.stage.awaits_query())
     }
 
     /// Whether the rollout may only fail: during a freeze, or a grace period.

@@ -124,7 +124,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
     if view.is_watched() || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
-        progress.waits.extend(reports.queries.describe(&view).filter(|_| view.rollout().stage_state != StageState::Passed));
+        progress.waits.extend(reports.queries.describe(&view));
     }
     progress.waits.extend(
         isolation::held(catalog, release)

@@ -36,6 +36,8 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
             _ if counts.awaits_blocked => false,
             // A device that checks rarely may take many bakes to prove its success.
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
+            // The rollout has been held, and is growing again.
+            _ if is_resuming(view, &counts) => false,
             Verdict::Fail(_) | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
             Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
             Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
@@ -46,6 +48,15 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     let target = targets.iter().find(is_held)?;
     let barred = reports.ledgers.get(view.release()).map_or(0, |ledger| ledger.summary().barred);
     Some(describe(view, target, &counted.of(target.domain), barred))
+}
+
+/// Whether all devices that began are proven, and others have a slot.
+fn is_resuming(view: &RolloutView<'_>, counts: &GateCounts) -> bool {
+    let census = &counts.adaptive.census;
+    view.stage().is_some_and(pacing::is_paced)
+        && census.waiting > 0
+        && census.proven > 0
+        && census.proven + census.in_progress == census.started()
 }
 
 /// Whether the gate's query has no usable result, although devices have run the release for a bake.

@@ -5,6 +5,7 @@ use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageStat
 use crate::ages;
 use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::LATE_FALSE_ALARMS;
+use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
@@ -31,12 +32,8 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
         ..Outcomes::default()
     };
     // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
-    let of_adaptive = counted
-        .stage
-        .adaptive
-        .failure
-        .filter(|_| view.rollout().stage_state == StageState::Passed)
-        .map(|_| counted.stage.against());
+    let has_failed = counted.stage.adaptive.failure.is_some() || counted.stage.query == Some(QueryState::Failed);
+    let of_adaptive = (has_failed && view.rollout().stage_state == StageState::Passed).then(|| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
     let evidence = Evidence { stage, ..Evidence::default() };
     Some(StepAction::Fail { domain: None, reason: LATE_TROUBLE.to_owned(), evidence })

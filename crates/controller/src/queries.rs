@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use tidegate_model::{Catalog, ProductId, PrometheusQuery, ReleaseId, Span, Timestamp};
+use tidegate_model::{Catalog, ProductId, PrometheusQuery, ReleaseId, RolloutState, Span, Timestamp, waitlist};
 
 use crate::limits::{
     QUERIES_PER_BAKE, QUERY_FRESH_INTERVALS, QUERY_INTERVAL_MAX, QUERY_INTERVAL_MIN, QUERY_MISSES_MAX, QUERY_TIMEOUT,
@@ -93,7 +93,8 @@ impl Queries {
             let (view, release) = (RolloutView::of(catalog, stored), &stored.body);
             let Some(subject) = Subject::of(&view).filter(|_| view.is_watched()) else { continue };
             let mut samples = old.remove(&release.id).filter(|samples| samples.subject == subject);
-            let is_open = view.is_running(now) && view.is_stage_open();
+            let is_open = view.is_running(now) && view.is_stage_open()
+                || release.rollout.state != RolloutState::Paused && waitlist::of(release, &view.policy).is_some();
             if is_open && samples.as_ref().is_none_or(|samples| samples.asked_at.plus(interval(&view)) <= now) {
                 let first = || Samples { subject: subject.clone(), asked_at: now, last: None, misses: 0, violations: 0 };
                 samples.get_or_insert_with(first).asked_at = now;

@@ -1,6 +1,7 @@
 //! Gates with a Prometheus query.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use tidegate_controller::EventKind::Succeeded;
 use tidegate_controller::status::{Cause, Statuses};
@@ -31,6 +32,10 @@ fn values(values: &[f64]) -> QueryResult {
 
 /// Prometheus gives this result for some minutes, while 100 devices install what they are offered. Returns those with an offer.
 fn play(runner: &mut Runner, minutes: u64, result: &QueryResult) -> BTreeSet<usize> {
+    play_with(runner, 0..100, minutes, result)
+}
+
+fn play_with(runner: &mut Runner, online: Range<usize>, minutes: u64, result: &QueryResult) -> BTreeSet<usize> {
     let mut reached = BTreeSet::new();
     for minute in 0..minutes {
         for query in runner.controller.take_due_queries(&runner.state, runner.now) {
@@ -39,7 +44,14 @@ fn play(runner: &mut Runner, minutes: u64, result: &QueryResult) -> BTreeSet<usi
         }
         runner.settle();
         if minute % 20 == 0 {
-            for device in runner.offered(100, "r1").into_iter().filter(|device| reached.insert(*device)).collect::<Vec<_>>() {
+            online.clone().for_each(|device| runner.refresh(device));
+            for device in runner
+                .offered(online.end, "r1")
+                .split_off(&online.start)
+                .into_iter()
+                .filter(|device| reached.insert(*device))
+                .collect::<Vec<_>>()
+            {
                 runner.offer(device);
                 runner.notes(device, "r1", Succeeded, "");
             }
@@ -97,6 +109,24 @@ fn without_data_a_stage_neither_grows_nor_passes_and_continues_when_there_is_som
         play(&mut runner, 8 * 60, &values(&[0.0]));
         runner.expect("r1", "Completed all -");
     }
+}
+
+#[test]
+fn a_rollout_that_was_held_for_long_is_not_held_for_another_cause_when_it_continues() {
+    let mut runner = with_fleet(with_query(built_in()), 100);
+    play(&mut runner, 12 * 60, &values(&[]));
+    play_with(&mut runner, 0..0, 2, &values(&[0.0]));
+    assert_eq!(runner.release("r1").rollout.held(), None);
+}
+
+#[test]
+fn the_query_also_guards_the_waitlist() {
+    let mut runner = with_fleet(with_query(built_in()), 100);
+    play_with(&mut runner, 0..2, 24 * 60, &values(&[0.0]));
+    play_with(runner.expect("r1", "Completed all -"), 0..2, 1, &values(&[]));
+    assert_eq!(play_with(&mut runner, 2..100, 60, &values(&[])), BTreeSet::new());
+    play_with(&mut runner, 2..100, 3, &values(&[1.0]));
+    assert!(waits(runner.expect("r1", "Paused all - LATE_TROUBLE")).contains("above its max"));
 }
 
 #[test]

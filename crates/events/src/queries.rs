@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_controller::{DueQuery, Series, has_query};
-use tidegate_model::RolloutState;
+use tidegate_model::waitlist;
 
 use crate::events::Events;
 
@@ -13,7 +13,7 @@ impl Events {
         let is_needed = self.replica.is_leader() && {
             let published = self.replica.snapshots.load();
             let catalog = published.state.catalog();
-            catalog.releases().values().any(|it| it.body.rollout.state == RolloutState::Active && has_query(catalog, &it.body.id))
+            catalog.releases().values().any(|it| waitlist::is_watched(catalog, &it.body) && has_query(catalog, &it.body.id))
         };
         if !is_needed {
             return Vec::new();

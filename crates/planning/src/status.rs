@@ -1,6 +1,6 @@
 //! A rollout's status as the admin API returns it.
 
-use tidegate_controller::status::{Condition, Status};
+use tidegate_controller::status::{Cause, Condition, Status};
 use tidegate_model::{Catalog, Ppm, Timestamp};
 use tidegate_proto::admin::v1::{RolloutCondition, RolloutSummary};
 
@@ -34,6 +34,10 @@ pub fn summary(catalog: &Catalog, status: &Status<'_>) -> RolloutSummary {
     out.share_ppm = view.share.map(Ppm::get);
     out.next_change_at_ms = view.next_change_at.map(Timestamp::as_millis);
     out.held = status.held.as_ref().map(Into::into);
+    // The stored causes are a released type, which has none for a query.
+    if let Some(held) = out.held.as_mut().filter(|_| status.has(Cause::QueryUnavailable)) {
+        Cause::QueryUnavailable.as_str().clone_into(&mut held.cause);
+    }
     out
 }
 

@@ -26,10 +26,19 @@ struct Sample {
     subject: (Timestamp, Option<Timestamp>),
     valid_until: Timestamp,
     silent: u64,
-    /// Those of the others that have succeeded, and that have failed.
+    /// Silent or not.
+    installing: u64,
     succeeded: u64,
     failed: u64,
+    /// All that are not silent.
     others: u64,
+}
+
+impl Sample {
+    fn has_recovered(self) -> bool {
+        let bad = self.silent + self.failed;
+        bad == 0 && self.others > 0 && self.installing == 0 || weights().pass(bad, self.succeeded)
+    }
 }
 
 impl Rollbacks {
@@ -52,7 +61,7 @@ impl Rollbacks {
             let fails = || rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others));
             let (domain, evidence) = (None, Evidence::default());
             let step = if rollback.is_halted {
-                let has_recovered = sample.is_some_and(|it| weights().pass(it.silent + it.failed, it.succeeded)) && !fails();
+                let has_recovered = sample.is_some_and(Sample::has_recovered) && !fails();
                 has_recovered.then_some(StepAction::Pass { domain, evidence })
             } else {
                 fails().then(|| StepAction::Fail { domain, reason: ROLLBACK_FAILED.to_owned(), evidence })
@@ -99,13 +108,21 @@ impl<'a> InProgress<'a> {
 
     /// A halted rollback gets few reports, and each may end the halt.
     fn subject(&self) -> (Timestamp, Option<Timestamp>) {
-        (self.since, self.health.last_report_at(self.target).filter(|_| self.is_halted))
+        let releases = self.bad.next.iter().chain([self.target]).filter(|_| self.is_halted);
+        (self.since, releases.filter_map(|id| self.health.last_report_at(id)).max())
     }
 
     /// The devices that still run the bad release.
     fn running(&self) -> u64 {
         let versions = self.health.current_versions(&self.bad.product);
         versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
+    }
+
+    /// A device that has moved on to a fix no longer counts.
+    fn has_failed(&self, device: &DeviceKey) -> bool {
+        let runs = || self.health.running_release(&self.bad.product, device);
+        has_failed_since(self.health, self.target, device, self.since)
+            && (self.bad.next.is_none() || runs().is_none_or(|runs| runs == self.bad.id || runs == *self.target))
     }
 
     /// Tests the reported failures. Devices without an outcome count as healthy.
@@ -124,7 +141,7 @@ impl<'a> InProgress<'a> {
         let had_release = |device: &DeviceKey| {
             health.trial(&bad.id, device).is_some() || health.running_release(&bad.product, device).as_ref() == Some(&bad.id)
         };
-        let failed = || recent.iter().filter(|it| has_failed_since(health, target, it, since) && had_release(it)).count();
+        let failed = || recent.iter().filter(|it| self.has_failed(it) && had_release(it)).count();
         // The first test reads no device.
         stops(recent.len() as u64, healthy) && stops(failed() as u64, healthy)
     }
@@ -133,7 +150,8 @@ impl<'a> InProgress<'a> {
     fn sample(&self, catalog: &Catalog, heard_since: Timestamp, now: Timestamp) -> Sample {
         let patience = withdrawal::patience(catalog, self.bad).max(ROLLBACK_INSTALL_MIN);
         let valid_until = now.plus(Span::from_millis(patience.as_millis() / 4));
-        let mut sample = Sample { subject: self.subject(), valid_until, silent: 0, succeeded: 0, failed: 0, others: 0 };
+        let mut sample =
+            Sample { subject: self.subject(), valid_until, silent: 0, installing: 0, succeeded: 0, failed: 0, others: 0 };
         for (key, of_bad) in self.health.attempts(&self.bad.id).take(ROLLBACK_SAMPLE_MAX) {
             let Some(trial) = self.health.trial(self.target, &key).filter(|it| it.reported_at > Some(self.since)) else {
                 continue;
@@ -141,13 +159,14 @@ impl<'a> InProgress<'a> {
             let seen = self.health.device(&self.bad.product, &key);
             let seen =
                 seen.filter(|seen| trial.is_installing() && !trial.is_deferred && seen.runs.as_ref() == Some(&self.bad.id));
+            sample.installing += u64::from(seen.is_some());
             let is_silent = seen.is_some_and(|seen| {
                 let limit = silence_limit(patience, &seen, [&*of_bad, &*trial]);
                 seen.at.max(heard_since).max(trial.reported_at.unwrap_or_default()).plus(limit) < now
             });
             let outcome = trial.outcomes.last().filter(|last| last.ingested.at > self.since && !last.is_download_error);
             sample.succeeded += u64::from(outcome.is_some_and(|last| !last.ending.is_failure()));
-            sample.failed += u64::from(outcome.is_some_and(|last| last.ending.is_failure()));
+            sample.failed += u64::from(self.has_failed(&key));
             *if is_silent { &mut sample.silent } else { &mut sample.others } += 1;
         }
         sample

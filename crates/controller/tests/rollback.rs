@@ -224,6 +224,18 @@ fn a_halt_ends_by_itself_when_the_silent_devices_were_only_slow() {
 }
 
 #[test]
+fn a_halt_ends_when_a_fix_has_reached_the_devices_that_failed() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..10, "r2", Succeeded), "r2", None, false).unwrap();
+    runner.at(60).reported(0..10, "r1", Failed);
+    runner.apply(vec![Spec::Bundle(bundle("b3")), Spec::Release(Box::new(release(3)))]).act("r3", PUBLISH);
+    assert_eq!(roll_back(runner.at(HOUR), "r2", None, false), Err(Refusal::Halted(release_id("r1"))));
+    runner.reported(0..10, "r3", Succeeded);
+    assert_eq!(roll_back(runner.at(2 * HOUR), "r2", None, false).unwrap(), "r1");
+    assert_eq!(progress(&runner, "r2"), "BACK 10");
+}
+
+#[test]
 fn a_few_failures_among_many_that_went_back_do_not_halt_it() {
     let mut runner = completed();
     (0..100).for_each(|device| checks(&mut runner, device, "r2", None));

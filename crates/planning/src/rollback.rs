@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::{
-    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Transition, Verb,
-    Version, environment,
+    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Stage, Transition,
+    Verb, Version, environment,
 };
 
 use crate::graph;
@@ -140,7 +140,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
     if let Ok(plan) = &way_back {
         let product = &release.product;
         let shared = options.environment.as_ref().filter(|name| !is_only_for(catalog, release, name));
-        notices.extend(shared.map(|name| format!("{} was widened to {name}; its earlier targets go back too", release.id)));
+        notices.extend(
+            shared.map(|name| format!("{} is not only for {name}: it is withdrawn from its other targets too", release.id)),
+        );
         notices.extend(plan.passed_over.iter().map(|id| {
             let is_paused = catalog.releases().get(id).is_some_and(|other| other.body.rollout.state == RolloutState::Paused);
             let instead = if is_paused { "; to go back to it instead, resume it first" } else { "" };
@@ -163,11 +165,12 @@ fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool 
         || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))
 }
 
-/// Whether the release has begun its stages for this environment, and has none for another after them.
+/// Whether the release's last stage is only for this environment, or all that it has reached so far are.
 fn was_widened_to(catalog: &Catalog, release: &Release, environment: &str) -> bool {
     let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
-    let mut remaining = policy.stages.iter().skip(release.rollout.stage_index as usize);
-    !release.rollout.was_completed && remaining.all(|stage| rule.covers(&stage.selector))
+    let is_for_it = |stage: &Stage| rule.covers(&stage.selector);
+    let mut reached = policy.stages.iter().take(release.rollout.stage_index as usize + 1);
+    !release.rollout.was_completed && (policy.stages.last().is_some_and(is_for_it) || reached.all(is_for_it))
 }
 
 fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<ReleaseId, Refusal> {

@@ -35,8 +35,8 @@ pub async fn list(client: &Client, output: Output, product: Option<&str>, includ
     if output != Output::Table {
         return Ok(());
     }
-    let stopped: Vec<_> =
-        rollouts.iter().filter(|rollout| is_in_progress(rollout) && render::obstacle(rollout).is_some()).collect();
+    let is_open = |rollout: &RolloutSummary| is_in_progress(rollout) || State::parse(&rollout.state) == Some(State::Withdrawn);
+    let stopped: Vec<_> = rollouts.iter().filter(|rollout| is_open(rollout) && render::obstacle(rollout).is_some()).collect();
     for rollout in stopped.iter().take(NOTES_MAX) {
         note(match rollout.held.as_ref().filter(|held| held.cause == rollout.cause) {
             Some(held) => format!("{} is {}", rollout.release, render::held_line(held)),

@@ -15,7 +15,10 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
         (_, Some(Cause::UnauthenticatedReports | Cause::AwaitingResends | Cause::TargetsBlocked | Cause::TargetsStranded)) => {
             Some(rollout.cause.clone())
         }
-        (Some(_), _) => None,
+        (Some(_), _) => {
+            let mut causes = rollout.conditions.iter().map(|condition| &condition.cause);
+            causes.find(|cause| Cause::parse(cause) == Some(Cause::RollbackFailed)).cloned()
+        }
     }
 }
 

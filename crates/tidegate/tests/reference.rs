@@ -44,7 +44,7 @@ fn the_page_of_settings_is_the_table_of_settings() {
     let wanted = format!(
         "# Settings of a node\n\nA file (TOML), the environment and flags, in that order; later ones win. \
          `tidegate config print` shows the merged result, `tidegate config check` judges it and the files that it names.\n\n\
-         SIGHUP has a running node read them anew: certificates and keys, their file names, `log.level` and the contents of `webhooks.file` and `prometheus.file` take effect at once, \
+         SIGHUP reloads them: certificates and keys, their file names, `log.level` and the contents of `webhooks.file` and `prometheus.file` take effect at once, \
          all else with the next start. What cannot be used is named in the log, and the former content stays in force. SIGTERM and SIGINT stop the node in \
          order.\n\n{}",
         tidegate_server::config::reference()

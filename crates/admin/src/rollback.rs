@@ -169,6 +169,7 @@ async fn progress(
     for (state, returns) in scanned.value.iter() {
         let mut devices = admin::RollbackDevices::default();
         (devices.state, devices.count) = (state.as_str().to_owned(), returns.devices);
+        devices.retry_within_ms = returns.retry_within.as_millis();
         devices.reasons = returns.named.iter().map(|(key, reason)| (key.to_string(), reason.as_str().to_owned())).collect();
         progress.devices.push(devices);
     }

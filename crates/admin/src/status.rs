@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use prost::Message as _;
+use tidegate_controller::status::Statuses;
 use tidegate_controller::{RolloutView, has_counters};
 use tidegate_model::{Catalog, ObjectRef, ProductId, Release, ReleaseId, Stored};
 use tidegate_planning::status::summary;
@@ -26,8 +27,8 @@ impl Admin {
         let node = self.authorize(caller, Action::ReadCatalog)?;
         let published = node.replica.read(request.consistency).await?;
         let (catalog, now) = (published.state.catalog(), node.display_time(&published));
-        let selected = select(caller, catalog, &request)?;
         let statuses = node.events.statuses(&published.state, now);
+        let selected = select(caller, catalog, &statuses, &request)?;
         let (counters, mut progress) = if request.consistency() == admin::Consistency::Local {
             (BTreeMap::new(), None)
         } else {
@@ -56,7 +57,12 @@ impl Admin {
 }
 
 /// The releases of the requested page, and the first of the next.
-fn select<'a>(caller: &Caller, catalog: &'a Catalog, request: &admin::ListRolloutsRequest) -> Result<Vec<&'a Stored<Release>>> {
+fn select<'a>(
+    caller: &Caller,
+    catalog: &'a Catalog,
+    statuses: &Statuses,
+    request: &admin::ListRolloutsRequest,
+) -> Result<Vec<&'a Stored<Release>>> {
     let product = request.product.as_deref().map(|text| id("product", text, ProductId::new)).transpose()?;
     product.iter().try_for_each(|product| caller.require(Some(product.as_str())))?;
     let is_of_product = |release: &Release| product.as_ref().is_none_or(|product| *product == release.product);
@@ -71,9 +77,9 @@ fn select<'a>(caller: &Caller, catalog: &'a Catalog, request: &admin::ListRollou
         token => Bound::Included(ReleaseId::new(token).map_err(|_| invalid_page_token(token))?),
     };
     let matches = |Stored { body, .. }: &&Stored<Release>| {
-        let is_in_progress =
-            tidegate_model::waitlist::is_watched(catalog, body) || tidegate_model::withdrawal::needs_operator(body);
-        (request.all || is_in_progress) && is_of_product(body) && caller.sees(Some(&body.product))
+        (request.all || tidegate_model::waitlist::is_watched(catalog, body) || statuses.is_rolling_back(body))
+            && is_of_product(body)
+            && caller.sees(Some(&body.product))
     };
     let releases = catalog.releases().range((start, Bound::Unbounded)).map(|(_, stored)| &**stored);
     Ok(releases.filter(matches).take(page_size(request.page_size) + 1).collect())

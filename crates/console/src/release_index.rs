@@ -13,7 +13,7 @@ pub struct ReleaseIndex {
     /// Drafts, then the most recently published. The next two keep this order.
     pub newest: Releases,
     pub active: Releases,
-    /// Those that are neither completed nor withdrawn, or whose rollback has stopped.
+    /// Those that are neither completed nor withdrawn, or whose rollback may be unfinished.
     pub open: Releases,
     by_product: Releases,
 }
@@ -42,7 +42,7 @@ impl ReleaseIndex {
         let active = newest.iter().filter(|stored| stored.body.rollout.state == RolloutState::Active).cloned().collect();
         let is_open = |release: &Release| {
             !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
-                || withdrawal::needs_operator(release)
+                || withdrawal::is_latest_rollback(release)
         };
         let open = newest.iter().filter(|stored| is_open(&stored.body)).cloned().collect();
         Self { catalog: catalog.clone(), newest, active, open, by_product }

@@ -9,7 +9,9 @@ use crate::contact::Contact;
 use crate::health::index::min_key;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
-use crate::limits::{FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_SAMPLE_MAX, ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES};
+use crate::limits::{
+    FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES,
+};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
@@ -83,6 +85,20 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
     last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error && last.ingested.at > since)
 }
 
+/// Whether devices that may be active still have a release that is rolled back, or one that was rolled back with it. Reads only counters.
+pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
+    let Some(rollback) = InProgress::of(health, bad) else { return false };
+    let window = catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
+    let goes_there = |id: &ReleaseId| {
+        let other = catalog.releases().get(id).and_then(|other| InProgress::of(health, &other.body));
+        other.is_some_and(|other| other.target == rollback.target)
+    };
+    let is_running = health.current_versions(&bad.product).any(|(runs, _)| runs.is_some_and(goes_there));
+    let is_installing = || health.outcomes(&bad.id).values().any(|outcomes| outcomes.running > 0);
+    let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|device| rollback.has_failed(device));
+    now <= rollback.since.plus(window) && (is_running || is_installing() || has_failed())
+}
+
 /// A rollback is urgent, so it tolerates as many failures as a gate does strikes.
 fn weights() -> Weights {
     Weights::between(STRIKE_RATES.0, STRIKE_RATES.1)
@@ -125,11 +141,17 @@ impl<'a> InProgress<'a> {
             && (self.bad.next.is_none() || runs().is_none_or(|runs| runs == self.bad.id || runs == *self.target))
     }
 
+    /// The devices on which the target has failed at least once during the rollback.
+    fn failed_since(&self) -> impl Iterator<Item = &'a DeviceKey> {
+        let Self { health, target, since, .. } = *self;
+        let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(move |((of, _), _)| of == target);
+        failures.filter(move |(_, (_, at))| *at > since).map(|((_, device), _)| device)
+    }
+
     /// Tests the reported failures. Devices without an outcome count as healthy.
     fn is_failing(&self) -> bool {
-        let Self { health, bad, target, since, .. } = *self;
-        let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(|((of, _), _)| of == target);
-        let recent: Vec<&DeviceKey> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
+        let Self { health, bad, target, .. } = *self;
+        let recent: Vec<&DeviceKey> = self.failed_since().collect();
         if recent.is_empty() {
             return false;
         }

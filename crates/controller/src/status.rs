@@ -15,8 +15,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use tidegate_machine::{SubStatus, Trust, sub_status};
-use tidegate_model::{Catalog, Held, ObjectRef, Outcomes, Policy, Release, ReleaseId, RolloutState, Stage, Timestamp};
+use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
+use tidegate_model::{
+    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, Timestamp, withdrawal,
+};
 
 pub use self::action::Action;
 pub use self::cause::{Cause, Condition, State};
@@ -24,6 +26,7 @@ pub use self::counters::{AwaitedTargets, Counters, Waits};
 use self::restrictions::Restrictions;
 use crate::health::Health;
 use crate::health::totals::add_totals;
+use crate::rollbacks;
 
 /// The inputs of all statuses at one instant. Share one among many rollouts: its first use indexes the catalog's holds.
 pub struct Statuses {
@@ -55,8 +58,10 @@ pub struct Status<'a> {
     pub counts: DeviceCounts,
     /// The controller's account of why its gate can neither pass nor fail.
     pub held: Option<Held>,
-    /// The oldest change to the release that awaits review.
+    /// The oldest change to the release that awaits review, and can be approved.
     pub proposal: Option<u64>,
+    /// A proposed rollback of it that can no longer be approved, unless another change replaces that.
+    pub stale_rollback: Option<u64>,
     /// The instant that it describes.
     pub as_of: Timestamp,
 }
@@ -129,13 +134,18 @@ impl Statuses {
         let own = self.catalog.policies().get(&release.id).map(|stored| Cow::Borrowed(&stored.body));
         let is_active = release.rollout.state == RolloutState::Active;
         let name = ObjectRef::Release(release.id.clone());
+        let (open, stale): (Vec<_>, Vec<_>) = (self.trust.open_proposals(self.now).filter(|it| it.objects.contains(&name)))
+            .partition(|it| it.command.as_ref().is_none_or(|command| rollback::refusal_of(&self.catalog, command).is_none()));
+        let is_own = |it: &Proposal| matches!(&it.command, Some(Command::Rollback(it)) if it.release == release.id);
+        let needs_rollback = open.is_empty() && release.rollout.revert_to.is_none();
         let mut status = Status {
             release,
             policy: own.unwrap_or_else(|| Cow::Owned(Policy::implicit(release.id.clone()))),
             conditions: Vec::new(),
             counts: DeviceCounts::default(),
             held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
-            proposal: self.trust.open_proposals(self.now).find(|proposal| proposal.objects.contains(&name)).map(|it| it.id),
+            proposal: open.first().map(|it| it.id),
+            stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
             as_of: self.now,
         };
         status.counts = self.counts(&status, counters);
@@ -149,6 +159,14 @@ impl Statuses {
         conditions.sort_by_key(|condition| condition.cause);
         conditions.dedup_by_key(|condition| condition.cause);
         Status { conditions, ..status }
+    }
+
+    /// Whether its rollback has stopped or has devices left, and no newer release has been published for them.
+    #[must_use]
+    pub fn is_rolling_back(&self, release: &Release) -> bool {
+        let has_devices = |health| rollbacks::has_devices_left(&self.catalog, health, release, self.now);
+        withdrawal::is_latest_rollback(release)
+            && (withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices))
     }
 
     fn restrictions(&self) -> &Restrictions {

@@ -2,7 +2,7 @@
 
 use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::Sighting;
-use tidegate_controller::scans::{Inputs, RollbackScan, Scan as _};
+use tidegate_controller::scans::{Inputs, Return, Returns, RollbackScan, Scan as _};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
 use tidegate_machine::rollback::{self, Refusal, Target};
@@ -72,10 +72,15 @@ fn progress(runner: &Runner, bad: &str) -> String {
 }
 
 fn progress_of(runner: &Runner, releases: &[&str]) -> String {
+    Vec::from_iter(returns(runner, releases).iter().map(|(state, returns)| format!("{} {}", state.as_str(), returns.devices)))
+        .join(", ")
+}
+
+fn returns(runner: &Runner, releases: &[&str]) -> std::collections::BTreeMap<Return, Returns> {
     let releases: Vec<_> = releases.iter().copied().map(release_id).collect();
     let mut scan = RollbackScan::new(snapshot(runner), &releases[0], &releases).unwrap();
     while scan.step(Inputs { catalog: runner.state.catalog(), health: &runner.health, now: runner.now }).is_some() {}
-    Vec::from_iter(scan.output().iter().map(|(state, returns)| format!("{} {}", state.as_str(), returns.devices))).join(", ")
+    scan.output()
 }
 
 #[test]
@@ -86,7 +91,7 @@ fn repeating_it_changes_nothing_and_never_goes_back_further() {
     assert_eq!(roll_back(runner.at(HOUR), "r2", None, false).unwrap(), "r1");
     assert_eq!((runner.state.config_version(), next(&runner, "r2", &[]).as_str()), (version, "OFFER_REVERT r1"));
     runner.act("r1", Verb::Pause);
-    assert_eq!(roll_back(&mut runner, "r2", None, false), Err(Refusal::Unavailable(release_id("r1"))));
+    assert_eq!(roll_back(&mut runner, "r2", None, false), Err(Refusal::Stopped(release_id("r1"))));
 }
 
 #[test]
@@ -422,4 +427,59 @@ fn a_failed_repair_is_held_until_it_is_cleared() {
     assert_eq!(next(&runner, "r1", &broken), "OFFER_REVERT r1");
     assert_eq!(next(runner.at(5).reported(1..2, "r1", Failed), "r1", &broken), "WITHDRAWN -");
     assert_eq!(runner.state.catalog().holds().len(), 1);
+}
+
+#[test]
+fn a_failed_device_gets_time_to_retry_unless_it_is_held() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r2", Succeeded), 0, "r2", None);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    let retry_within = |runner: &Runner| returns(runner, &["r2"])[&Return::Failed].retry_within;
+    assert_eq!(retry_within(runner.at(60).reported(0..1, "r1", Failed)), Span::from_secs(600), "two default poll intervals");
+    assert_eq!(progress(runner.at(120).reported(0..1, "r1", Installing), "r2"), "PENDING 1");
+    assert_eq!(retry_within(runner.at(180).reported(0..1, "r1", RolledBackLocally)), Span::ZERO);
+}
+
+#[test]
+fn it_stays_in_progress_while_any_active_device_is_not_back() {
+    let is_incomplete = |runner: &Runner| {
+        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        statuses.of(runner.release("r2"), None).has(Cause::RollbackIncomplete)
+    };
+    let mut runner = completed();
+    roll_back(runner.reported(0..2, "r2", Succeeded), "r2", None, false).unwrap();
+    assert!(is_incomplete(runner.at(60).reported(0..1, "r1", Succeeded)));
+    assert!(!is_incomplete(runner.at(70).reported(1..2, "r1", Succeeded)));
+    assert!(is_incomplete(runner.at(80).reported(2..3, "r1", Failed)), "a repair has failed");
+    assert!(!is_incomplete(runner.at(365 * 24 * HOUR)));
+}
+
+#[test]
+fn a_proposed_rollback_whose_target_was_withdrawn_is_not_suggested_for_approval() {
+    use tidegate_model::{ObjectRef, Principal, Proposal, ProposalState, Role};
+    let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };
+    let mut runner = completed();
+    let proposal = Proposal {
+        id: 7,
+        command: Some(Command::Rollback(rollback)),
+        action: String::new(),
+        proposer: Principal::new("alice").unwrap(),
+        owner: "alice".to_owned(),
+        role: Role::Operate,
+        products: [os()].into(),
+        objects: [ObjectRef::Release(release_id("r2"))].into(),
+        approvals: [].into(),
+        expires_at: runner.now.plus(Span::from_days(1)),
+        state: ProposalState::Open,
+        note: String::new(),
+    };
+    let mut trust = runner.state.trust().clone();
+    trust.proposals.insert(7, proposal.into());
+    let suggested = |runner: &Runner| {
+        let statuses = Statuses::of_catalog(runner.state.catalog().clone(), trust.clone(), runner.now);
+        statuses.of(runner.release("r2"), None).command().unwrap()
+    };
+    let withdraw = || Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: true };
+    assert_eq!(suggested(runner.act("r2", withdraw())), "tidegate change approve 7");
+    assert_eq!(suggested(runner.act("r1", withdraw())), "tidegate rollback os --version r2");
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
-use tidegate_model::{Catalog, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
+use tidegate_model::{BundleState, Catalog, Command, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
 
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,10 +41,12 @@ pub enum Refusal {
     Unknown(String),
     #[error("{0} is not an earlier release of the same cohort")]
     NotEarlier(ReleaseId),
-    #[error(
-        "{0} cannot be offered: it is paused, disabled, withdrawn or recalled. Resume or enable it, or choose another version with --to"
-    )]
+    #[error("{0} cannot be offered: it is paused or disabled. Resume or enable it, or roll back with --to and another version")]
+    Stopped(ReleaseId),
+    #[error("{0} cannot be offered: it is withdrawn, recalled or a dead end. Roll back with --to and another version")]
     Unavailable(ReleaseId),
+    #[error("{0} has the same bundle. Roll back with --to and another version")]
+    SameBundle(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
     NoWayBack { release: ReleaseId, reason: String },
     #[error(
@@ -74,8 +76,14 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     if let Some(refusal) = [release].iter().chain(&between).find_map(|later| no_way_back(catalog, later)) {
         return Err(refusal);
     }
-    if !history.is_available(target) || target.bundle == release.bundle {
-        return Err(Refusal::Unavailable(id.clone()));
+    if target.bundle == release.bundle {
+        return Err(Refusal::SameBundle(id.clone()));
+    }
+    if !history.is_available(target) {
+        let is_recalled = catalog.bundles().get(&target.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
+        let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
+        let is_permanent = is_recalled || is_withdrawn || target.dead_end;
+        return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { Refusal::Stopped(id.clone()) });
     }
     let goes_there = |other: &Release| other.rollout.revert_to.as_ref() == Some(id);
     let is_halted = |other: &&Release| withdrawal::is_halted(&other.rollout) && goes_there(other);
@@ -110,6 +118,13 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     }
     releases.extend(redirected.into_iter().filter(|other| other.id != *id).map(|other| other.id.clone()));
     Ok(Plan { target: id.clone(), releases, passed_over, is_default })
+}
+
+/// Why a proposed command would be refused now, if it is a rollback.
+#[must_use]
+pub fn refusal_of(catalog: &Catalog, command: &Command) -> Option<Refusal> {
+    let Command::Rollback(rollback) = command else { return None };
+    plan(catalog, &catalog.releases().get(&rollback.release)?.body, Target::Planned(&rollback.to), rollback.acknowledge).err()
 }
 
 /// The nearest earlier release that can be offered, and was open to all targets of this one. Among equally near ones, the last

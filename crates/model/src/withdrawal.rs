@@ -111,8 +111,8 @@ pub fn is_superseded_healthy(release: &Release) -> bool {
         && rollout.revert_to.is_none()
 }
 
-/// Whether its rollback has stopped, and no newer release has been published for its devices.
+/// Whether it was rolled back, and no newer release has been published for its devices.
 #[must_use]
-pub fn needs_operator(release: &Release) -> bool {
-    release.next.is_none() && is_halted(&release.rollout)
+pub fn is_latest_rollback(release: &Release) -> bool {
+    release.next.is_none() && rollback_since(&release.rollout).is_some()
 }

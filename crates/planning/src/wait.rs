@@ -9,6 +9,9 @@ use tidegate_proto::admin::v1::RolloutSummary;
 
 use crate::RolloutView;
 
+/// Bakes without an outcome after which the online devices of a waitlist are no longer awaited.
+const WAITLIST_BAKES: u64 = 3;
+
 /// A condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Until {
@@ -42,21 +45,35 @@ impl Until {
     }
 }
 
-/// Follows the online devices of a waitlist.
+/// Follows the targets that are still being updated when the last gate has passed.
 #[derive(Default)]
-pub struct WaitlistWatch {
-    /// The successes so far, and when the last was seen.
-    last: Option<(u64, Duration)>,
+pub struct Stragglers {
+    outcomes: Option<u64>,
+    was_online: bool,
+    /// When an outcome last arrived, online devices were first seen on a waitlist, or that ended.
+    moved_at: Option<Duration>,
+    /// The number of targets, if they had a waitlist with online devices. Its last batch gets the release when it ends.
+    listed_targets: Option<u64>,
 }
 
-impl WaitlistWatch {
-    /// Whether more of them are about to get the release. A device may have gone offline again, so the wait has a limit.
-    pub fn is_moving(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
-        let is_online = rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::WaitlistOnline));
-        let Some(period) = policy.stages.last().and_then(Stage::period).filter(|_| is_online) else { return false };
-        let succeeded = rollout.total_counts.unwrap_or_default().succeeded;
-        let (_, since) = *self.last.insert(self.last.filter(|(before, _)| succeeded <= *before).unwrap_or((succeeded, elapsed)));
-        elapsed < since + Duration::from(period.times(3))
+impl Stragglers {
+    /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
+    pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
+        let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+        let Some(counts) = rollout.total_counts else { return false };
+        let (is_online, outcomes) = (has(Cause::WaitlistOnline), counts.succeeded + counts.failed);
+        let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
+        let was_online = std::mem::replace(&mut self.was_online, is_online);
+        if has_outcome || is_online && self.listed_targets.is_none() || was_online && !has(Cause::Waitlist) {
+            self.moved_at = Some(elapsed);
+        }
+        if is_online {
+            self.listed_targets = rollout.targets.or(self.listed_targets).or(Some(u64::MAX));
+        }
+        let has_last_batch = !has(Cause::Waitlist) && self.listed_targets.is_some_and(|targets| outcomes < targets);
+        let bakes = if is_online { WAITLIST_BAKES } else { u64::from(has_last_batch || counts.running > 0) };
+        let period = policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period);
+        self.moved_at.zip(period).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
     }
 }
 
@@ -99,20 +116,44 @@ mod tests {
         assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Passed));
     }
 
+    /// Whether the wait goes on after each poll of 100 targets: its time, the successes, the installing devices and the causes.
+    fn waits(polls: &[(u64, u64, u64, &[Cause])]) -> Vec<bool> {
+        use tidegate_proto::admin::v1::{RolloutCondition, RolloutCounts};
+        let gate = "{adaptive: true, tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
+        let (policy, mut stragglers) = (policy(&format!("{{name: a, gate: {gate}}}")), Stragglers::default());
+        let poll = |&(secs, succeeded, running, causes): &(u64, u64, u64, &[Cause])| {
+            let mut rollout = RolloutSummary::default();
+            for cause in causes {
+                let mut condition = RolloutCondition::default();
+                cause.as_str().clone_into(&mut condition.cause);
+                rollout.conditions.push(condition);
+            }
+            rollout.targets = Some(100).filter(|_| !causes.is_empty());
+            rollout.total_counts = Some(RolloutCounts { succeeded, running, ..Default::default() });
+            stragglers.are_updating(&rollout, &policy, Duration::from_secs(secs))
+        };
+        polls.iter().map(poll).collect()
+    }
+
+    const ONLINE: &[Cause] = &[Cause::Waitlist, Cause::WaitlistOnline];
+
     #[test]
     fn a_waitlist_is_awaited_while_its_devices_are_online_and_succeed() {
-        use tidegate_proto::admin::v1::{RolloutCondition, RolloutCounts};
-        let (policy, mut watch) = (policy("{name: a, gate: {bake: 10s}}"), WaitlistWatch::default());
-        let mut is_moving = |(secs, succeeded, cause): (u64, u64, Cause)| {
-            let (mut rollout, mut condition) = (RolloutSummary::default(), RolloutCondition::default());
-            cause.as_str().clone_into(&mut condition.cause);
-            (rollout.conditions, rollout.total_counts) =
-                (vec![condition], Some(RolloutCounts { succeeded, ..Default::default() }));
-            watch.is_moving(&rollout, &policy, Duration::from_secs(secs))
-        };
-        assert!(!is_moving((100, 5, Cause::Waitlist)));
-        let polls = [(100, 5), (120, 6), (145, 6), (150, 6)].map(|(secs, succeeded)| (secs, succeeded, Cause::WaitlistOnline));
-        assert_eq!(polls.map(is_moving), [true, true, true, false]);
+        assert_eq!(waits(&[(99, 4, 0, &[Cause::Waitlist]), (100, 5, 0, &[Cause::Waitlist])]), [false, false]);
+        let polls = [(100, 5, 0, ONLINE), (120, 6, 0, ONLINE), (145, 6, 0, ONLINE), (150, 6, 0, ONLINE)];
+        assert_eq!(waits(&polls), [true, true, true, false]);
+    }
+
+    #[test]
+    fn the_last_batch_of_a_waitlist_is_awaited_until_it_is_done_or_quiet() {
+        assert_eq!(waits(&[(0, 30, 0, ONLINE), (9, 30, 0, &[]), (12, 80, 0, &[]), (13, 100, 0, &[])]), [true, true, true, false]);
+        assert_eq!(waits(&[(0, 30, 0, ONLINE), (12, 80, 0, &[]), (22, 80, 0, &[])]), [true, true, false]);
+    }
+
+    #[test]
+    fn installations_are_awaited_only_while_others_finish() {
+        assert_eq!(waits(&[(0, 90, 5, &[]), (1, 92, 3, &[]), (2, 95, 0, &[])]), [false, true, false]);
+        assert_eq!(waits(&[(0, 90, 5, &[]), (1, 94, 1, &[]), (11, 94, 1, &[])]), [false, true, false]);
     }
 
     #[test]

@@ -50,7 +50,8 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let tone = |release: &Release| summary::label(&cx.status(release)).0;
     let mut stopped: Vec<_> =
         index.open.iter().map(|stored| (tone(&stored.body), &stored.body)).filter(|(tone, _)| *tone <= Tone::Warn).collect();
-    stopped.sort_by_key(|(tone, _)| *tone);
+    // Devices are on a bad release while a rollback is unfinished.
+    stopped.sort_by_key(|(tone, release)| (release.rollout.state != RolloutState::RolledBack, *tone));
     // They come first, because nothing has stopped them yet.
     let failing: Vec<_> = troubled.filter(|release| tone(release) == Tone::Info).collect();
     let urgent = failing.len() + stopped.len();

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, named_enum};
@@ -11,7 +12,7 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_NAMES_MAX};
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
 use crate::rollbacks::{has_failed_since, silence_limit};
 
 named_enum! {
@@ -46,6 +47,8 @@ pub struct Returns {
     pub devices: u64,
     /// The first few, each with the reason code of its next check.
     pub named: Vec<(DeviceKey, Reason)>,
+    /// The time in which failed devices that are still offered the old version would retry; zero if there are none.
+    pub retry_within: Span,
 }
 
 /// Counts the active devices of a rollback.
@@ -81,9 +84,7 @@ impl Return {
             Self::Back | Self::Pending | Self::Window => None,
             Self::Offline => Some("is offline"),
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
-            Self::Failed => Some(
-                "refused the old version, or that failed on it; `tidegate device history` says why. Unless it retries by itself, it needs `tidegate rollout clear TARGET --device KEY`, or a fix",
-            ),
+            Self::Failed => Some("refused the old version, or that failed on it"),
             Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
             Self::Epoch => Some("has run a higher security epoch, so it needs a fix"),
             Self::Blocked => Some("is not offered the old version"),
@@ -115,6 +116,11 @@ impl Scan for RollbackScan {
             let Some((state, reason)) = standing.flatten() else { return };
             let counted = self.counts.entry(state).or_default();
             counted.devices += 1;
+            if state == Return::Failed && reason.is_offer() {
+                let usual = known.seen.and_then(|seen| seen.checks?.cadence.usual());
+                let interval = usual.or(product.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
+                counted.retry_within = counted.retry_within.max(interval.times(ROLLBACK_RETRY_CHECKS).min(self.subject.patience));
+            }
             if state != Return::Back && counted.named.len() < ROLLBACK_NAMES_MAX {
                 counted.named.push((known.key.clone(), reason));
             }
@@ -149,7 +155,7 @@ impl Subject {
         let needs_target = bad.is_some() || seen.runs.as_ref().is_none_or(|runs| self.targets.contains(runs));
         let attempt = match self.installing_since(health, known.key, seen) {
             // A device that has moved on to a fix no longer needs the target.
-            _ if needs_target && self.has_failed(health, known.key) => Some(Return::Failed),
+            _ if needs_target && self.has_failed(health, known.key, now) => Some(Return::Failed),
             Some(at) if at.plus(silence_limit(self.patience, seen, trials.iter().map(|it| &**it))) < now => Some(Return::Silent),
             Some(_) => Some(Return::Pending),
             None => is_target_unhealthy.then_some(Return::Failed),
@@ -201,8 +207,14 @@ impl Subject {
         self.since.is_some_and(|since| last.max(since).plus(self.patience) < now)
     }
 
-    fn has_failed(&self, health: &Health, device: &DeviceKey) -> bool {
-        self.since.is_some_and(|since| self.targets.iter().any(|target| has_failed_since(health, target, device, since)))
+    /// Whether its last attempt at a target has failed, and no retry is under way.
+    fn has_failed(&self, health: &Health, device: &DeviceKey, now: Timestamp) -> bool {
+        let is_retrying = |target| {
+            let trial = health.trial(target, device).filter(|trial| trial.is_downloading || trial.is_installing());
+            trial.and_then(|trial| trial.reported_at).is_some_and(|at| !self.is_overdue(at, now))
+        };
+        let failed = |since| self.targets.iter().any(|it| has_failed_since(health, it, device, since) && !is_retrying(it));
+        self.since.is_some_and(failed)
     }
 
     fn lowers_epoch(&self, bad: &ReleaseId, known: &Known<'_>) -> bool {

@@ -77,11 +77,13 @@ impl Status<'_> {
     pub fn action(&self) -> Option<Action> {
         match self.cause() {
             cause if cause <= Cause::Paused && self.proposal.is_some() => Some(Action::Review),
+            _ if self.stale_rollback.is_some() => Some(Action::Undo),
             _ if self.has(Cause::RollbackFailed) => Some(Action::CheckOutcomes),
             // `undo` would choose another target, and so go back a second version.
             _ if self.has(Cause::RevertBlocked) && rollback_since(&self.release.rollout).is_some() => Some(Action::CheckTarget),
             // `undo` would also widen a partial revert to all devices.
             _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
+            _ if self.has(Cause::RollbackIncomplete) => Some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
@@ -128,7 +130,8 @@ impl Status<'_> {
             | Cause::RevertBlocked
             | Cause::RevertStaged
             | Cause::CopyNotReverted
-            | Cause::DowngradeNotSigned => None,
+            | Cause::DowngradeNotSigned
+            | Cause::RollbackIncomplete => None,
         }
     }
 
@@ -142,7 +145,10 @@ impl Status<'_> {
             Action::Enable => format!("rollout enable {id}"),
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
-            Action::Undo => format!("rollback {} --version {id}", self.release.product),
+            Action::Undo => {
+                let id = if self.state() == State::Withdrawn { self.release.id.as_str() } else { id };
+                format!("rollback {} --version {id}", self.release.product)
+            }
             Action::Review => format!("change approve {}", self.proposal?),
             Action::Approve => format!("rollout approve {id}"),
             Action::Advance => {

@@ -140,6 +140,8 @@ named_enum! {
         CopyNotReverted = "COPY_NOT_REVERTED",
         /// It is withdrawn, and its signature does not allow the revert.
         DowngradeNotSigned = "DOWNGRADE_NOT_SIGNED",
+        /// It is being rolled back, and some devices are not back.
+        RollbackIncomplete = "ROLLBACK_INCOMPLETE",
     }
 }
 
@@ -224,7 +226,8 @@ impl Cause {
             | Self::RevertBlocked
             | Self::RevertStaged
             | Self::CopyNotReverted
-            | Self::DowngradeNotSigned => State::Withdrawn,
+            | Self::DowngradeNotSigned
+            | Self::RollbackIncomplete => State::Withdrawn,
             Self::Completed => State::Completed,
         }
     }

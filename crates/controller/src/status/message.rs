@@ -28,6 +28,8 @@ impl Status<'_> {
         };
         let conditions = self.conditions.iter().filter(|condition| condition.cause == self.cause() || matters(condition.cause));
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
+        let stale = |id| format!("Change {id} can no longer be approved, because devices cannot go back to its target.");
+        let review = review.or(self.stale_rollback.map(stale));
         conditions.map(|condition| self.sentence(condition, when)).chain(review).collect::<Vec<_>>().join(" ")
     }
 
@@ -54,6 +56,7 @@ impl Status<'_> {
                 release.version.as_ref().map_or("VERSION", |version| version.as_str()),
                 release.product
             ),
+            Cause::RollbackIncomplete => "Some devices are not back yet.".into(),
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
             Cause::DeadEnd => blocked("it is a dead end"),

@@ -53,18 +53,19 @@ fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
         return Vec::new();
     };
     let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
+    let unsigned = (inputs.is_revert_refused)(catalog, release).then(|| by_target(Cause::DowngradeNotSigned));
     if tidegate_model::withdrawal::is_halted(&release.rollout) {
-        return vec![by_target(Cause::RollbackFailed)];
+        return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).collect();
     }
+    let incomplete = inputs.is_rolling_back(release).then(|| by_target(Cause::RollbackIncomplete));
     let is_origin_paused = || inputs.restrictions().on(catalog, target).iter().any(|it| it.cause == Cause::OriginPaused);
     if !can_revert_to(catalog, target) || is_origin_paused() {
-        return vec![by_target(Cause::RevertBlocked)];
+        return [by_target(Cause::RevertBlocked)].into_iter().chain(incomplete).collect();
     }
     let staged = (target.next.is_none() && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
     let missed = missed_by_revert(catalog, &release.id).pop();
     let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
-    let unsigned = (inputs.is_revert_refused)(catalog, release).then(|| by_target(Cause::DowngradeNotSigned));
-    staged.into_iter().chain(missed).chain(unsigned).collect()
+    staged.into_iter().chain(missed).chain(unsigned).chain(incomplete).collect()
 }
 
 fn withdrawal(release: &Release) -> Condition {

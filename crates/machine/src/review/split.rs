@@ -99,7 +99,10 @@ fn stop_release(part: &mut Edit, before: &Arc<Stored<Release>>, wanted: &Release
 /// Keeps only the rollbacks that `wanted` offers too.
 fn reduce_revert(rollout: &mut Rollout, wanted: &Rollout) {
     if rollout.revert_to == wanted.revert_to {
-        rollout.revert_share = rollout.revert_share.min(wanted.revert_share);
+        if wanted.revert_share < rollout.revert_share {
+            // A rollback has no share: the end of a halt would offer the target to all devices again.
+            (rollout.revert_share, rollout.flag) = (wanted.revert_share, wanted.flag.clone());
+        }
     } else {
         (rollout.revert_to, rollout.revert_share) = (None, Ppm::EVERYBODY);
     }

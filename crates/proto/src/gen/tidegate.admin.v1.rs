@@ -12366,6 +12366,9 @@ pub struct RollbackDevices {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// For FAILED: the time in which those that are still offered the old version would retry. 0 if none is.
+    #[prost(uint64, tag = "4")]
+    pub retry_within_ms: u64,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -74,6 +74,6 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     let absent = summary.as_ref().map_or(Value::Null, |summary| Value::List(summary.absent.iter().map(text).collect()));
     wait::report(output, &reached, Some(("absent", absent)));
     let Some(problem) = summary.and_then(|summary| summary.problem) else { return Ok(()) };
-    wait::note_failures(client, &release).await;
+    wait::note_failures(client, release.as_str()).await;
     Err(Failure::Refused(format!("{release} has passed its gates, but {problem}")))
 }

@@ -6,9 +6,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tidegate_client::admin::v1::Member;
+use tidegate_client::admin::v1::RolloutSummary;
 use tidegate_client::{Client, Consistency, Endpoint, Options};
+use tidegate_controller::status::Cause;
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_manifest::print::Value;
+use tidegate_model::ReleaseId;
 use tidegate_model::{Hold, ObjectKind, StoredBody as _};
 use tidegate_planning::diagnosis::{
     Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_reboot_groups,
@@ -20,6 +23,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::cli::{Global, Output};
+use crate::commands::rollback::progress::Progress;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::NodeSettings;
@@ -137,7 +141,17 @@ async fn freezes(client: &Client) -> Vec<Finding> {
 /// Reads from one node, like [`freezes`].
 async fn held_rollouts(client: &Client) -> Vec<Finding> {
     let rollouts = super::rollout::fetch::many(client, None, false, Consistency::Local).await.unwrap_or_default();
-    rollouts.iter().filter_map(of_held).collect()
+    let stuck = futures_util::future::join_all(rollouts.iter().map(|rollout| stuck_rollback(client, rollout))).await;
+    rollouts.iter().filter_map(of_held).chain(stuck.into_iter().flatten()).collect()
+}
+
+/// Warns about a rollback with devices that are not expected to go back by themselves.
+async fn stuck_rollback(client: &Client, rollout: &RolloutSummary) -> Option<Finding> {
+    rollout.conditions.iter().find(|it| Cause::parse(&it.cause) == Some(Cause::RollbackIncomplete))?;
+    let release = ReleaseId::new(&rollout.release).ok()?;
+    let progress = Progress(tokio::time::timeout(CONNECT_TIMEOUT, client.rollback_progress(&release)).await.ok()?.ok()?);
+    let found = format!("the rollback of {release} is stuck: {progress}");
+    (!progress.is_on_track()).then(|| Finding::warning("rollout", found, format!("tidegate rollout status {release}")))
 }
 
 /// Reads from one node, like [`freezes`].

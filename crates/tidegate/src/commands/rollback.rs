@@ -2,11 +2,12 @@
 
 pub mod progress;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
 use tidegate_client::{Client, Error, Written};
 use tidegate_manifest::print::Value;
+use tidegate_model::Span;
 
 use self::progress::Progress;
 use super::rollout::wait;
@@ -28,9 +29,12 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     // Counting a large fleet takes a moment, which only a person who is asked has.
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
     describe(&plan);
+    let target = plan.target.clone().unwrap_or_default();
     if arguments.dry_run {
         let progress = Progress::of(&plan);
-        progress.iter().for_each(Progress::name_devices);
+        if let Some(progress) = &progress {
+            progress.name_devices(client, &target).await;
+        }
         report(output, &plan, progress.as_ref());
         return plan.refusal.map_or(Ok(()), |refusal| Err(Failure::Refused(format!("NO_ROLLBACK: {refusal}"))));
     }
@@ -63,7 +67,7 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request, timeout.is_some(), &mut last).await
+        follow(client, &request, &target, timeout.is_some(), &mut last).await
     };
     let ending = tokio::select! {
         result = finished => Ok(result?),
@@ -71,7 +75,7 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         _ = tokio::signal::ctrl_c() => Err("interrupted"),
     };
     if let Some(progress) = &last {
-        progress.name_devices();
+        progress.name_devices(client, &target).await;
         report(output, &plan, Some(progress));
     }
     match (ending, awaited) {
@@ -127,11 +131,18 @@ fn describe(plan: &RollbackResponse) {
 }
 
 /// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count.
-async fn follow(client: &Client, request: &RollbackRequest, has_deadline: bool, last: &mut Option<Progress>) -> Outcome {
-    let mut shown = String::new();
+async fn follow(
+    client: &Client,
+    request: &RollbackRequest,
+    target: &str,
+    has_deadline: bool,
+    last: &mut Option<Progress>,
+) -> Outcome {
+    let (mut shown, mut retries_end) = (String::new(), None);
     loop {
         let line = match dry_run(client, request, true).await {
             Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
+                wait::note_failures(client, target).await;
                 return Err(Failure::Refused(format!("the rollback of {release} has stopped: {refusal}")));
             }
             Ok(response) if !response.is_in_effect => {
@@ -151,8 +162,15 @@ async fn follow(client: &Client, request: &RollbackRequest, has_deadline: bool, 
             note(&line);
             shown = line;
         }
-        if last.as_ref().is_some_and(|progress| progress.is_finished(has_deadline)) {
-            return Ok(());
+        if let Some(progress) = last.as_ref().filter(|progress| progress.is_finished(has_deadline)) {
+            let within = progress.retry_within();
+            if retries_end.is_none() && !within.is_zero() {
+                progress.name_devices(client, target).await;
+                note(format!("waiting up to {} for failed devices to retry", Span::from_secs(within.as_secs().max(1))));
+            }
+            if within.is_zero() || *retries_end.get_or_insert(Instant::now() + within) <= Instant::now() {
+                return Ok(());
+            }
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

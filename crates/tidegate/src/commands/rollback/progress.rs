@@ -1,12 +1,18 @@
 //! The devices of a rollback in words, and whether it has succeeded.
 
 use std::fmt;
+use std::time::Duration;
 
+use futures_util::future::join_all;
+use tidegate_client::Client;
 use tidegate_client::admin::v1::{RollbackDevices, RollbackProgress, RollbackResponse};
+use tidegate_client::device::v1::InstallEventKind;
 use tidegate_controller::scans::Return;
+use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_planning::plural;
 
+use crate::commands::rollout::wait;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, text};
 
@@ -26,6 +32,16 @@ impl Progress {
         !self.0.is_partial && !awaits_offline && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
     }
 
+    /// How long failed devices may need to retry by themselves.
+    pub fn retry_within(&self) -> Duration {
+        Duration::from_millis(self.0.devices.iter().map(|devices| devices.retry_within_ms).max().unwrap_or_default())
+    }
+
+    /// Whether all devices that are not back are expected to go back.
+    pub fn is_on_track(&self) -> bool {
+        self.stuck() + self.count(|state| state == Some(Return::Offline)) == 0
+    }
+
     /// The result of a finished rollback.
     pub fn outcome(&self) -> Outcome {
         match (self.stuck(), self.count(|state| state == Some(Return::Offline))) {
@@ -43,16 +59,20 @@ impl Progress {
         self.count(|state| !matches!(state, Some(Return::Back | Return::Pending | Return::Window | Return::Offline)))
     }
 
-    /// Prints those that are not expected to go back, and why.
-    pub fn name_devices(&self) {
+    /// Prints those that are not expected to go back to `target`, and why.
+    pub async fn name_devices(&self, client: &Client, target: &str) {
         for devices in &self.0.devices {
-            let Some(why) = Return::parse(&devices.state).map_or(Some(devices.state.as_str()), Return::obstacle) else {
-                continue;
+            let state = Return::parse(&devices.state);
+            let Some(why) = state.map_or(Some(devices.state.as_str()), Return::obstacle) else { continue };
+            let line = async |(key, reason): (&String, &String)| match state {
+                Some(Return::Failed) => {
+                    format!("{key} {why}{}. {}", last_failure(client, target, key).await, remedy(target, key, reason))
+                }
+                Some(Return::Blocked) => format!("{key} {why} ({reason})"),
+                _ => format!("{key} {why}"),
             };
-            for (key, reason) in devices.reasons.iter().take(NAMES_MAX) {
-                let code =
-                    if Return::parse(&devices.state) == Some(Return::Blocked) { format!(" ({reason})") } else { String::new() };
-                note(format!("warning: {key} {why}{code}"));
+            for line in join_all(devices.reasons.iter().take(NAMES_MAX).map(&line)).await {
+                note(format!("warning: {line}"));
             }
             if let Some(more) = devices.count.checked_sub(NAMES_MAX as u64).filter(|more| *more > 0) {
                 note(format!("warning: and {more} more; -o json lists the first 100"));
@@ -70,6 +90,22 @@ impl Progress {
 
     fn count(&self, is_counted: impl Fn(Option<Return>) -> bool) -> u64 {
         self.0.devices.iter().filter(|devices| is_counted(Return::parse(&devices.state))).map(|devices| devices.count).sum()
+    }
+}
+
+/// The code and message of a device's last failure, as the end of a sentence. Empty unless they are found quickly.
+async fn last_failure(client: &Client, target: &str, device: &str) -> String {
+    let failure = wait::failures(client, target, Some(device), InstallEventKind::Failed, 1).await.pop();
+    failure.map(|(_, what)| format!(": {}", what.trim_end_matches('.'))).unwrap_or_default()
+}
+
+/// What makes a failed device try again, given the reason code of its next check.
+fn remedy(target: &str, device: &str, reason: &str) -> String {
+    let clear = format!("`tidegate rollout clear {target} --device {device}`");
+    if Reason::parse(reason).is_some_and(Reason::is_offer) {
+        "It is offered that again at each check; remove the cause, or deploy a fix".to_owned()
+    } else {
+        format!("It is not offered that again; run {clear}, or deploy a fix")
     }
 }
 

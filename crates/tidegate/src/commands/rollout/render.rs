@@ -17,7 +17,7 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
         }
         (Some(_), _) => {
             let mut causes = rollout.conditions.iter().map(|condition| &condition.cause);
-            causes.find(|cause| Cause::parse(cause) == Some(Cause::RollbackFailed)).cloned()
+            causes.find(|cause| matches!(Cause::parse(cause), Some(Cause::RollbackFailed | Cause::RollbackIncomplete))).cloned()
         }
     }
 }

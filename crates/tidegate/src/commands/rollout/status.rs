@@ -61,9 +61,9 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&summary, &status);
-        if let Some(rollback) = rollback {
+        if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
-            rollback.name_devices();
+            rollback.name_devices(client, target.as_str()).await;
         }
         if rollout.state == RolloutState::Active {
             super::ramp::keyless_effects(client, &super::view(&status)?).await.iter().for_each(print_line);

@@ -9,7 +9,7 @@ use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
 use tidegate_model::{Policy, Release, ReleaseId};
 use tidegate_planning::plural;
-use tidegate_planning::wait::{Until, WaitlistWatch};
+use tidegate_planning::wait::{Stragglers, Until};
 use tokio::time::Instant;
 
 use super::narrator::{Narrator, Observation};
@@ -20,8 +20,10 @@ use crate::output::{note, number, print, text};
 use crate::time;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Failure reports that are shown when a gate fails, and the time limit for finding them.
-const FAILURES_SHOWN: (usize, Duration) = (3, Duration::from_secs(2));
+/// Failure reports that are shown when a gate fails.
+const FAILURES_SHOWN: usize = 3;
+/// The time limit for finding them.
+const FAILURES_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Polls until the condition holds. Fails if the rollout is paused or withdrawn, or on timeout.
 pub async fn wait(client: &Client, output: Output, release: &ReleaseId, until: &str, timeout: Option<&str>) -> Outcome {
@@ -49,13 +51,14 @@ pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
 pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, timeout: Option<Duration>) -> Outcome<Reached> {
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
-    let (mut narrator, mut waitlist) = (Narrator::default(), WaitlistWatch::default());
+    let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
     loop {
         let now = match fetch::one(client, release).await {
             Ok((summary, read)) => {
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
                 let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
-                if is_reached && !(*until == Until::Finished && waitlist.is_moving(&summary, &view.policy(), started.elapsed())) {
+                let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
+                if is_reached && !(*until == Until::Finished && is_moving) {
                     return Ok(Reached {
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),
@@ -66,7 +69,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if let Some(ending) = ending(&summary) {
                     if Cause::parse(&summary.cause) == Some(Cause::GateFailed) {
                         progress.iter().flat_map(|progress| &progress.waits).for_each(note);
-                        note_failures(client, release).await;
+                        note_failures(client, release.as_str()).await;
                     }
                     return Err(Failure::Refused(format!("{release} {ending}{}", reason(&summary.reason))));
                 }
@@ -75,7 +78,11 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if is_majority && Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
                     return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
                 }
-                observe(&summary, progress)
+                if is_reached {
+                    Observation::of("has passed its gates; waiting for the online targets that do not run it yet".to_owned())
+                } else {
+                    observe(&summary, progress)
+                }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             // The rollout continues even while the cluster is unreachable from here.
@@ -102,16 +109,31 @@ fn ending(rollout: &RolloutSummary) -> Option<&'static str> {
 }
 
 /// Prints the newest failure reports of a release, if they are found quickly.
-pub async fn note_failures(client: &Client, release: &ReleaseId) {
-    let (count, timeout) = FAILURES_SHOWN;
+pub async fn note_failures(client: &Client, release: &str) {
     for kind in [InstallEventKind::Failed, InstallEventKind::Crashed] {
-        let filter = EventFilter { release: Some(release.to_string()), kind: kind.into(), ..EventFilter::default() };
-        let Ok(Ok(page)) = tokio::time::timeout(timeout, client.newest_events(&filter, count)).await else { continue };
-        for event in page.events.into_iter().filter_map(|recorded| recorded.event) {
-            let parts = [event.device, event.code, event.message].map(|part| part.replace(char::is_control, " "));
-            note(format!("reported by {}", parts.join(": ").trim_end_matches([':', ' '])));
+        for (device, what) in failures(client, release, None, kind, FAILURES_SHOWN).await {
+            note(format!("reported by {device}: {what}").trim_end_matches([':', ' ']));
         }
     }
+}
+
+/// The devices of the newest reports of one kind, each with its code and message. Empty unless they are found quickly.
+pub async fn failures(
+    client: &Client,
+    release: &str,
+    device: Option<&str>,
+    kind: InstallEventKind,
+    count: usize,
+) -> Vec<(String, String)> {
+    let (release, device) = (Some(release.to_owned()), device.map(str::to_owned));
+    let filter = EventFilter { release, device, kind: kind.into(), ..EventFilter::default() };
+    let Ok(Ok(page)) = tokio::time::timeout(FAILURES_TIMEOUT, client.newest_events(&filter, count)).await else {
+        return Vec::new();
+    };
+    let printable = |text: &str| text.replace(char::is_control, " ");
+    let what = |code: &str, message: &str| printable(format!("{code}: {message}").trim_end_matches([':', ' ']));
+    let events = page.events.into_iter().filter_map(|recorded| recorded.event);
+    events.map(|event| (printable(&event.device), what(&event.code, &event.message))).collect()
 }
 
 fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>) -> Observation {

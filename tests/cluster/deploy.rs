@@ -146,7 +146,7 @@ async fn a_release_after_which_devices_stop_checking_is_held_after_one() {
     }
     site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
     let mut online = Vec::from(ACTIVE);
-    while !site.run("rollout status app-2.0.0", 0).await.0.contains("1 missing since their success") {
+    while !site.run("rollout status app-2.0.0", 0).await.0.contains("1 missing") {
         polls.tick().await;
         for device in online.clone() {
             if site.is_offered(device).await {

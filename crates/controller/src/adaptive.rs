@@ -3,6 +3,8 @@
 
 mod assessment;
 mod census;
+pub(crate) mod crashes;
+mod learned;
 mod slots;
 mod standing;
 mod summary;
@@ -10,6 +12,7 @@ mod waitlist;
 
 pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Membership, Population, Scope};
+pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{Offer, Standing, Timing};
-pub(crate) use self::summary::{findings, summary};
+pub(crate) use self::summary::{crashes as crash_finding, findings, summary};

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Span, Timestamp};
 
+use crate::adaptive::crashes::Counted;
 use crate::bucket::round_down;
 use crate::gate_counts::{StageCounts, Tally};
+use crate::health::spans::class as age_class;
 use crate::limits::{AGES_TESTED, DEADLINE_BUCKET, FALSE_ALARMS};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -19,6 +21,14 @@ use crate::sequential::Weights;
 pub(crate) struct Ages {
     installed: BTreeMap<Timestamp, i64>,
     failed: BTreeMap<Span, i64>,
+    failed_or_crashed: BTreeMap<Span, i64>,
+}
+
+/// How and when a device stopped running the release well.
+#[derive(Clone, Copy)]
+pub(crate) enum End {
+    Failure(Timestamp),
+    Crashes(Timestamp),
 }
 
 impl Ages {
@@ -27,9 +37,14 @@ impl Ages {
         crate::bucket::add(&mut self.installed, round_down(at, DEADLINE_BUCKET), devices);
     }
 
-    /// Counts installed devices that failed after running for `age`. A negative number removes them.
-    pub(crate) fn add_failed(&mut self, age: Span, devices: i64) {
-        crate::bucket::add(&mut self.failed, age_class(age), devices);
+    /// Counts devices that reported success at `installed_at`, and failed later. A negative number removes them.
+    pub(crate) fn add_failed(&mut self, installed_at: Timestamp, end: End, devices: i64) {
+        let (End::Failure(at) | End::Crashes(at)) = end;
+        let age = age_class(at.since(installed_at));
+        crate::bucket::add(&mut self.failed_or_crashed, age, devices);
+        if matches!(end, End::Failure(_)) {
+            crate::bucket::add(&mut self.failed, age, devices);
+        }
     }
 
     /// When the last device reported success.
@@ -38,14 +53,14 @@ impl Ages {
     }
 
     /// Adds the outcomes by age to the counts of the rollout's current stage.
-    pub(crate) fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, counted: &mut StageCounts) {
-        counted.by_age = self.tallies(now);
+    pub(crate) fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, crashes: Counted, counted: &mut StageCounts) {
+        counted.by_age = self.tallies(now, crashes);
         let weights = rollout.stage().and_then(|stage| Weights::for_parts(stage.gate.as_ref()?));
         counted.stage.fails_with_age = weights.is_some_and(|weights| failing(&counted.by_age, weights).is_some());
     }
 
     /// For each age at which a device failed, oldest first: the outcomes of the devices that have reached it.
-    fn tallies(&self, now: Timestamp) -> Vec<Tally> {
+    fn tallies(&self, now: Timestamp, crashes: Counted) -> Vec<Tally> {
         let mut installed = self.installed.iter().peekable();
         let (mut reached, mut failed) = (0, 0);
         let tally = |(age, devices): (&Span, &i64)| {
@@ -55,19 +70,13 @@ impl Ages {
             failed += devices.unsigned_abs();
             Tally { healthy: reached.saturating_sub(failed), failed, ..Tally::default() }
         };
-        self.failed.iter().rev().map(tally).collect()
+        if crashes == Counted::All { &self.failed_or_crashed } else { &self.failed }.iter().rev().map(tally).collect()
     }
 }
 
 /// The first of `tallies` in which too many devices failed.
 pub(crate) fn failing(tallies: &[Tally], weights: Weights) -> Option<&Tally> {
     tallies.iter().find(|tally| weights.stop(tally.failed, tally.healthy, FALSE_ALARMS / AGES_TESTED))
-}
-
-/// Rounds down to three significant bits, which gives four ages per doubling.
-fn age_class(age: Span) -> Span {
-    let dropped = age.as_millis().checked_ilog2().unwrap_or(0).saturating_sub(2);
-    Span::from_millis(age.as_millis() >> dropped << dropped)
 }
 
 #[cfg(test)]
@@ -88,9 +97,9 @@ mod tests {
         let at = |time| Timestamp::from_secs(0).plus(hours(time));
         let mut ages = Ages::default();
         [(0, 10), (3, 100), (6, 1_000)].into_iter().for_each(|(time, devices)| ages.add_installed(at(time), devices));
-        ages.add_failed(hours(6), 8);
-        ages.add_failed(hours(2), 1);
-        let tallies: Vec<_> = ages.tallies(at(7)).iter().map(|tally| (tally.failed, tally.healthy)).collect();
+        ages.add_failed(at(0), End::Failure(at(6)), 8);
+        ages.add_failed(at(3), End::Crashes(at(5)), 1);
+        let tallies: Vec<_> = ages.tallies(at(7), Counted::All).iter().map(|tally| (tally.failed, tally.healthy)).collect();
         assert_eq!(tallies, [(8, 2), (9, 101)]);
     }
 }

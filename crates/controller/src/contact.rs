@@ -80,6 +80,12 @@ impl Health {
             let deadline = watched(&open.release)?.stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
             Some(last_at.max(open.reported_at)?.plus(Span::from_millis(deadline.as_millis() / CHECKS_LOGGED_PER_DEADLINE)))
         });
-        signs_of_life.chain(proof).min()
+        // A device that has not begun to install may wait for days, so its checks are logged ever more rarely.
+        let waiting = seen.offered.as_ref().filter(|_| seen.has_pending_offer()).and_then(|release| {
+            let deadline = watched(release)?.stage()?.gate.as_ref().filter(|gate| gate.learn)?.deadline?;
+            let (offered_at, last_at) = (seen.offered_at?, last_at.max(seen.offered_at)?);
+            Some(last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2)))
+        });
+        signs_of_life.chain(proof).chain(waiting).min()
     }
 }

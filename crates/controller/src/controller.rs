@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StageState, StepAction, Timestamp, waitlist};
+use tidegate_model::{Command, ControllerStep, ReleaseId, Span, StageState, StepAction, Timestamp, continuous};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
@@ -139,7 +139,7 @@ impl Controller {
         let (catalog, round) = (state.catalog(), Round::new(state, &reports, now));
         let views = releases.iter().filter_map(|id| Some(RolloutView::of(catalog, catalog.releases().get(id)?)));
         views
-            .filter(|view| reports.ledgers.coverage(view.release()) == Some(Coverage::All))
+            .filter(|view| has_counters(view) && reports.ledgers.coverage(view.release()) == Some(Coverage::All))
             .map(|view| (view.release().id.clone(), Counters::of(&round, &view, &explain::counted(&round, &reports, &view))))
             .collect()
     }
@@ -189,19 +189,22 @@ impl Controller {
         scan_rows_max: u64,
     ) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
-        let under_way = catalog.releases().values().filter(|stored| waitlist::is_watched(catalog, &stored.body));
-        let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(has_counters);
+        let under_way = catalog.releases().values().filter(|stored| continuous::is_monitored(catalog, &stored.body));
+        let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(needs_ledger);
         let stale = self.ledgers.update(state, health, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
         (DeviceReports { catalog, health, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
     }
 }
 
-/// Whether the controller keeps counters for a rollout, so that its progress needs no scan. A paused one keeps them.
+/// Whether the status of a rollout needs the controller's counters. A paused one keeps them.
 #[must_use]
 pub fn has_counters(view: &RolloutView<'_>) -> bool {
-    let has_roster = view.stage().is_some_and(|stage| stage.exposure.needs_roster());
-    view.is_watched() && (has_roster || needs_counts(view))
+    view.is_watched() && needs_ledger(view)
+}
+
+fn needs_ledger(view: &RolloutView<'_>) -> bool {
+    view.stage().is_some_and(|stage| stage.exposure.needs_roster()) || needs_counts(view)
 }
 
 /// Whether the command stops a release because its gate failed.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::adaptive::{Offer, Standing, Timing};
+use crate::adaptive::{Habits, Offer, Standing, Timing};
 use crate::contact::Contact;
 use crate::event::Ending;
 use crate::fleet::Loaded;
@@ -63,7 +63,7 @@ pub fn count_outcomes(
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
-    let timing = Timing::of(catalog, &view, health);
+    let timing = timing(catalog, &view, health, product);
     let mut table = Table { catalog, health, product, release, timing, now, counts: BTreeMap::new() };
     if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
@@ -90,10 +90,21 @@ pub(crate) fn estimate_outcomes(
 ) -> Option<Vec<OutcomeCounts>> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
-    let mut table =
-        Table { catalog, health, product, release, timing: Timing::of(catalog, &view, health), now, counts: BTreeMap::new() };
+    let mut table = Table {
+        catalog,
+        health,
+        product,
+        release,
+        timing: timing(catalog, &view, health, product),
+        now,
+        counts: BTreeMap::new(),
+    };
     table.add_counters();
     Some(table.counts.into_values().collect())
+}
+
+fn timing(catalog: &Catalog, view: &RolloutView<'_>, health: &Health, product: &Product) -> Option<Timing> {
+    Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(&view.release().id))
 }
 
 /// The counts of one query, by stage, value and previous release.

@@ -44,7 +44,7 @@ impl DeviceReports<'_> {
         };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         counted.stage.is_silent = false;
-        if let Some(tests) = Tests::of(stage) {
+        if let Some(tests) = Tests::of(stage, ledger.rules()) {
             let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
             let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
             counted.stage.adaptive.failure = tests.certain_failure(&summary.population, offered_max, waiting_max);
@@ -62,7 +62,7 @@ impl DeviceReports<'_> {
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         counted.stage.query = self.queries.state(rollout, self.now);
-        ledger.ages().count(rollout, self.now, &mut counted);
+        ledger.ages().count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
         counted
     }
 
@@ -99,8 +99,11 @@ impl DeviceReports<'_> {
 
     /// The numbers behind an adaptive gate, one line for each slice of interest.
     pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
-        let found = self.ledgers.get(rollout.release()).zip(rollout.stage().and_then(Tests::of));
-        found.map(|(ledger, tests)| adaptive::findings(&tests, &ledger.summary().population)).unwrap_or_default()
+        let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
+        let (summary, rules) = (ledger.summary(), ledger.rules());
+        let mut lines = Tests::of(stage, rules).map(|tests| adaptive::findings(&tests, &summary.population)).unwrap_or_default();
+        lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
+        lines
     }
 
     /// Counts the new problems, if the gate fails on them. Codes and their stored reporters are bounded, so this needs no ledger.

@@ -7,7 +7,7 @@ use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
-    StepAction, Stored, Timestamp, Version, waitlist,
+    StepAction, Stored, Timestamp, Version, continuous,
 };
 
 use crate::device_reports::DeviceReports;
@@ -90,7 +90,7 @@ pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idl
 }
 
 fn takes_steps(catalog: &Catalog, release: &Release) -> bool {
-    release.rollout.state != RolloutState::Paused && waitlist::is_watched(catalog, release)
+    release.rollout.state != RolloutState::Paused && continuous::is_monitored(catalog, release)
 }
 
 /// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
@@ -170,12 +170,13 @@ impl<'a> Round<'a> {
         step.map(|step| view.command(step))
     }
 
-    /// A completed rollout gives slots to its waitlist, and fails if those devices do.
+    /// A completed rollout fails if its devices do, and gives slots to its waitlist.
     fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
         let failure = late::failure(view, &counted).map(|step| self.with_evidence(step, &counted));
-        failure.or_else(|| self.roster_step(view, &counted).filter(|_| !self.is_suspended(view)))
+        let has_waitlist = view.is_watched() && !self.is_suspended(view);
+        failure.or_else(|| has_waitlist.then(|| self.roster_step(view, &counted)).flatten())
     }
 
     /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query does not hold.
@@ -192,7 +193,9 @@ impl<'a> Round<'a> {
     fn early_failure(&self, view: &RolloutView<'_>, offered_max: u64) -> Option<StepAction> {
         // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
         let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
-        if may_isolate || !is_judged(view) || !needs_counts(view) {
+        // The control group for crashes consists of the devices that are still missing.
+        let has_crashes = self.reports.ledgers.get(view.release()).is_some_and(|it| it.summary().crashes.updated.now.crashed > 0);
+        if may_isolate || has_crashes || !is_judged(view) || !needs_counts(view) {
             return None;
         }
         let counted = self.reports.counted_attempts(view, offered_max);

@@ -390,6 +390,7 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
             Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
             Self::Fail(Failure::Model) => "too many devices of one model fail",
+            Self::Fail(Failure::Slice) => "too many devices of one slice fail",
             Self::Fail(Failure::Windowed) => "too many devices with a maintenance window fail",
             Self::Fail(Failure::Strikes) => "too many devices fail their first attempt or crash",
             Self::Fail(Failure::SmallSample) => "too many of the few devices that could be tried have failed",

@@ -15,6 +15,8 @@ pub enum Failure {
     Test,
     /// Too many devices of one model fail.
     Model,
+    /// Too many devices with one previous release, or one value of another attribute, fail.
+    Slice,
     /// Too many of the devices that have a maintenance window fail.
     Windowed,
     /// Too many devices fail their first attempt, or crash once.

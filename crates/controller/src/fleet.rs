@@ -1,6 +1,7 @@
 //! Known devices: registered or seen. Cohort membership is computed from the current catalog, so it does not depend on whether a
 //! sighting came before or after a rule.
 
+use std::cell::OnceCell;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -9,6 +10,7 @@ use tidegate_eligibility::targets::{Restriction, Targeting, Targets};
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
 use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, HoldKind, Product, ProductId, Release, ReleaseId};
 
+use crate::adaptive::Habits;
 use crate::health::index::{Term, min_key};
 use crate::health::{Health, Seen};
 use crate::restrictions::Restrictions;
@@ -122,6 +124,7 @@ pub(crate) struct Fleet<'a> {
     pub(crate) health: &'a Health,
     pub(crate) product: &'a Product,
     membership: Membership<'a>,
+    habits: OnceCell<Habits>,
 }
 
 impl<'a> Fleet<'a> {
@@ -133,7 +136,18 @@ impl<'a> Fleet<'a> {
         product: &ProductId,
     ) -> Option<Self> {
         let product = &catalog.products().get(product)?.body;
-        Some(Self { catalog, restrictions, health, product, membership: Membership::of(catalog, product) })
+        Some(Self {
+            catalog,
+            restrictions,
+            health,
+            product,
+            membership: Membership::of(catalog, product),
+            habits: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn habits(&self) -> &Habits {
+        self.habits.get_or_init(|| Habits::of(self.catalog, self.health, self.product))
     }
 
     /// Whether an unchanged device has the same cohort in both.

@@ -9,6 +9,7 @@ pub(crate) mod codes;
 mod crashes;
 mod digest;
 pub(crate) mod facts;
+mod history;
 mod ids;
 pub(crate) mod index;
 mod inference;
@@ -20,6 +21,7 @@ mod removal;
 pub mod rows;
 mod running;
 mod seen;
+pub(crate) mod spans;
 pub mod tables;
 pub(crate) mod tally;
 pub(crate) mod totals;
@@ -40,6 +42,7 @@ use tidegate_model::{
 pub use self::attribution::Attribution;
 pub use self::checks::Checks;
 pub use self::crashes::CrashStats;
+pub use self::history::History;
 pub use self::register_row::Register;
 pub use self::registers::{Written, register_owner};
 pub use self::removal::Finished;
@@ -52,6 +55,7 @@ use crate::health::codes::Reports;
 use crate::health::crashes::CrashComparison;
 use crate::health::facts::SeenFacts;
 use crate::health::ids::SeenIds;
+use crate::health::spans::Spans;
 use crate::health::tables::{TableId, Tables};
 use crate::health::tally::Tally;
 use crate::health::totals::Totals;
@@ -73,6 +77,8 @@ pub(crate) struct Trials {
     pub(crate) tally: Tally,
     pub(crate) crashing: OrdSet<DeviceKey>,
     last_report_at: Option<Timestamp>,
+    /// How long its successful installations took.
+    pub(crate) durations: Spans,
     /// Codes of failures.
     codes: OrdMap<String, Reports>,
     /// Totals of `table`.
@@ -83,8 +89,8 @@ pub(crate) struct Trials {
 
 impl Trials {
     fn new(product: ProductId, bundle: BundleId, table: TableId) -> Self {
-        let (rows, tally, crashing, last_report_at, codes, totals, forgotten) = Default::default();
-        Self { product, bundle, table, rows, tally, crashing, last_report_at, codes, totals, forgotten }
+        let (rows, tally, crashing, last_report_at, durations, codes, totals, forgotten) = Default::default();
+        Self { product, bundle, table, rows, tally, crashing, last_report_at, durations, codes, totals, forgotten }
     }
 }
 
@@ -132,10 +138,15 @@ impl Health {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
             self.crashes.count(product, &facts, seen.runs.as_ref(), true);
             self.record_unhealthy(device, &seen.facts, &facts);
+            if seen.offered.is_some() {
+                seen.history.record_facts(&seen.facts, &facts);
+            }
             seen.facts = facts;
         }
         self.record_running(product, &mut seen, runs.as_ref(), at);
         if offered.is_some() && *offered != seen.offered {
+            seen.history.has_skipped_offer = seen.has_pending_offer();
+            seen.history.replaced.clear();
             (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
         }
         self.put_device(product, device, old.as_deref(), Some(seen));
@@ -264,6 +275,11 @@ impl Health {
     }
 
     /// The devices that were offered a release and have not tried it.
+    /// The usual check intervals of a product's devices.
+    pub(crate) fn check_intervals(&self, product: &ProductId) -> Option<&Spans> {
+        self.products.get(product).map(|rows| &rows.intervals)
+    }
+
     pub(crate) fn offers(&self, product: &ProductId, release: &ReleaseId) -> Option<&Tally> {
         self.products.get(product)?.offers.get(release)
     }
@@ -331,6 +347,9 @@ impl Health {
         }
         let Some(runs) = about.map(|about| &about.release).or(seen.runs.as_ref()) else { return };
         self.crashes.add_totals(runs, event.kind, event.run_minutes);
+        if event.kind.is_crash_or_restart() && seen.runs.as_ref() == Some(runs) {
+            seen.history.last_crash_at = Some(at);
+        }
         let is_repeated = seen.crashed_at.is_some_and(|last| at < last.plus(limits::CRASH_INTERVAL_MIN));
         if event.kind.is_crash_or_restart() && !is_repeated {
             self.crashes.compare(&event.product, &seen.facts, runs, at);
@@ -364,6 +383,7 @@ impl Health {
     fn record_running(&mut self, product: &ProductId, seen: &mut Seen, runs: Option<&ReleaseId>, at: Timestamp) {
         if let Some(runs) = runs.filter(|runs| seen.runs.as_ref() != Some(*runs)) {
             let before = seen.runs.replace(runs.clone());
+            seen.history.record_update(at);
             self.crashes.count(product, &seen.facts, before.as_ref(), false);
             self.crashes.count(product, &seen.facts, Some(runs), true);
             self.versions.note(product, Some(before.as_ref()), Some(runs), at);

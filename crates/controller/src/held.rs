@@ -1,7 +1,7 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
-use tidegate_model::{Held, HeldCause, Lack, Span, Timestamp, pacing};
+use tidegate_model::{Held, HeldCause, Lack, Timestamp, pacing};
 
 use crate::adaptive;
 use crate::device_reports::DeviceReports;
@@ -80,17 +80,14 @@ fn automatic_targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
     targets
 }
 
-fn patience(view: &RolloutView<'_>) -> Span {
-    view.period().plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS)
-}
-
 fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     let rollout = view.rollout();
     let last_success = reports.last_success(view).map(|at| at.plus(rollout.stage_paused));
     let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
     let since = Some(target.begins_at(view)?).max(last_success).max(rollout.acknowledged_at)?;
+    let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
     // Devices whose hold has just ended need one bake to check, and one to install.
-    Some(since.plus(patience(view))).max(unblocked_at.map(|at| at.plus(view.period().times(2))))
+    Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(unblocked_at.map(|at| at.plus(pace.times(2))))
 }
 
 fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, barred: u64) -> Held {
@@ -108,7 +105,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if are_missing {
-        (HeldCause::NoReports, "devices reported success and then stopped checking", format!("{devices} --runs {release}"))
+        (HeldCause::NoReports, "devices have stopped checking since they began to update", format!("{devices} --runs {release}"))
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {

@@ -165,6 +165,7 @@ fn fail(domain: Option<String>, failure: Failure) -> StepAction {
         | Failure::Number
         | Failure::Test
         | Failure::Model
+        | Failure::Slice
         | Failure::Windowed
         | Failure::Strikes
         | Failure::SmallSample

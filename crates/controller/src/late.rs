@@ -1,8 +1,10 @@
 //! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
+use tidegate_machine::ReasonCode;
 use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction};
 
 use crate::ages;
+use crate::failure::Failure;
 use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::LATE_FALSE_ALARMS;
 use crate::queries::QueryState;
@@ -36,5 +38,8 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
     let of_adaptive = (has_failed && view.rollout().stage_state == StageState::Passed).then(|| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
     let evidence = Evidence { stage, ..Evidence::default() };
-    Some(StepAction::Fail { domain: None, reason: LATE_TROUBLE.to_owned(), evidence })
+    // This reason starts no automatic rollback.
+    let is_silence = counted.stage.adaptive.failure == Some(Failure::Silence) && of_stage.is_none() && by_age().is_none();
+    let reason = if is_silence { ReasonCode::MoreSilent.as_str() } else { LATE_TROUBLE };
+    Some(StepAction::Fail { domain: None, reason: reason.to_owned(), evidence })
 }

@@ -11,15 +11,16 @@ mod summary;
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{DeviceKey, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Timestamp};
 
 use self::candidates::Candidates;
-use self::entry::{Entry, Labels, Period};
+use self::entry::{Entry, Labels, Period, TRAITS_MAX};
 use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
 use crate::adaptive::Population;
+use crate::adaptive::crashes::{Comparison, Counted};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
@@ -56,6 +57,12 @@ pub(crate) struct Summary {
     pub(crate) population: Population,
     /// The active targets without an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
+    /// Its crashes and those of its control group.
+    pub(crate) crashes: Comparison,
+    /// Which of its own count as failures.
+    pub(crate) counted_crashes: Counted,
+    /// The releases on which the control group has crashed, and whether each was stopped and so is left out.
+    baseline: BTreeMap<String, bool>,
     /// The outcomes of the population, by the stage in which each began.
     pub(crate) by_stage: BTreeMap<u32, Counts>,
     /// The same, with devices on a strike as failed.
@@ -83,6 +90,8 @@ pub(crate) struct Candidate<'a> {
     pub(crate) is_new: bool,
     /// Its slices under an adaptive gate.
     pub(crate) slices: Membership<'a>,
+    /// The names of its further slices.
+    pub(crate) traits: [Option<&'a str>; TRAITS_MAX],
     /// Whether it has checked since an adaptive stage opened.
     pub(crate) is_present: bool,
 }
@@ -168,22 +177,23 @@ impl Ledger {
         }
         if let Some((installed_at, failed_at)) = self.rules.lifetime(row) {
             self.ages.add_installed(installed_at, delta);
-            failed_at.into_iter().for_each(|at| self.ages.add_failed(at.since(installed_at), delta));
+            failed_at.into_iter().for_each(|end| self.ages.add_failed(installed_at, end, delta));
         }
         self.summary = None;
     }
 
     /// Moves to `now` and brings the summary up to date. Returns whether anything has changed since the last call.
-    pub(crate) fn advance(&mut self, now: Timestamp) -> bool {
-        let has_changed =
-            self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | self.summary.is_none();
+    pub(crate) fn advance(&mut self, catalog: &Catalog, now: Timestamp) -> bool {
+        let is_current = |summary: &Summary| summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, id) == *was);
+        let is_outdated = !self.summary.as_ref().is_some_and(is_current);
+        let has_changed = self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | is_outdated;
         if has_changed {
             let current = self
                 .entries
                 .current
                 .iter()
                 .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
-            self.summary = Some(summary::of(&self.rules, &self.labels, current));
+            self.summary = Some(summary::of(catalog, &self.rules, &self.labels, current));
             let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
             // The time of a freeze is taken out of the stage's age instead.
             self.blocked = (
@@ -223,6 +233,7 @@ impl Ledger {
             is_new: false,
             is_present: turn.is_present,
             slices: turn.slices.resolve(&self.labels),
+            traits: self.labels.texts(&turn.traits),
         })
     }
 
@@ -232,6 +243,7 @@ impl Ledger {
             is_new: rank.is_new,
             is_present: details.is_present,
             slices: details.slices.resolve(&self.labels),
+            traits: self.labels.texts(&details.traits),
         })
     }
 

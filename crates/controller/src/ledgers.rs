@@ -115,7 +115,9 @@ impl Ledgers {
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
             for view in rollouts {
-                let (id, rules) = (&view.release().id, || Rules::of(&new, &view, cluster_version));
+                let id = &view.release().id;
+                let learned = before.get(id).and_then(|tracked| tracked.ledger.rules().learned());
+                let rules = || Rules::of(&new, &view, cluster_version, learned);
                 let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
@@ -145,7 +147,7 @@ impl Ledgers {
             self.scan(Budget(scan_rows_max));
         }
         for (id, tracked) in self.by_product.values_mut().flatten() {
-            if tracked.ledger.advance(tracked.as_of) {
+            if tracked.ledger.advance(catalog, tracked.as_of) {
                 stale.insert(id);
             }
         }

@@ -110,6 +110,28 @@ pub const FIRST_KNOWN_PART: u64 = 6;
 pub const GROWTH_PART_MIN: usize = 16;
 /// The attribute by which an adaptive gate tests and admits devices separately.
 pub const MODEL_ATTRIBUTE: &str = "model";
+/// The other attributes by which a gate that learns does so.
+pub const SLICED_ATTRIBUTES_MAX: usize = 7;
+/// An attribute with more values is no slice.
+pub const SLICE_VALUES_MAX: usize = 64;
+/// Nor is one with fewer devices per value, on average.
+pub const SLICE_DEVICES_MIN: u64 = 10;
+/// The completed releases from which a gate learns.
+pub const HISTORY_RELEASES_MAX: usize = 4;
+/// With fewer earlier outcomes, no failures are taken to be usual.
+pub const HISTORY_OUTCOMES_MIN: u64 = 50;
+/// The percentile of earlier installation times that a gate learns.
+pub const INSTALL_PERCENTILE: u64 = 95;
+/// The highest failure rate that earlier releases can make a gate tolerate.
+pub const USUAL_FAILURES_MAX: f64 = 0.05;
+/// A lease of a gate that learns lasts at least this many of the fleet's check intervals.
+pub const LEASE_INTERVALS: u64 = 2;
+/// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
+pub const SILENT_DEADLINES_MAX: u64 = 6;
+/// After this many deadlines, it takes a device that still checks to wait for a window, a lock or its user.
+pub const DEFERRED_AFTER_DEADLINES: u64 = 3;
+/// While all its canaries wait like that, it may admit one in this many known devices.
+pub const SPARE_KNOWN_PART: u64 = 5;
 /// The tolerated and the unacceptable share of devices with one failed attempt or one early crash, unless the gate's are higher.
 pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
 /// The tolerated and the unacceptable share of devices that do not finish downloading and installing.

@@ -5,7 +5,7 @@
 
 use tidegate_model::{Gate, Ppm, SequentialTest};
 
-use crate::limits::{FALSE_ALARMS, IMPLIED_STOP_FACTOR, MISSED_FAILURES};
+use crate::limits::{FALSE_ALARMS, IMPLIED_STOP_FACTOR, MISSED_FAILURES, USUAL_FAILURES_MAX};
 
 /// The log-likelihood ratio of one outcome.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +26,13 @@ impl Weights {
             let tolerate = fraction(gate.max_failure_share.filter(|share| ![Ppm::NOBODY, Ppm::EVERYBODY].contains(share))?);
             Some(Self::between(tolerate, (IMPLIED_STOP_FACTOR * tolerate).min(tolerate.midpoint(1.0))))
         })
+    }
+
+    /// The same for a fleet on which installations usually fail at this rate. Both rates rise, up to a limit.
+    pub(crate) fn above_usual(test: SequentialTest, usual: f64) -> Self {
+        let (tolerate, stop) = (fraction(test.tolerate), fraction(test.stop));
+        let rise = ((1.25 * usual).min(USUAL_FAILURES_MAX) - tolerate).max(0.0);
+        Self::between(tolerate + rise, stop + 2.0 * rise * (1.0 - stop))
     }
 
     /// The test between `rates`, or between the gate's own where those are higher.
@@ -58,7 +65,7 @@ impl Weights {
     }
 }
 
-fn fraction(share: Ppm) -> f64 {
+pub(crate) fn fraction(share: Ppm) -> f64 {
     f64::from(share.get()) / 1e6
 }
 

@@ -122,7 +122,7 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
         let mut fleet = Fleet::new(size);
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)));
-        assert!(fleet.status().contains(&format!("{canaries} missing since their success")), "{}", fleet.status());
+        assert!(fleet.status().contains(&format!("{canaries} missing")), "{}", fleet.status());
         let message = fleet.runner.release("r1").rollout.held().unwrap().message;
         assert!(message.contains("tidegate rollback os --version r1") && !message.contains("advance"), "{message}");
         assert_eq!(fleet.runner.explain("r1").counts.succeeded, 0);

@@ -5,6 +5,7 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
+use tidegate_controller::health::History;
 use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
 use tidegate_controller::{
@@ -154,6 +155,25 @@ pub(crate) fn checks_in(checks: storage::DeviceChecks) -> Option<Checks> {
     Some(Checks { last_at: Timestamp::from_millis(checks.at_ms?), cadence })
 }
 
+/// `None` if it is empty.
+pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
+    let mut stored = storage::DeviceHistory::default();
+    stored.last_crash_at_ms = history.last_crash_at.map(Timestamp::as_millis);
+    stored.crashed_before_ms = history.crashed_before.map(Span::as_millis);
+    (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
+    (*history != History::default()).then_some(stored)
+}
+
+pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
+    let stored = stored.unwrap_or_default();
+    History {
+        last_crash_at: stored.last_crash_at_ms.map(Timestamp::from_millis),
+        crashed_before: stored.crashed_before_ms.map(Span::from_millis),
+        has_skipped_offer: stored.has_skipped_offer,
+        replaced: stored.replaced,
+    }
+}
+
 fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
     seen_out(SeenRow {
         product: sighting.product,
@@ -166,6 +186,7 @@ fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
         offered_at: None,
         crashed_at: None,
         checks: None,
+        history: History::default(),
     })
 }
 
@@ -199,17 +220,18 @@ pub(crate) struct FrozenEvents {
 
 impl Frozen for FrozenEvents {
     fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-        let mut write = |kind: Kind, checks: Option<Checks>| {
-            let mut extension = storage::EventStateExtension::default();
-            extension.checks = checks.map(checks_out);
+        let mut write = |kind: Kind, extension: storage::EventStateExtension| {
             sink(&extended(&storage::EventStateRecord { kind: Some(kind) }, &extension))
         };
         let LogState { health, webhooks, erasures, .. } = &self.state;
         let mut rows = health.rows().peekable();
         while let Some(row) = rows.next() {
             let HealthRow::Id(product, first) = row else {
-                let checks = if let HealthRow::Seen(seen) = &row { seen.checks } else { None };
-                write(self.row_out(row), checks)?;
+                let mut extension = storage::EventStateExtension::default();
+                if let HealthRow::Seen(seen) = &row {
+                    (extension.checks, extension.history) = (seen.checks.map(checks_out), history_out(&seen.history));
+                }
+                write(self.row_out(row), extension)?;
                 continue;
             };
             let mut ids = first.to_vec();
@@ -218,13 +240,13 @@ impl Frozen for FrozenEvents {
             {
                 ids.extend_from_slice(&id);
             }
-            write(ids_out(product.as_ref(), ids, false), None)?;
+            write(ids_out(product.as_ref(), ids, false), Default::default())?;
         }
         if !health.is_intact() {
             return Err(io::Error::other("cannot read the fleet store"));
         }
-        webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone()), None))?;
-        erasures.rows().try_for_each(|erasure| write(Kind::Erasure(erasure), None))
+        webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone()), Default::default()))?;
+        erasures.rows().try_for_each(|erasure| write(Kind::Erasure(erasure), Default::default()))
     }
 }
 
@@ -367,7 +389,11 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
                 Some(&ids.product[..]).filter(|name| !name.is_empty()).map(ProductId::new).transpose().map_err(describe)?;
             return Ok(chunks.iter().map(|id| HealthRow::Id(product.clone(), *id)).collect());
         }
-        Kind::Seen(seen) => HealthRow::Seen(SeenRow { checks: extension.checks.and_then(checks_in), ..seen_in(seen)? }),
+        Kind::Seen(seen) => HealthRow::Seen(SeenRow {
+            checks: extension.checks.and_then(checks_in),
+            history: history_in(extension.history),
+            ..seen_in(seen)?
+        }),
         Kind::RollBack(row) => {
             let product = ProductId::new(&row.product).map_err(describe)?;
             HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
@@ -451,6 +477,7 @@ fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
         offered_at: seen.offered_at_ms.map(Timestamp::from_millis),
         crashed_at: seen.crashed_at_ms.map(Timestamp::from_millis),
         checks: None,
+        history: History::default(),
     })
 }
 

@@ -17,7 +17,7 @@ use tidegate_proto::storage::v1 as storage;
 use tidegate_store::ScratchView;
 
 use crate::availability::RunFault;
-use crate::codec::{checks_in, checks_out, release_in, release_out, trial_in, trial_out};
+use crate::codec::{checks_in, checks_out, history_in, history_out, release_in, release_out, trial_in, trial_out};
 
 /// Bytes of a key before the row's own.
 const PREFIX_BYTES: usize = 1 + size_of::<u64>();
@@ -144,6 +144,8 @@ struct StoredDevice {
     is_offer_open: bool,
     #[prost(message, optional, tag = 8)]
     checks: Option<storage::DeviceChecks>,
+    #[prost(message, optional, tag = 9)]
+    history: Option<storage::DeviceHistory>,
 }
 
 #[derive(prost::Message)]
@@ -179,7 +181,7 @@ impl Row for Arc<Seen> {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, open_attempts, is_offer_open } = &**self;
+        let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, history, open_attempts, is_offer_open } = &**self;
         let open_out = |open: &OpenAttempt| StoredOpenAttempt {
             release: open.release.to_string(),
             table: open.table.0,
@@ -199,6 +201,7 @@ impl Row for Arc<Seen> {
             open_attempts: open_attempts.iter().map(open_out).collect(),
             is_offer_open: *is_offer_open,
             checks: checks.map(checks_out),
+            history: history_out(history),
         };
         [&device.encode_length_delimited_to_vec()[..], facts.as_bytes()].concat()
     }
@@ -227,6 +230,7 @@ impl Row for Arc<Seen> {
             open_attempts: device.open_attempts.iter().map(open_in).collect::<Option<_>>()?,
             is_offer_open: device.is_offer_open,
             checks: device.checks.and_then(checks_in),
+            history: history_in(device.history),
         }))
     }
 }

@@ -305,6 +305,7 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
         offered_at: Some(at(1)),
         crashed_at: Some(at(4)),
         checks: None,
+        history: Default::default(),
     };
     let trial = Trial {
         first_in: Some(0),

@@ -51,6 +51,10 @@ pub struct Gate {
     pub trust_anonymous_reports: bool,
     /// A query that must stay within its bounds. Without data, the stage neither grows nor passes.
     pub prometheus: Option<PrometheusQuery>,
+    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet. Its own values are the minimum.
+    pub learn: bool,
+    /// An adaptive gate stays on after the rollout has completed.
+    pub continuous: bool,
 }
 
 field::gate_fields! {
@@ -71,6 +75,8 @@ field::gate_fields! {
     auto_rollback: Flag, "auto_rollback", 8;
     trust_anonymous_reports: Flag, "trust_anonymous_reports", 8;
     prometheus: Query, "prometheus", 8;
+    learn: Flag, "learn", 8;
+    continuous: Flag, "continuous", 8;
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
@@ -122,6 +128,8 @@ impl Gate {
         errors.part("prometheus", self.prometheus.as_ref().map(PrometheusQuery::validate).unwrap_or_default());
         let has_test = self.sequential_test.is_some() && self.deadline.is_some();
         errors.rule(!self.adaptive || has_test, "adaptive", "true", "needs tolerate_percent, stop_percent and deadline");
+        errors.rule(self.adaptive || !self.learn, "learn", "true", "needs adaptive");
+        errors.rule(self.adaptive || !self.continuous, "continuous", "true", "needs adaptive");
         errors.into_vec()
     }
 

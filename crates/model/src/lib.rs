@@ -11,6 +11,7 @@ pub mod catalog;
 pub mod cohort;
 pub mod command;
 mod compat;
+pub mod continuous;
 pub mod controller_step;
 pub mod default_policy;
 pub mod device;

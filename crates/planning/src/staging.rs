@@ -26,8 +26,14 @@ pub fn built_in(bake: Span) -> DefaultPolicy {
     template(vec![stage("canary", roster.clone()), stage("everybody", roster)], true)
 }
 
+/// Removes from built-in stages what a cluster below version 8 does not support.
+pub fn downgrade(stages: &mut [Stage]) {
+    stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| (gate.learn, gate.continuous) = (false, false));
+    unpace_last_stage(stages);
+}
+
 /// Opens the last of the built-in stages to all devices, for a policy or cluster in which `advance` would not.
-pub fn unpace_last_stage(stages: &mut [Stage]) {
+fn unpace_last_stage(stages: &mut [Stage]) {
     if let [.., Stage { exposure: exposure @ Exposure::Proven(_), .. }] = stages {
         *exposure = Exposure::All;
     }
@@ -205,7 +211,8 @@ fn shares(stages: &[(String, Ppm)]) -> Vec<Stage> {
 }
 
 fn adaptive_gate(bake: Span) -> Gate {
-    Gate { bake, adaptive: true, sequential_test: Some(sequential_test(None)), deadline: Some(bake), ..Gate::default() }
+    let (sequential_test, deadline) = (Some(sequential_test(None)), Some(bake));
+    Gate { bake, adaptive: true, learn: true, continuous: true, sequential_test, deadline, ..Gate::default() }
 }
 
 /// Tolerates at least the operator's limit, so that the test does not stop what the limit allows. Both rates must be below 100%.

@@ -7,6 +7,7 @@ use tidegate_model::Stage;
 
 use super::{Census, Population};
 use crate::failure::Failure;
+use crate::ledger::Rules;
 use crate::limits::{FALSE_ALARMS, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::Weights;
 
@@ -41,14 +42,17 @@ pub(crate) struct Tests {
     stalls: Weights,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
+    /// After completion, only a significant result fails the gate.
+    is_completed: bool,
 }
 
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
-    pub(crate) fn of(stage: &Stage) -> Option<Self> {
+    pub(crate) fn of(stage: &Stage, rules: &Rules) -> Option<Self> {
         let test = stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?;
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
-        Some(Self { failures: Weights::of(test), strikes, stalls, has_roster: stage.exposure.needs_roster() })
+        let failures = Weights::above_usual(test, rules.learned().unwrap_or_default().failure_rate);
+        Some(Self { failures, strikes, stalls, has_roster: stage.exposure.needs_roster(), is_completed: rules.is_completed() })
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
@@ -57,7 +61,12 @@ impl Tests {
         // A small fleet never reaches a bound of the test. When no more evidence can come, the likelier hypothesis wins.
         let is_exhausted = is_sampled && !outlook.expects_offers && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
-        let failure = self.significant_failure(population).or((is_exhausted && is_worse).then_some(Failure::SmallSample));
+        let failure = if self.is_completed {
+            self.failure_after_completion(population)
+        } else {
+            self.significant_failure(population).or((is_exhausted && is_worse).then_some(Failure::SmallSample))
+        };
+        let slices = population.slice_count();
         let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
         let is_conclusive = self.failures.pass(admitted.failed, admitted.proven) || admitted.pending() + admitted.stalled == 0;
         let is_sufficient = is_sampled
@@ -67,7 +76,7 @@ impl Tests {
             && !self.is_doubtful(admitted, admitted.missing)
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
-            && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, population.slice_count()));
+            && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, slices));
         let others = self.trying(admitted) - admitted.stalled;
         let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
@@ -92,9 +101,19 @@ impl Tests {
         let Population { admitted, current, outside, .. } = population;
         let of_slices =
             [admitted, current, &Census { waiting: 0, ..*outside }].into_iter().find_map(|census| self.failure(census, 1));
-        of_slices.or_else(|| {
-            population.slices().find_map(|(census, failure)| self.failure(census, population.slice_count()).map(|_| failure))
-        })
+        let slices = population.slice_count();
+        of_slices.or_else(|| population.slices().find_map(|(census, failure)| self.failure(census, slices).map(|_| failure)))
+    }
+
+    /// Like [`Self::significant_failure`], but [`Failure::Silence`] if reported failures alone would not suffice.
+    fn failure_after_completion(&self, population: &Population) -> Option<Failure> {
+        let failure = self.significant_failure(population)?;
+        let Population { admitted, current, outside, .. } = population;
+        let slices = population.slices().map(|(census, _)| (census, population.slice_count()));
+        let mut all = [admitted, current, outside].into_iter().map(|census| (census, 1)).chain(slices);
+        let is_reported =
+            all.any(|(census, slices)| self.failure(&Census { waiting: 0, ..census.without_silent() }, slices).is_some());
+        Some(if is_reported { failure } else { Failure::Silence })
     }
 
     /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.

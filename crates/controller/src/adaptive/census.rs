@@ -64,6 +64,11 @@ impl Census {
         self.failed + self.retrying + self.crashed
     }
 
+    /// The same devices, if the silent ones were only slow.
+    pub(crate) const fn without_silent(&self) -> Self {
+        Self { failed: self.failed - self.silent, silent: 0, lost: self.lost + self.silent, ..*self }
+    }
+
     /// Devices that have not finished in time.
     pub(crate) const fn unfinished(&self) -> u64 {
         self.stalled + self.lost
@@ -120,6 +125,8 @@ pub(crate) struct Population {
     pub(crate) inherited: Census,
     /// The admitted devices of each model. Devices without a model have the empty name.
     pub(crate) models: BTreeMap<String, Census>,
+    /// The same for each previous release and value of another attribute, by the name of the slice.
+    pub(crate) traits: BTreeMap<String, Census>,
     /// The admitted devices that have a maintenance window. They often come last, and differ from the others.
     pub(crate) windowed: Census,
     /// The admitted devices from the waitlist of an earlier stage. Those of other targets prove nothing about them.
@@ -133,11 +140,21 @@ impl Population {
     pub(crate) fn slices(&self) -> impl Iterator<Item = (&Census, Failure)> {
         let windowed = self.is_partly_windowed().then_some((&self.windowed, Failure::Windowed));
         let carried = (self.carried.total() > 0).then_some((&self.carried, Failure::Test));
-        self.models.values().map(|census| (census, Failure::Model)).chain(windowed).chain(carried)
+        let traits = self.distinct_traits().map(|(_, census)| (census, Failure::Slice));
+        self.models.values().map(|census| (census, Failure::Model)).chain(windowed).chain(carried).chain(traits)
     }
 
     pub(crate) fn slice_count(&self) -> usize {
-        self.models.len() + usize::from(self.is_partly_windowed()) + usize::from(self.carried.total() > 0)
+        self.slices().count()
+    }
+
+    /// The traits that not all admitted devices share.
+    pub(crate) fn distinct_traits(&self) -> impl Iterator<Item = (&String, &Census)> {
+        self.traits.iter().filter(|(_, census)| **census != self.admitted)
+    }
+
+    pub(crate) fn add_trait(&mut self, name: &str, standing: Standing, devices: u64) {
+        add_to(&mut self.traits, name, standing, devices);
     }
 
     pub(crate) fn is_partly_windowed(&self) -> bool {
@@ -154,9 +171,13 @@ impl Population {
         self.inherited.add(standing, devices * u64::from(scope == Scope::Inherited));
         self.windowed.add(standing, devices * u64::from(is_windowed));
         self.carried.add(standing, devices * u64::from(is_carried));
-        if !self.models.contains_key(model) {
-            self.models.insert(model.to_owned(), Census::default());
-        }
-        self.models.get_mut(model).into_iter().for_each(|census| census.add(standing, devices));
+        add_to(&mut self.models, model, standing, devices);
     }
+}
+
+fn add_to(slices: &mut BTreeMap<String, Census>, name: &str, standing: Standing, devices: u64) {
+    if !slices.contains_key(name) {
+        slices.insert(name.to_owned(), Census::default());
+    }
+    slices.get_mut(name).into_iter().for_each(|census| census.add(standing, devices));
 }

@@ -13,7 +13,7 @@ use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX,
-    SIGHTING_LAG,
+    SIGHTING_LAG, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -32,7 +32,15 @@ impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
     pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
         let stage = view.stage()?;
-        Some(Self { catalog, view, stage, ledger, population: &ledger.summary().population, tests: Tests::of(stage)?, now })
+        Some(Self {
+            catalog,
+            view,
+            stage,
+            ledger,
+            population: &ledger.summary().population,
+            tests: Tests::of(stage, ledger.rules())?,
+            now,
+        })
     }
 
     /// The change of the roster that is due, if any.
@@ -103,7 +111,7 @@ impl<'a> Slots<'a> {
 
     /// When the targets whose hold ended last have had the time to check. Until then, none counts as absent.
     fn unblocked_checked_at(&self) -> Option<Timestamp> {
-        self.ledger.unblocked_at().map(|at| at.plus(self.view.period()).plus(SIGHTING_LAG))
+        self.ledger.unblocked_at().map(|at| at.plus(self.ledger.rules().period()).plus(SIGHTING_LAG))
     }
 
     /// Whether dismissed devices wait for the slots that others are about to earn.
@@ -144,7 +152,7 @@ impl<'a> Slots<'a> {
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
         let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
-        let by_age = opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS));
+        let by_age = opened_at.max(self.view.exposure_ends_at()?).plus(self.ledger.rules().period().times(ABSENT_AFTER_PERIODS));
         Some(by_age.plus(SIGHTING_LAG)).max(self.unblocked_checked_at().filter(|_| !self.stage.exposure.needs_roster()))
     }
 
@@ -164,12 +172,12 @@ impl<'a> Slots<'a> {
             return None;
         }
         let (since, _) = self.ledger.leases().queue(Slot::Dismissed).nth(slots - 1)?;
-        Some(since.plus(self.view.period().times(PRESENCE_PERIODS)).plus(PRESENCE_LAG).max(self.absent_at(None)?))
+        Some(since.plus(self.ledger.rules().period().times(PRESENCE_PERIODS)).plus(PRESENCE_LAG).max(self.absent_at(None)?))
     }
 
     /// When the devices within a share have had the time to check.
     fn top_up_at(&self) -> Option<Timestamp> {
-        Some(self.view.opened_at().filter(|_| self.stage.tops_up_share())?.plus(self.view.period()).plus(SIGHTING_LAG))
+        Some(self.view.opened_at().filter(|_| self.stage.tops_up_share())?.plus(self.ledger.rules().period()).plus(SIGHTING_LAG))
     }
 
     /// The slots of a `proven` exposure, free or not.
@@ -178,7 +186,11 @@ impl<'a> Slots<'a> {
         let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
         // The proof of inherited devices has already opened the release to the rest of their stage.
         let Population { admitted, inherited, .. } = self.population;
-        let first = (known.saturating_sub(inherited.total()) / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into());
+        let (own, first_max) = (known.saturating_sub(inherited.total()), proven.first.max(1).into());
+        let first = (own / FIRST_KNOWN_PART).clamp(1, first_max);
+        // The few canaries of a small fleet may all have users who never agree.
+        let has_spare = self.ledger.rules().learned().is_some() && admitted.deferred >= first;
+        let first = if has_spare { own.div_ceil(SPARE_KNOWN_PART).clamp(first, first_max) } else { first };
         Some(earned(first, proven.factor, admitted.proven - inherited.proven) + inherited.total())
     }
 
@@ -272,15 +284,20 @@ impl<'a> Slots<'a> {
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
         let mut free_windowed = self.free_in(Some(&self.population.windowed));
         let mut free_carried = self.free_in(Some(&self.population.carried));
-        for Candidate { key, slices: Membership { model, is_windowed, is_carried }, is_new, .. } in self.candidates() {
+        let mut free_by_trait: BTreeMap<&str, u64> = BTreeMap::new();
+        for Candidate { key, slices: Membership { model, is_windowed, is_carried }, traits, is_new, .. } in self.candidates() {
             let left = free_by_model.entry(model).or_insert_with(|| self.free_in(self.population.models.get(model)));
+            let is_full =
+                |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in(self.population.traits.get(name))) == 0;
             if *left == 0
                 || (is_windowed && free_windowed == 0)
                 || (is_carried && free_carried == 0)
+                || traits.into_iter().flatten().any(is_full)
                 || !joining.insert(key.clone())
             {
                 continue;
             }
+            traits.into_iter().flatten().for_each(|name| _ = free_by_trait.entry(name).and_modify(|left| *left -= 1));
             free_windowed -= u64::from(is_windowed);
             free_carried -= u64::from(is_carried);
             (*left, capacity, free) = (*left - 1, capacity - usize::from(is_new), free - 1);

@@ -1,13 +1,17 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, Span, Timestamp, cadence};
+use tidegate_model::{Catalog, Span, Timestamp, cadence, waitlist};
 
+use super::Learned;
+use crate::ages::End;
 use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
-use crate::limits::{LOST_AFTER_DEADLINES, PRESENCE_LAG, SIGHTING_LAG};
+use crate::limits::{
+    DEFERRED_AFTER_DEADLINES, LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX,
+};
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
@@ -30,7 +34,7 @@ pub(crate) enum Standing {
     Soaking,
     /// It has run the release for the soak time. The proof is weak unless it has checked since.
     Proven { is_weak: bool },
-    /// It reported success, and is overdue for its check after the soak.
+    /// It is overdue for its check after the soak, or during an installation that may only be slow.
     Missing,
     /// It crashed once while it was soaking.
     Crashed,
@@ -45,7 +49,7 @@ pub(crate) enum Standing {
 }
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
-pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 3];
+pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 5];
 
 /// What the server knows about the offer to a device.
 #[derive(Clone, Copy)]
@@ -57,10 +61,17 @@ pub(crate) struct Offer {
 }
 
 /// The time limits of a stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Timing {
     pub(crate) soak: Span,
+    /// The time for a download or an installation.
     pub(crate) deadline: Span,
+    /// The deadline in the policy. It is shorter if the gate has learned that the fleet is slow.
+    configured: Span,
+    /// `None` unless the gate learns.
+    pub(crate) learned: Option<Learned>,
+    /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
+    pub(crate) is_completed: bool,
     /// The time for which an installing device may be silent; `None` while its reports may be refused.
     silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
@@ -71,19 +82,35 @@ pub(crate) struct Timing {
 }
 
 const fn always(standing: Standing) -> Timeline {
-    [Some((None, standing)), None, None]
+    [Some((None, standing)), None, None, None, None]
+}
+
+/// Covers the rounding of a learned time, and installations that take longer than any before.
+fn with_margin(install: Span) -> Span {
+    Span::from_millis(install.as_millis() / 2).times(3)
 }
 
 impl Timing {
     /// `None` unless the current stage has an adaptive gate.
-    pub(crate) fn of(catalog: &Catalog, view: &RolloutView<'_>, health: &Health) -> Option<Self> {
+    pub(crate) fn of(
+        catalog: &Catalog,
+        view: &RolloutView<'_>,
+        health: &Health,
+        learn: impl FnOnce() -> Learned,
+    ) -> Option<Self> {
         let (stage, rollout) = (view.stage()?, view.rollout());
         let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
-        let deadline = gate.deadline?;
+        let (configured, learned) = (gate.deadline?, gate.learn.then(learn));
+        let Learned { check_interval, install, .. } = learned.unwrap_or_default();
+        let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
+        let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
         Some(Self {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
-            silence: quota::silence_limit(catalog, view.release(), deadline),
+            configured,
+            learned,
+            is_completed: gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none(),
+            silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
             opened_at: view.opened_at().unwrap_or_default(),
@@ -93,18 +120,22 @@ impl Timing {
     pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
         let reached =
             self.timeline(trial, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
-        reached.map_or(Standing::Waiting, |(_, standing)| standing)
+        let crashed = trial.and_then(|trial| self.after_crashes(trial));
+        crashed.or(reached.map(|(_, standing)| standing)).unwrap_or(Standing::Waiting)
     }
 
+    /// The window in which crashes are compared with the control group.
+    pub(crate) fn crash_window(&self) -> Span {
+        self.soak.plus(self.configured)
+    }
+
+    /// The standings apart from [crashes](Self::after_crashes).
     pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> Timeline {
         let Some(trial) = trial else {
-            return offer.at.map_or(always(Standing::Waiting), |at| self.unfinished(Standing::InProgress, at, false));
+            return offer.at.map_or(always(Standing::Waiting), |at| self.not_installing(at, contact));
         };
-        if let Some(standing) = self.after_crashes(trial) {
-            return always(standing);
-        }
         match (trial.outcomes.last(), trial.lifetime()) {
-            (_, Some((since, None))) => [Some((None, Standing::Soaking)), self.after_soak(since, contact), None],
+            (_, Some((since, None))) => [Some((None, Standing::Soaking)), self.after_soak(since, contact), None, None, None],
             (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer, contact),
             (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => always(Standing::Acknowledged),
             (Some(_), _) => self.without_outcome(trial, trial.reported_at, contact),
@@ -114,14 +145,15 @@ impl Timing {
         }
     }
 
-    /// When the device reported success, and when it failed or began to crash repeatedly. `None` if that is acknowledged.
-    pub(crate) fn lifetime(&self, trial: &Trial) -> Option<(Timestamp, Option<Timestamp>)> {
+    /// When the device reported success, and how it ended. `None` if that is acknowledged.
+    pub(crate) fn lifetime(&self, trial: &Trial) -> Option<(Timestamp, Option<End>)> {
         let (since, failed_at) = trial.lifetime()?;
-        match self.after_crashes(trial) {
-            Some(Standing::Acknowledged) => None,
-            Some(Standing::Failed) => Some((since, failed_at.or(trial.crashes.last().map(|crash| crash.at)))),
-            _ => Some((since, failed_at)),
-        }
+        let crashed = match self.after_crashes(trial) {
+            Some(Standing::Acknowledged) => return None,
+            Some(Standing::Failed) => trial.crashes.last().map(|crash| End::Crashes(crash.at)),
+            _ => None,
+        };
+        Some((since, failed_at.map(End::Failure).or(crashed)))
     }
 
     /// What follows the soak of a device that reported success at `since`, unless it checks before.
@@ -130,7 +162,7 @@ impl Timing {
         if contact.last_at >= Some(soaked_at) {
             return Some((Some(soaked_at), Standing::Proven { is_weak: false }));
         }
-        let Some(overdue_after) = contact.overdue_after.filter(|_| contact.runs_release) else {
+        let Some(overdue_after) = contact.overdue_after.filter(|_| contact.runs_release && !self.is_completed) else {
             return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
         };
         let delivery = cadence::repeat_interval(self.soak).plus(PRESENCE_LAG);
@@ -142,13 +174,13 @@ impl Timing {
     }
 
     /// A single crash after the soak is left to the comparison with other releases, because most software crashes now and then.
-    fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
+    pub(crate) fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
         let is_early = |crash: &Moment| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, self.soak));
         let standing = |crashes: &[Moment]| match crashes {
             [] => None,
             [only] => (is_early(only) && trial.healthy_since().is_some()).then_some(Standing::Crashed),
             [.., previous, last] => {
-                (is_early(&crashes[0]) || last.at <= previous.at.plus(self.deadline)).then_some(Standing::Failed)
+                (is_early(&crashes[0]) || last.at <= previous.at.plus(self.configured)).then_some(Standing::Failed)
             }
         };
         let covered = trial.crashes.iter().take_while(|crash| self.covers(**crash)).count();
@@ -183,7 +215,7 @@ impl Timing {
             }
             Some(_) => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
-                [Some((None, if_offered(Standing::Retrying))), failed, None]
+                [Some((None, if_offered(Standing::Retrying))), failed, None, None, None]
             }
         }
     }
@@ -195,21 +227,56 @@ impl Timing {
         }
         let Some(began_at) = began_at else { return always(Standing::Waiting) };
         let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
-            return self.unfinished(Standing::InProgress, began_at, false);
+            return self.not_installing(began_at, contact);
         };
-        let Some(silence) = self.silence else { return always(Standing::InProgress) };
+        // After completion, the checks of a device that waits are not logged.
+        let silence = self.silence.filter(|_| !self.is_completed || trial.rebooted_at.is_some());
+        let Some(silence) = silence else { return always(Standing::InProgress) };
         // A device that still checks waits for a window, a lock or its user. After a restart, it may have fallen back instead.
         let checked_at = contact.last_at.filter(|at| *at > reported_at && trial.rebooted_at.is_none());
         let quiet_since = checked_at.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
-        let silent_at = end_of(quiet_since, contact.overdue_after.map_or(silence, |own| own.max(silence)));
+        let (overdue, limit) = self.silence_limits(silence, contact);
+        let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
+        let silent = (Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent });
         // The download and the installation have a deadline each. Only a device that is not silent outlasts both.
-        let stalled_at = Some(end_of(began_at, self.deadline.times(2))).filter(|at| *at < silent_at);
-        [
-            Some((None, Standing::InProgress)),
-            stalled_at.map(|at| (Some(at), Standing::Stalled { is_download_error: false })),
-            Some((Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent })),
-        ]
+        let stalled = (Some(end_of(began_at, self.deadline.times(2))), Standing::Stalled { is_download_error: false });
+        let deferred = self.deferred_at(began_at, checked_at).map(|at| (Some(at), Standing::Deferred));
+        let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
+            .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
+        let missing = (missing_at < silent_at).then_some((Some(missing_at), Standing::Missing));
+        [Some((None, Standing::InProgress)), stalled, deferred, missing, Some(silent)]
+    }
+
+    /// After how long a silent device that installs is missing, and after how long it has failed.
+    fn silence_limits(&self, silence: Span, contact: Contact) -> (Span, Span) {
+        let usual = self.learned.and_then(|learned| learned.check_interval).map(|interval| interval.times(OVERDUE_INTERVALS));
+        let overdue = contact.overdue_after.or(usual).unwrap_or_default().max(silence);
+        let longest = overdue.max(silence.times(SILENT_DEADLINES_MAX));
+        match self.learned.map(|learned| learned.install) {
+            None => (overdue, overdue),
+            Some(None) => (overdue, longest),
+            Some(Some(install)) => {
+                let limit = with_margin(install).clamp(overdue, longest);
+                (limit, limit)
+            }
+        }
+    }
+
+    /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then.
+    fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
+        let wait = self.deadline.times(if self.learned?.leaves_unfinished { 1 } else { DEFERRED_AFTER_DEADLINES });
+        (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
+    }
+
+    /// An attempt that began at `since`, and has not come to the installation.
+    fn not_installing(&self, since: Timestamp, contact: Contact) -> Timeline {
+        let mut timeline = self.unfinished(Standing::InProgress, since, false);
+        if let Some(at) = self.deferred_at(since, contact.last_at) {
+            timeline[1].take_if(|(from, _)| *from >= Some(at));
+            timeline[2] = Some((Some(at), Standing::Deferred));
+        }
+        timeline
     }
 
     /// `first` until the deadline, then stalled, then lost.
@@ -220,6 +287,8 @@ impl Timing {
             Some((None, first)),
             Some((Some(stalled_at), Standing::Stalled { is_download_error })),
             Some((Some(lost_at), Standing::Lost { is_download_error })),
+            None,
+            None,
         ]
     }
 }

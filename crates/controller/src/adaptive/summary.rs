@@ -1,9 +1,12 @@
 //! Describes a population for `rollout status`.
 
+use tidegate_model::Span;
+
+use super::crashes::{Comparison, Counted};
 use super::{Census, Population, Tests};
 use crate::limits::MODEL_ATTRIBUTE;
 
-/// Failing models that are named; the others are counted.
+/// Failing models that are named; the others are counted. As many other slices are named.
 const MODELS_NAMED_MAX: usize = 3;
 
 /// The devices by standing, such as `7 healthy (3 still baking), 1 failed`.
@@ -18,7 +21,7 @@ pub(crate) fn summary(census: &Census) -> String {
     };
     let text = listed(&[
         (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
-        (census.missing, "missing since their success"),
+        (census.missing, "missing"),
         (census.crashed, "crashed once"),
         (census.retrying, "failed once and may retry"),
         (census.healthy(), &detailed("healthy", &[(census.soaking, "still baking")])),
@@ -48,6 +51,10 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     if notable.len() > MODELS_NAMED_MAX {
         lines.push(format!("{} more models fail or stall", notable.len() - MODELS_NAMED_MAX));
     }
+    // The slice that causes the failures has the highest share of them.
+    let mut traits: Vec<_> = population.distinct_traits().filter(|(_, census)| is_notable(census)).collect();
+    traits.sort_by_key(|(_, it)| std::cmp::Reverse(1_000 * (it.strikes() + it.missing + it.unfinished()) / it.started().max(1)));
+    lines.extend(traits.iter().take(MODELS_NAMED_MAX).map(|(name, census)| format!("{name}: {}", summary(census))));
     if population.is_partly_windowed() && is_notable(&population.windowed) {
         lines.push(format!("devices with a maintenance window: {}", summary(&population.windowed)));
     }
@@ -61,4 +68,16 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
     }
     lines
+}
+
+/// Compares the crashes with those of the control group, if either has any.
+pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -> Option<String> {
+    let (own, control) = (comparison.updated.now, comparison.control());
+    let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
+    (own.crashed > 0 && control.crashed > 0).then(|| {
+        format!(
+            "crashed within {window}: {} of {} updated devices, and {} of {} on earlier releases{verdict}",
+            own.crashed, own.devices, control.crashed, control.devices
+        )
+    })
 }

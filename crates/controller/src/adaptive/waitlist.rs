@@ -1,22 +1,30 @@
 //! The steps of a [waitlist](tidegate_model::waitlist): who is put on it, who gets a slot, and when it ends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Evidence, StepAction, pacing};
 
 use super::{Census, Slots};
 use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX, WAITLIST_STEP_BYTES_MAX};
 
-impl Slots<'_> {
+/// The slices whose slots do not suffice for their unstarted targets.
+#[derive(Default, PartialEq, Eq)]
+struct Uncovered<'a> {
+    models: BTreeSet<&'a str>,
+    traits: BTreeSet<&'a str>,
+    has_windowed: bool,
+}
+
+impl<'a> Slots<'a> {
     /// The change that is due after the last stage has passed, if any.
     pub(crate) fn waitlist_step(&self) -> Option<StepAction> {
         let (admitted, unstarted) = (&self.population.admitted, &self.ledger.summary().unstarted);
         let targets = admitted.started() + unstarted.admitted.total();
         let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
-        let (uncovered_models, covers_windowed) = self.slice_coverage();
+        let Uncovered { models: uncovered_models, traits: uncovered_traits, has_windowed } = self.uncovered();
+        let (covers_windowed, covers_slices) = (!has_windowed, uncovered_models.is_empty() && uncovered_traits.is_empty());
         let covers_carried = self.covers(Some(&self.population.carried), &unstarted.carried);
-        let is_covered =
-            covers_all && covers_windowed && covers_carried && uncovered_models.is_empty() && !self.tests.is_suspect(admitted);
+        let is_covered = covers_all && covers_windowed && covers_carried && covers_slices && !self.tests.is_suspect(admitted);
         if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
             return (!self.view.rollout().dismissed.is_empty()).then(end);
@@ -28,6 +36,7 @@ impl Slots<'_> {
             .filter(|it| {
                 !covers_all
                     || uncovered_models.contains(it.slices.model)
+                    || it.traits.iter().flatten().any(|name| uncovered_traits.contains(name))
                     || it.slices.is_windowed && !covers_windowed
                     || it.slices.is_carried && !covers_carried
             })
@@ -46,14 +55,19 @@ impl Slots<'_> {
     pub(super) fn would_open_blocked_slice(&self) -> bool {
         let next = self.view.rollout().stage_index as usize + 1;
         let ends_pacing = next < self.view.policy.stages.len() && !pacing::continues_pace(&self.view.policy, next);
-        ends_pacing && self.taken() < ROSTER_KEYS_MAX && self.slice_coverage() != (BTreeSet::new(), true)
+        ends_pacing && self.taken() < ROSTER_KEYS_MAX && self.uncovered() != Uncovered::default()
     }
 
-    /// The models whose slots do not suffice for their unstarted targets, and whether those of the devices with a window do.
-    fn slice_coverage(&self) -> (BTreeSet<&str>, bool) {
-        let unstarted = &self.ledger.summary().unstarted;
-        let models = unstarted.models.iter().filter(|(model, left)| !self.covers(self.population.models.get(*model), left));
-        (models.map(|(model, _)| model.as_str()).collect(), self.covers(Some(&self.population.windowed), &unstarted.windowed))
+    fn uncovered(&self) -> Uncovered<'_> {
+        let (unstarted, population) = (&self.ledger.summary().unstarted, self.population);
+        let names = |all: &'a BTreeMap<String, Census>, admitted: &BTreeMap<String, Census>| {
+            all.iter().filter(|(name, left)| !self.covers(admitted.get(*name), left)).map(|(name, _)| name.as_str()).collect()
+        };
+        Uncovered {
+            models: names(&unstarted.models, &population.models),
+            traits: names(&unstarted.traits, &population.traits),
+            has_windowed: !self.covers(Some(&population.windowed), &unstarted.windowed),
+        }
     }
 
     fn covers(&self, slice: Option<&Census>, unstarted: &Census) -> bool {

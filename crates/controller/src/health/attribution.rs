@@ -1,6 +1,6 @@
 //! Resolves an event to a release and stage at ingestion.
 
-use tidegate_model::{BundleId, Catalog, CohortId, Release, ReleaseId, RolloutState, Timestamp, waitlist};
+use tidegate_model::{BundleId, Catalog, CohortId, Release, ReleaseId, RolloutState, Timestamp, continuous};
 
 use crate::event::Event;
 
@@ -32,7 +32,7 @@ impl Attribution {
     /// The stage that is open at `at`, paused or not.
     pub(super) fn open_stage(catalog: &Catalog, release: &Release, at: Timestamp) -> Option<u32> {
         let rollout = &release.rollout;
-        let is_open = waitlist::is_watched(catalog, release) && rollout.stage_opened_at.is_some_and(|opened| opened <= at);
+        let is_open = continuous::is_monitored(catalog, release) && rollout.stage_opened_at.is_some_and(|opened| opened <= at);
         is_open.then_some(rollout.stage_index)
     }
 }

@@ -94,7 +94,23 @@ impl Frequencies {
     }
 }
 
+/// The hash of an attribute's name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Name(u64);
+
+impl Name {
+    pub(crate) fn of(name: &str) -> Self {
+        Self(hash(&name))
+    }
+}
+
 impl Health {
+    /// The attributes that a product's devices report, each with the number of its values.
+    pub(crate) fn attribute_names(&self, product: &ProductId) -> impl Iterator<Item = (Name, usize)> {
+        let names = self.products.get(product).into_iter().flat_map(|product| &product.frequencies.0);
+        names.filter(|(name, _)| **name != Term::tag("").name).map(|(name, values)| (Name(*name), values.len()))
+    }
+
     /// The devices from `first` on that may have reported the rarest of `terms`, in key order. `None` if all of them are common.
     pub(crate) fn devices_with<'a>(
         &'a self,

@@ -62,6 +62,8 @@ pub struct SeenRow {
     pub crashed_at: Option<Timestamp>,
     /// Its checks.
     pub checks: Option<Checks>,
+    /// Its past.
+    pub history: super::History,
 }
 
 impl Health {
@@ -72,10 +74,22 @@ impl Health {
         let registers = owners().flat_map(|(_, table)| self.tables.registers.range(table, None));
         let seen = self.products.keys().flat_map(|product| {
             self.devices(product, None).map(|(device, seen)| {
-                let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, .. } = Arc::unwrap_or_clone(seen);
+                let Seen { at, facts, runs, offered, offered_at, crashed_at, checks, history, .. } = Arc::unwrap_or_clone(seen);
                 let attributes = facts.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
                 let (product, tags) = (product.clone(), facts.tags().map(str::to_owned).collect());
-                HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at, checks })
+                HealthRow::Seen(SeenRow {
+                    product,
+                    device,
+                    at,
+                    attributes,
+                    tags,
+                    runs,
+                    offered,
+                    offered_at,
+                    crashed_at,
+                    checks,
+                    history,
+                })
             })
         });
         let roll_backs = self.roll_backs.iter().cloned();
@@ -117,11 +131,23 @@ impl Health {
             }
             HealthRow::DeletedIds(product) => drop(self.ids.deleted.insert(product)),
             HealthRow::Register(key, register) => self.put_register(key, None, Some(register)),
-            HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at, checks }) => {
+            HealthRow::Seen(SeenRow {
+                product,
+                device,
+                at,
+                attributes,
+                tags,
+                runs,
+                offered,
+                offered_at,
+                crashed_at,
+                checks,
+                history,
+            }) => {
                 self.versions.restore_device(&product, runs.as_ref());
                 let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
                 let facts = SeenFacts::new(attributes, tags.iter().map(String::as_str));
-                let seen = Seen { runs, offered, offered_at, crashed_at, checks, ..Seen::new(at, facts) };
+                let seen = Seen { runs, offered, offered_at, crashed_at, checks, history, ..Seen::new(at, facts) };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 self.put_device(&product, &device, None, Some(seen));
             }

@@ -4,6 +4,7 @@ use tidegate_model::{ReleaseId, Timestamp};
 
 use super::checks::Checks;
 use super::facts::SeenFacts;
+use super::history::History;
 use super::layered::TableId;
 
 /// The latest sighting of a device.
@@ -23,6 +24,8 @@ pub struct Seen {
     pub crashed_at: Option<Timestamp>,
     /// Its checks; absent in older stored formats.
     pub checks: Option<Checks>,
+    /// Its past; empty in older stored formats.
+    pub history: History,
     /// Derived from its attempts: those without an outcome.
     pub open_attempts: Vec<OpenAttempt>,
     /// Derived from its attempts: it does not run the offered release, and has no attempt at it.
@@ -64,7 +67,7 @@ pub struct OpenAttempt {
 impl Seen {
     /// A device that has reported nothing but `facts`.
     #[must_use]
-    pub const fn new(at: Timestamp, facts: SeenFacts) -> Self {
+    pub fn new(at: Timestamp, facts: SeenFacts) -> Self {
         let open_attempts = Vec::new();
         Self {
             at,
@@ -74,6 +77,7 @@ impl Seen {
             offered_at: None,
             crashed_at: None,
             checks: None,
+            history: History::default(),
             open_attempts,
             is_offer_open: false,
         }

@@ -188,7 +188,11 @@ impl Weight for DeviceKey {
 
 impl Weight for Arc<Seen> {
     fn bytes(&self) -> usize {
-        size_of::<Seen>() + 3 * OVERHEAD_BYTES + self.facts.as_bytes().len() + size_of_val(&self.open_attempts[..])
+        size_of::<Seen>()
+            + 3 * OVERHEAD_BYTES
+            + self.facts.as_bytes().len()
+            + size_of_val(&self.open_attempts[..])
+            + self.history.replaced.iter().map(|(name, value)| name.bytes() + value.bytes()).sum::<usize>()
     }
 }
 

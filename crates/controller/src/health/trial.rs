@@ -177,6 +177,11 @@ impl Trial {
         Some((first.ingested.at, self.outcomes.get(last + 1).map(|failure| failure.ingested.at)))
     }
 
+    /// The time from its first report to its first outcome, if that was a success.
+    pub(crate) fn duration(&self) -> Option<Span> {
+        Some(self.outcomes.first().filter(|first| !first.ending.is_failure())?.ingested.at.since(self.began_at?))
+    }
+
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }

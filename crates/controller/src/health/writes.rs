@@ -7,6 +7,7 @@ use super::Health;
 use super::index::Frequencies;
 use super::layered::TableId;
 use super::seen::{OpenAttempt, Seen};
+use super::spans::Spans;
 use super::tally::Tally;
 use super::totals::Counted;
 use super::trial::Trial;
@@ -20,6 +21,8 @@ pub(super) struct ProductRows {
     /// Of its devices, attempts and registers.
     pub(super) totals: Sum,
     pub(super) frequencies: Frequencies,
+    /// The usual check intervals of its devices.
+    pub(super) intervals: Spans,
     /// The devices that were offered a release and have not tried it.
     pub(super) offers: OrdMap<ReleaseId, Tally>,
 }
@@ -43,6 +46,8 @@ impl Health {
         let table = self.product_mut(product).table;
         let rows = self.products.get_mut(product).expect("it was just added");
         rows.totals.replace(Sum::of_device(product, key, old), Sum::of_device(product, key, new.as_ref()));
+        let usual = |seen: Option<&Seen>| seen?.checks?.cadence.usual();
+        rows.intervals.replace(usual(old), usual(new.as_ref()));
         let facts = new.as_ref().map(|new| &new.facts);
         rows.frequencies.update(&mut self.tables.index, (table, key), old.map(|old| &old.facts), facts);
         for (seen, is_present) in [(old, false), (new.as_ref(), true)] {
@@ -80,6 +85,7 @@ impl Health {
         let Some(trials) = self.trials.get_mut(release) else { return };
         let (before, after) = (Sum::of_attempt(release, key, old), Sum::of_attempt(release, key, new.as_ref()));
         trials.rows.replace(before, after);
+        trials.durations.replace(old.and_then(Trial::duration), new.as_ref().and_then(Trial::duration));
         trials.totals.note(old.and_then(Counted::of), new.as_ref().and_then(Counted::of));
         for (trial, is_present) in [(old, false), (new.as_ref(), true)] {
             trial.and_then(Trial::ended_group).into_iter().for_each(|group| trials.tally.count(group, is_present));

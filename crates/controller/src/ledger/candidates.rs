@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::{DeviceKey, Position, Timestamp};
 
 use super::Change;
-use super::entry::Slices;
+use super::entry::{Slices, Traits};
 use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX};
 
 /// A device's place in the queue. The order of the fields is the order of admission.
@@ -29,6 +29,7 @@ pub(super) struct Candidate {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Details {
     pub(super) slices: Slices,
+    pub(super) traits: Traits,
     /// When it leaves the active window; `None` if it is registered and has no sighting.
     pub(super) expires_at: Option<Timestamp>,
     /// Whether it has a sighting since an adaptive stage opened.

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
+use crate::adaptive::crashes::Counted;
 use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
-use crate::limits::COMPARISON_ATTRIBUTES;
+use crate::limits::{COMPARISON_ATTRIBUTES, SLICED_ATTRIBUTES_MAX};
 
 /// One fact about a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,11 +28,19 @@ pub(super) enum Entry {
     /// It is on the roster and has been healthy for the soak.
     Proven,
     /// Its standing under an adaptive gate, which replaces the four entries above.
-    Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, standing: Standing, site_hour: Option<(Label, u64)> },
+    Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, state: State, site_hour: Option<(Label, u64)> },
+    /// The same for one of its [`Traits`], if it is admitted.
+    InSlice { slice: Label, state: State },
+    /// It is a recently seen target that runs another release, on which it may have crashed within the window.
+    NotUpdated { crashed_on: Option<Label> },
+    /// It runs the release: overall, or in a slice. It may have crashed on the previous one within the window before its update.
+    Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
     /// It is an active target without an offer, and is blocked or the last stage has passed.
     Unstarted(Slices),
+    /// The same for one of its [`Traits`].
+    UnstartedInSlice(Label),
     /// It is a target without an offer that is not blocked, and has checked since the stage opened.
     Present,
     /// It has checked since the stage opened, but not while it had a slot.
@@ -71,6 +80,28 @@ pub(super) struct Slices {
     pub(super) is_carried: bool,
 }
 
+/// Its further slices under a gate that learns: its previous release, and attribute values. They are counted one by one, because their
+/// combinations could be as many as the devices.
+pub(super) type Traits = [Option<Label>; TRAITS_MAX];
+
+pub(crate) const TRAITS_MAX: usize = SLICED_ATTRIBUTES_MAX + 1;
+
+/// A device's standing, with and without its crashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct State {
+    pub(super) without_crashes: Standing,
+    pub(super) by_crashes: Option<Standing>,
+    /// Whether it has crashed within the window.
+    pub(super) is_crashing: bool,
+}
+
+impl State {
+    pub(super) fn standing(self, counted: Counted) -> Standing {
+        let counts = counted == Counted::All || counted == Counted::Recent && self.is_crashing;
+        self.by_crashes.filter(|_| counts).unwrap_or(self.without_crashes)
+    }
+}
+
 impl Slices {
     pub(super) fn resolve(self, labels: &Labels) -> Membership<'_> {
         let Self { model, is_windowed, is_carried } = self;
@@ -90,6 +121,8 @@ impl Entry {
         match self {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
+            // These change together with another entry, or only matter at the next crash.
+            Self::InSlice { .. } | Self::UnstartedInSlice(_) | Self::NotUpdated { .. } | Self::Updated { .. } => None,
             Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present => period.until,
             Self::Registered
             | Self::RosterMember { .. }
@@ -121,6 +154,13 @@ impl Period {
     pub(super) fn until(at: Option<Timestamp>) -> Self {
         Self { from: None, until: at }
     }
+
+    /// The parts before `at` and from then on, unless they are empty. The first is marked.
+    pub(super) fn split(self, at: Option<Timestamp>) -> impl Iterator<Item = (Self, bool)> {
+        let before = at.map(|at| Self { until: Some(self.until.map_or(at, |until| until.min(at))), ..self });
+        let parts = before.map(|before| (before, true)).into_iter().chain([(Self { from: self.from.max(at), ..self }, false)]);
+        parts.filter(|(part, _)| part.from.zip(part.until).is_none_or(|(from, until)| from < until))
+    }
 }
 
 /// An interned attribute value.
@@ -132,6 +172,7 @@ pub(super) struct Label(u32);
 pub(super) struct Labels {
     by_text: BTreeMap<String, Label>,
     texts: Vec<String>,
+    buffer: String,
 }
 
 impl Labels {
@@ -143,6 +184,20 @@ impl Labels {
         self.by_text.insert(text.to_owned(), label);
         self.texts.push(text.to_owned());
         label
+    }
+
+    /// Interns the name of a slice.
+    pub(super) fn intern_pair(&mut self, name: &str, value: &str) -> Label {
+        let mut text = std::mem::take(&mut self.buffer);
+        text.clear();
+        text.extend([name, " ", value]);
+        let label = self.intern(&text);
+        self.buffer = text;
+        label
+    }
+
+    pub(super) fn texts(&self, traits: &Traits) -> [Option<&str>; TRAITS_MAX] {
+        traits.map(|label| Some(self.text(label?)))
     }
 
     pub(super) fn text(&self, label: Label) -> &str {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
-use super::entry::Slices;
+use super::entry::{Slices, Traits};
 use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
@@ -26,6 +26,7 @@ pub(crate) enum Slot {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turn {
     pub(super) slices: Slices,
+    pub(super) traits: Traits,
     /// Whether it has checked since the stage opened.
     pub(super) is_present: bool,
 }

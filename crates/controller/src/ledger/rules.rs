@@ -4,6 +4,7 @@
 //! that match the stage and first reported in it count towards *settling and passing*.
 
 mod adaptive;
+mod control;
 
 use std::collections::BTreeSet;
 
@@ -18,12 +19,13 @@ use tidegate_model::{
 
 use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
-use crate::adaptive::Timing;
+use crate::adaptive::{Learned, Timing};
+use crate::ages::End;
 use crate::bucket::end_of;
 use crate::event::Ending;
 use crate::fleet::{Fleet, Known};
 use crate::health::trial::{Baseline, Trial};
-use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX};
+use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX, LEASE_INTERVALS};
 use crate::rollout_view::{RolloutView, soak_of};
 use crate::silence::Silence;
 use crate::{isolation, late, quota};
@@ -47,7 +49,7 @@ pub(crate) struct Rules {
     pub(crate) cohort: CohortId,
     release: ReleaseId,
     pub(super) stage: Stage,
-    /// When the stage opened, and its bake or soak. Only leases and presence depend on this.
+    /// When the stage opened, and its [period](Self::period). Only leases and presence depend on this.
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
     timing: Option<Timing>,
@@ -90,14 +92,16 @@ enum LimitingRecords {
 }
 
 impl Rules {
-    /// The rules of the rollout's current stage; `None` if the stage does not exist.
-    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, cluster_version: u32) -> Option<Self> {
+    /// The rules of the rollout's current stage; `None` if the stage does not exist. They keep what was `learned`, if that still holds.
+    pub(crate) fn of(fleet: &Fleet<'_>, view: &RolloutView<'_>, cluster_version: u32, learned: Option<Learned>) -> Option<Self> {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
         let Fleet { catalog, health, product, .. } = *fleet;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
-        let timing = Timing::of(catalog, view, health);
+        let timing = Timing::of(catalog, view, health, || fleet.habits().learned_by(&release.id).or_similar(learned));
+        let check_interval = timing.and_then(|timing| timing.learned?.check_interval).unwrap_or_default();
+        let period = view.period().max(check_interval.times(LEASE_INTERVALS));
         let passed = || view.policy.stages.iter().zip(&rollout.passed);
         let earlier = || passed().filter(|(earlier, _)| earlier.selector != stage.selector);
         let open = earlier().filter(|(_, passed)| passed.exposure == Exposure::All && pacing::is_paced(stage));
@@ -120,7 +124,7 @@ impl Rules {
             carried_selectors: carried.collect(),
             is_pacing_ended: ended.is_some(),
             release: release.id.clone(),
-            lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
+            lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), period),
             timing,
             product: release.product.clone(),
             cohort: release.cohort.clone(),
@@ -139,6 +143,29 @@ impl Rules {
 
     pub(super) fn has_same_slots(&self, other: &Self) -> bool {
         (self.index, self.lease_terms) == (other.index, other.lease_terms)
+    }
+
+    /// The time in which a device that is online checks: the bake or soak, unless the gate has learned that it takes longer.
+    pub(crate) fn period(&self) -> Span {
+        self.lease_terms.1
+    }
+
+    /// The time in which a device that has a slot usually succeeds.
+    pub(crate) fn pace(&self) -> Span {
+        self.timing.filter(|timing| timing.learned.is_some()).map_or(Span::ZERO, |timing| timing.deadline).max(self.period())
+    }
+
+    pub(crate) fn crash_window(&self) -> Span {
+        self.timing.map(|timing| timing.crash_window()).unwrap_or_default()
+    }
+
+    pub(crate) fn learned(&self) -> Option<Learned> {
+        self.timing?.learned
+    }
+
+    /// Whether only a continuous gate still watches the rollout.
+    pub(crate) fn is_completed(&self) -> bool {
+        self.timing.is_some_and(|timing| timing.is_completed)
     }
 
     pub(super) fn is_frozen(&self) -> bool {
@@ -174,6 +201,8 @@ impl Rules {
             let while_active = Period::until(self.inactive_at(&row.known));
             if self.has_passed || row.is_blocked() {
                 emit(Entry::Unstarted(self.slices_of(row, labels)), while_active);
+                let traits = self.traits_of(row, labels).into_iter().flatten();
+                traits.for_each(|slice| emit(Entry::UnstartedInSlice(slice), while_active));
             }
             if row.is_blocked() {
                 let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
@@ -222,14 +251,17 @@ impl Rules {
     }
 
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
-    pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<Timestamp>)> {
+    pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<End>)> {
         let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
-        self.timing.map_or_else(|| trial.lifetime(), |timing| timing.lifetime(trial))
+        let reported = || trial.lifetime().map(|(since, failed_at)| (since, failed_at.map(End::Failure)));
+        self.timing.map_or_else(reported, |timing| timing.lifetime(trial))
     }
 
     /// The device's place in the queue for the roster, if it may join. After the last stage, the queue is for the waitlist.
     pub(super) fn candidate(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Candidate> {
-        let may_join = if self.has_passed {
+        let may_join = if self.is_completed() {
+            false
+        } else if self.has_passed {
             let can_use_slot = row.is_on_roster && self.is_present(row) && !row.is_blocked();
             !can_use_slot && !row.is_dismissed && !self.has_started(row) && !self.is_isolated(&row.known)
         } else if self.stage.reassigns_slots() {
@@ -246,7 +278,8 @@ impl Rules {
         let is_unregistered = record.is_none() && self.limiting_records != LimitingRecords::None;
         let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
         let (expires_at, slices) = (self.inactive_at(&row.known), self.slices_of(row, labels));
-        Some(Candidate { rank, details: Details { expires_at, slices, is_present: self.is_present(row) } })
+        let traits = self.traits_of(row, labels);
+        Some(Candidate { rank, details: Details { expires_at, slices, traits, is_present: self.is_present(row) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {

@@ -2,18 +2,27 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::Exposure;
+use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
 
-use super::entry::{Attempt, Entry, Group, Labels};
+use super::entry::{Attempt, Entry, Group, Label, Labels};
 use super::{Rules, Summary};
+use crate::adaptive::crashes::Counted;
 use crate::adaptive::{Membership, Scope, Standing};
+use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
 use crate::limits::SITE_FAILURES_MAX;
+use crate::sequential::fraction;
 use crate::{proven, silence};
 
-pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (Entry, u64)>) -> Summary {
+pub(super) fn of(
+    catalog: &Catalog,
+    rules: &Rules,
+    labels: &Labels,
+    entries: impl Iterator<Item = (Entry, u64)> + Clone,
+) -> Summary {
     let mut sums = Sums { rules, labels, summary: Summary::default() };
+    let counted_crashes = sums.compare_crashes(catalog, entries.clone());
     let mut site_failures = BTreeMap::new();
     let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
         site_hour.map_or(devices, |site_hour| {
@@ -42,7 +51,9 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 });
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
-            Entry::Standing { group, slices, scope, began_in, standing, site_hour } => {
+            Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
+                let standing = state.standing(counted_crashes);
+                let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
                 let tried = devices * u64::from(!standing.is_uncounted());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 add_outcomes(
@@ -52,6 +63,11 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 );
                 sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
+            Entry::InSlice { slice, state } => {
+                sums.summary.population.add_trait(labels.text(slice), state.standing(counted_crashes), devices);
+            }
+            Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
+            Entry::NotUpdated { .. } | Entry::Updated { .. } => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
@@ -84,6 +100,15 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
     summary
 }
 
+/// Whether a release was stopped for a fault, or may have been.
+pub(super) fn is_stopped(catalog: &Catalog, release: &str) -> bool {
+    catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {
+        RolloutState::Paused => true,
+        RolloutState::RolledBack => !withdrawal::is_superseded_healthy(&stored.body),
+        RolloutState::Draft | RolloutState::Active | RolloutState::Completed => stored.body.disabled,
+    })
+}
+
 struct Sums<'a> {
     rules: &'a Rules,
     labels: &'a Labels,
@@ -91,6 +116,29 @@ struct Sums<'a> {
 }
 
 impl Sums<'_> {
+    fn compare_crashes(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
+        let (Summary { crashes, baseline, counted_crashes, .. }, labels) = (&mut self.summary, self.labels);
+        let mut is_usual = |crashed_on: Option<Label>| {
+            let release = crashed_on.map(|release| labels.text(release));
+            release.is_some_and(|id| !*baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
+        };
+        for (entry, devices) in entries {
+            if let Entry::NotUpdated { crashed_on } = entry {
+                crashes.not_updated.add(devices, is_usual(crashed_on));
+            } else if let Entry::Updated { slice, crashed_on, is_crashing } = entry {
+                let counts = match slice {
+                    Some(slice) => crashes.slices.entry(labels.text(slice).to_owned()).or_default(),
+                    None => &mut crashes.updated,
+                };
+                counts.before.add(devices, is_usual(crashed_on));
+                counts.now.add(devices, is_crashing);
+            }
+        }
+        let tolerated = self.rules.gate().and_then(|gate| gate.sequential_test).map_or(0.0, |test| fraction(test.tolerate));
+        *counted_crashes = crashes.counted(tolerated, self.rules.is_completed());
+        *counted_crashes
+    }
+
     fn attempt(&mut self, attempt: Attempt, devices: u64) {
         self.each_value(attempt.group, |tally| {
             tally.add(attempt.ending, devices);

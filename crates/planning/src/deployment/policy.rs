@@ -58,7 +58,7 @@ fn build(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<DefaultPoli
     }
     let mut policy = staging.adaptive(if staging.derives_sample() { known() } else { 0 });
     if cx.cluster_version < EXPOSURE_RULES {
-        staging::unpace_last_stage(&mut policy.stages);
+        staging::downgrade(&mut policy.stages);
     }
     Ok(policy)
 }

@@ -1,7 +1,7 @@
 //! Plans the publication of a draft, and promotion. The state machine checks the lifecycle, so a retry gets its first result.
 
 use tidegate_machine::promotion::{self, admits_all_at_once};
-use tidegate_machine::settings::ADAPTIVE_GATES;
+use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{
     CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
     Span, Spec, Stored, Transition, Verb, VersionScheme, environment,
@@ -85,7 +85,11 @@ fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &Coh
     let mut gated = promotion::gated_policy(cx.catalog, source, policy, environment::default_policy(cx.catalog, cohort))?;
     if cx.cluster_version >= ADAPTIVE_GATES && gated.stages.first().is_some_and(admits_all_at_once) {
         let bake = promotion::first_gate(&gated.stages).map(|gate| gate.bake).filter(|bake| *bake > Span::ZERO);
-        let mut canary = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages.swap_remove(0);
+        let mut stages = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages;
+        if cx.cluster_version < EXPOSURE_RULES {
+            staging::downgrade(&mut stages);
+        }
+        let mut canary = stages.swap_remove(0);
         canary.name = crate::targeting::unused_name(&gated.stages, &canary.name, 1);
         gated.stages.insert(0, canary);
     }

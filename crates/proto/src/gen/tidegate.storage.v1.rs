@@ -925,10 +925,32 @@ pub struct EventEntryExtension {
 }
 /// Further fields of an EventStateRecord with a seen device, encoded directly after it.
 #[non_exhaustive]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventStateExtension {
     #[prost(message, optional, tag = "100")]
     pub checks: ::core::option::Option<DeviceChecks>,
+    #[prost(message, optional, tag = "101")]
+    pub history: ::core::option::Option<DeviceHistory>,
+}
+/// What a device did before its current update.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeviceHistory {
+    /// Its last crash on the release that it runs.
+    #[prost(int64, optional, tag = "1")]
+    pub last_crash_at_ms: ::core::option::Option<i64>,
+    /// How long before it got that release it last crashed on the previous one.
+    #[prost(uint64, optional, tag = "2")]
+    pub crashed_before_ms: ::core::option::Option<u64>,
+    /// It had not installed its previous offer when it got its last one.
+    #[prost(bool, tag = "3")]
+    pub has_skipped_offer: bool,
+    /// The values that it reported at its last offer, for the attributes that have changed since.
+    #[prost(btree_map = "string, string", tag = "4")]
+    pub replaced: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 /// When a device checked, and how often it does.
 #[non_exhaustive]

@@ -267,6 +267,12 @@ pub struct Gate {
     /// Needs cluster version 8.
     #[prost(message, optional, tag = "18")]
     pub prometheus: ::core::option::Option<PrometheusQuery>,
+    /// An adaptive gate takes its time limits, its usual failure rate and its slices from the fleet. Needs cluster version 8.
+    #[prost(bool, tag = "19")]
+    pub learn: bool,
+    /// An adaptive gate stays on after the rollout has completed. Needs cluster version 8.
+    #[prost(bool, tag = "20")]
+    pub continuous: bool,
 }
 /// A query whose values must stay within bounds. Without data, the stage neither grows nor passes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -6,7 +6,7 @@ use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Scope, Standing, Timing};
 use crate::contact::Contact;
 use crate::event::Ending;
-use crate::ledger::entry::{Entry, Group, Labels, Period, Slices};
+use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
 use crate::ledger::leases::{Slot, Turn};
 use crate::limits::MODEL_ATTRIBUTE;
 
@@ -27,6 +27,9 @@ impl Rules {
         if is_member {
             emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
         }
+        if is_member || row.trial.is_some() {
+            self.crash_entries(timing, row, labels, emit);
+        }
         let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
         let slot = self.slot(row);
         if slot == Some(Slot::Dismissed) && self.is_present(row) && !row.is_blocked() {
@@ -43,19 +46,24 @@ impl Rules {
         } else {
             Scope::Current
         };
-        if scope == Scope::Outside && slot.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
+        let by_crashes = row.trial.and_then(|trial| timing.after_crashes(trial));
+        if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
         let slices = self.slices_of(row, labels);
+        let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };
+        let crashing_until = by_crashes.and_then(|_| Self::crashing_until(timing, row));
         let mut steps = timeline.into_iter().flatten().peekable();
-        while let Some((from, standing)) = steps.next() {
-            let site_hour = row
-                .trial
-                .filter(|_| standing.ending().is_some_and(Ending::is_failure))
-                .and_then(|trial| self.site_hour(&row.known, trial));
+        while let Some((from, without_crashes)) = steps.next() {
+            let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
+            let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
-            emit(Entry::Standing { group, slices, scope, began_in, standing, site_hour }, Period { from, until });
+            for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
+                let state = State { without_crashes, by_crashes, is_crashing };
+                emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
+                traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
+            }
         }
     }
 
@@ -70,13 +78,19 @@ impl Rules {
     pub(in crate::ledger) fn lease(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<(Slot, Option<Turn>)> {
         let slot = self.slot(row)?;
         let has_turn = slot == Slot::Dismissed && !row.is_blocked();
-        Some((slot, has_turn.then(|| Turn { slices: self.slices_of(row, labels), is_present: self.is_present(row) })))
+        let turn = || Turn {
+            slices: self.slices_of(row, labels),
+            traits: self.traits_of(row, labels),
+            is_present: self.is_present(row),
+        };
+        Some((slot, has_turn.then(turn)))
     }
 
     /// The device's state, if its slot may be reassigned or has been.
     fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
         if !(row.is_on_roster || row.is_dismissed)
             || !self.stage.reassigns_slots()
+            || self.is_completed()
             || !(self.is_member(row) || self.keeps_slot(row))
             || self.is_isolated(&row.known)
         {

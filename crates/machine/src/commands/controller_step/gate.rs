@@ -3,6 +3,7 @@
 use tidegate_model::withdrawal::ROLLBACK_FAILED;
 use tidegate_model::{
     CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, RolloutState, Span, Stage, StageState,
+    continuous,
 };
 
 use super::StepContext;
@@ -124,7 +125,11 @@ pub(super) fn fail(
         return Ok(());
     }
     let mut release: Release = context.body().clone();
-    if reason == LATE_TROUBLE {
+    if continuous::is_on(edit.before(), &release) {
+        if domain.is_some() || ![LATE_TROUBLE, ReasonCode::MoreSilent.as_str()].contains(&reason) {
+            return Err(context.illegal("it has completed"));
+        }
+    } else if reason == LATE_TROUBLE {
         // An earlier stage failed, so the current one keeps its state.
         if !context.has_open_waitlist(edit) {
             context.require_running(edit)?;

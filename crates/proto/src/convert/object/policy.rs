@@ -84,7 +84,7 @@ gate! {
     min_success_share as min_success_ppm, approvals as approvals, allow_empty as allow_empty,
     fail_on_new_problem as fail_on_new_problem, deadline as deadline_ms, isolate as isolate, site as site, adaptive as adaptive,
     manual as manual, auto_rollback as auto_rollback, trust_anonymous_reports as trust_anonymous_reports,
-    prometheus as prometheus,
+    prometheus as prometheus, learn as learn, continuous as continuous,
 }
 
 fn sequential_test(tolerate: Option<u32>, stop: Option<u32>) -> Result<Option<SequentialTest>, Malformed> {

@@ -1,0 +1,87 @@
+//! Whether crashes on a release count against it, given how often the fleet crashes anyway.
+//!
+//! All shares are of devices that crashed within one window. The control group consists of the devices that are not updated yet, and
+//! of the updated ones just before their update. So it exists at every point of a rollout.
+
+use std::collections::BTreeMap;
+
+use crate::limits::FALSE_ALARMS;
+
+/// The crashes that count as failures.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Counted {
+    /// The control group has none.
+    #[default]
+    All,
+    /// Those of the last window. Older ones would add up to any limit in time.
+    Recent,
+    /// The control group explains them.
+    None,
+}
+
+/// Devices, and how many of them crashed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Share {
+    pub(crate) devices: u64,
+    pub(crate) crashed: u64,
+}
+
+/// The updated devices of a slice.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Updated {
+    pub(crate) before: Share,
+    pub(crate) now: Share,
+}
+
+/// The crashes of a rollout's devices and of their control group.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Comparison {
+    pub(crate) not_updated: Share,
+    pub(crate) updated: Updated,
+    pub(crate) slices: BTreeMap<String, Updated>,
+}
+
+impl Share {
+    pub(crate) fn add(&mut self, devices: u64, has_crashed: bool) {
+        self.devices += devices;
+        self.crashed += devices * u64::from(has_crashed);
+    }
+
+    /// The share at twice the crash rate, from an upper estimate of the true one.
+    fn doubled(self) -> f64 {
+        let crashed = self.crashed as f64;
+        let upper = ((crashed + 2.0 * crashed.sqrt()) / self.devices.max(1) as f64).min(1.0);
+        1.0 - (1.0 - upper).powi(2)
+    }
+
+    /// Whether at a true share of `expected`, this many or more would crash with a probability below `false_alarms` (Chernoff's bound).
+    fn exceeds(self, expected: f64, false_alarms: f64) -> bool {
+        let share = self.crashed as f64 / self.devices.max(1) as f64;
+        let term = |own: f64, other: f64| if own > 0.0 { own * libm::log(own / other) } else { 0.0 };
+        let divergence = term(share, expected) + term(1.0 - share, 1.0 - expected);
+        share > expected && self.devices as f64 * divergence >= -libm::log(false_alarms)
+    }
+}
+
+impl Comparison {
+    pub(crate) fn control(&self) -> Share {
+        let (others, own) = (self.not_updated, self.updated.before);
+        Share { devices: others.devices + own.devices, crashed: others.crashed + own.crashed }
+    }
+
+    /// `tolerated` is the share of failures that the gate accepts anyway.
+    pub(crate) fn counted(&self, tolerated: f64, is_completed: bool) -> Counted {
+        let control = self.control();
+        // An outage crashes the other devices now, and did not crash the updated ones before.
+        let usual = control.doubled().max(self.not_updated.doubled());
+        let false_alarms = FALSE_ALARMS / (self.slices.len() + 1) as f64;
+        let is_worse = |slice: &Updated| slice.now.exceeds(usual.max(slice.before.doubled()), false_alarms);
+        if control.crashed == 0 && !is_completed {
+            Counted::All
+        } else if usual <= tolerated || self.slices.values().chain([&self.updated]).any(is_worse) {
+            Counted::Recent
+        } else {
+            Counted::None
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! What a gate with `learn` takes from the fleet: its pace, how often installations usually fail, and its slices.
+//!
+//! It comes from counters, so it reads no device. Only completed releases count as history: a stopped one never enters a baseline.
+
+use tidegate_model::{Catalog, Outcomes, Product, ReleaseId, RolloutState, Span};
+
+use crate::health::Health;
+use crate::health::index::Name;
+use crate::health::totals::add_totals;
+use crate::limits::{
+    HISTORY_OUTCOMES_MIN, HISTORY_RELEASES_MAX, INSTALL_PERCENTILE, MODEL_ATTRIBUTE, SLICE_DEVICES_MIN, SLICE_VALUES_MAX,
+    SLICED_ATTRIBUTES_MAX, STALL_RATES,
+};
+
+/// The habits of a fleet. The default is a fleet about which nothing is known.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Learned {
+    /// The median check interval.
+    pub(crate) check_interval: Option<Span>,
+    /// The time within which nearly all earlier installations succeeded.
+    pub(crate) install: Option<Span>,
+    /// The share of earlier installations that failed for good.
+    pub(crate) failure_rate: f64,
+    /// Whether many earlier installations were never finished, as when users decide.
+    pub(crate) leaves_unfinished: bool,
+    /// The attributes by which devices are sliced, besides the model.
+    pub(crate) attributes: [Option<Name>; SLICED_ATTRIBUTES_MAX],
+}
+
+/// The part of a product's evidence that its rollouts learn from.
+pub(crate) struct Habits {
+    without_history: Learned,
+    /// The completed releases that most devices run, with their outcomes and installation time.
+    history: Vec<(ReleaseId, Outcomes, Option<Span>)>,
+}
+
+impl Habits {
+    pub(crate) fn of(catalog: &Catalog, health: &Health, product: &Product) -> Self {
+        let is_completed =
+            |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| it.body.rollout.state == RolloutState::Completed);
+        let running = health.current_versions(&product.id).filter_map(|(runs, devices)| Some((devices, runs?)));
+        let mut running: Vec<_> = running.collect();
+        running.sort_unstable_by(|a, b| b.cmp(a));
+        let earlier = running.into_iter().map(|(_, id)| id).filter(|id| is_completed(id)).take(HISTORY_RELEASES_MAX);
+        let history = earlier.map(|id| {
+            let mut total = Outcomes::default();
+            health.outcomes(id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
+            (id.clone(), total, health.trials(id).and_then(|trials| trials.durations.percentile(INSTALL_PERCENTILE)))
+        });
+        let measured = health.check_intervals(&product.id).and_then(|intervals| intervals.percentile(50));
+        let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
+        Self { without_history: Learned { check_interval, attributes, ..Learned::default() }, history: history.collect() }
+    }
+
+    /// What the gate of `release` learns.
+    pub(crate) fn learned_by(&self, release: &ReleaseId) -> Learned {
+        let others = || self.history.iter().filter(|(id, ..)| id != release);
+        let mut total = Outcomes::default();
+        others().for_each(|(_, outcomes, _)| add_totals(&mut total, outcomes));
+        let share = |part: u64, of: u64| if of < HISTORY_OUTCOMES_MIN { 0.0 } else { part as f64 / of as f64 };
+        Learned {
+            install: others().filter_map(|(.., install)| *install).max(),
+            failure_rate: share(total.failed, total.failed + total.succeeded),
+            leaves_unfinished: share(total.running, total.attempted) > STALL_RATES.0,
+            ..self.without_history
+        }
+    }
+}
+
+impl Learned {
+    /// `before`, unless this differs clearly. New values make the controller read all devices again.
+    pub(crate) fn or_similar(self, before: Option<Self>) -> Self {
+        let is_near = |a: Option<Span>, b: Option<Span>| match a.zip(b) {
+            Some((a, b)) => a.max(b).times(2) <= a.min(b).times(3),
+            None => a == b,
+        };
+        let is_similar = |before: &Self| {
+            is_near(self.check_interval, before.check_interval)
+                && is_near(self.install, before.install)
+                && (self.failure_rate - before.failure_rate).abs() < 0.005
+                && (self.leaves_unfinished, self.attributes) == (before.leaves_unfinished, before.attributes)
+        };
+        before.filter(is_similar).unwrap_or(self)
+    }
+}
+
+/// The reported attributes with the fewest values, if they have several and each is shared by many devices.
+fn sliced_attributes(health: &Health, product: &Product) -> [Option<Name>; SLICED_ATTRIBUTES_MAX] {
+    let values_max = usize::try_from(health.usage(&product.id).devices / SLICE_DEVICES_MIN).unwrap_or(usize::MAX);
+    let excluded = [MODEL_ATTRIBUTE, "cohort", tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE].map(Name::of);
+    let is_sliced =
+        |(name, values): &(Name, usize)| (2..=values_max.min(SLICE_VALUES_MAX)).contains(values) && !excluded.contains(name);
+    let mut names: Vec<_> = health.attribute_names(&product.id).filter(is_sliced).collect();
+    names.sort_unstable_by_key(|(name, values)| (*values, *name));
+    names.truncate(SLICED_ATTRIBUTES_MAX);
+    names.sort_unstable();
+    std::array::from_fn(|index| names.get(index).map(|(name, _)| *name))
+}

@@ -1,0 +1,42 @@
+//! What a device did before its current update. Gates compare that with what it does afterwards.
+
+use std::collections::BTreeMap;
+
+use tidegate_model::{Span, Timestamp};
+
+use super::facts::SeenFacts;
+use super::seen::Seen;
+
+/// The past of one device.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct History {
+    /// Its last crash on the release that it runs.
+    pub last_crash_at: Option<Timestamp>,
+    /// How long before it got that release it last crashed on the previous one.
+    pub crashed_before: Option<Span>,
+    /// Whether it had not installed its previous offer when it got its last one.
+    pub has_skipped_offer: bool,
+    /// The values that it reported at its last offer, for the attributes that have changed since.
+    pub replaced: BTreeMap<String, String>,
+}
+
+impl History {
+    /// The device runs another release from `at` on.
+    pub(super) fn record_update(&mut self, at: Timestamp) {
+        self.crashed_before = self.last_crash_at.take().map(|crashed_at| at.since(crashed_at));
+    }
+
+    pub(super) fn record_facts(&mut self, old: &SeenFacts, new: &SeenFacts) {
+        let room = crate::limits::SIGHTED_FACTS_MAX.saturating_sub(self.replaced.len());
+        for (name, value) in old.attributes().filter(|(name, value)| new.attribute(name) != Some(value)).take(room) {
+            self.replaced.entry(name.to_owned()).or_insert_with(|| value.to_owned());
+        }
+    }
+}
+
+impl Seen {
+    /// Whether it does not run the release that it was offered last.
+    pub(crate) fn has_pending_offer(&self) -> bool {
+        self.offered.is_some() && self.offered != self.runs
+    }
+}

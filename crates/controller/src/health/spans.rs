@@ -1,0 +1,38 @@
+//! A histogram of durations.
+
+use imbl::OrdMap;
+use tidegate_model::Span;
+
+/// How many durations fall into each class.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Spans(OrdMap<Span, u64>);
+
+impl Spans {
+    /// Replaces one duration with another.
+    pub(super) fn replace(&mut self, old: Option<Span>, new: Option<Span>) {
+        let (old, new) = (old.map(class), new.map(class));
+        if old == new {
+            return;
+        }
+        if let Some((old, count @ 2..)) = old.and_then(|old| self.0.remove_with_key(&old)) {
+            self.0.insert(old, count - 1);
+        }
+        new.into_iter().for_each(|new| *self.0.entry(new).or_default() += 1);
+    }
+
+    /// The class of the duration that this percentage of all do not exceed; `None` if there are none.
+    pub(crate) fn percentile(&self, percent: u64) -> Option<Span> {
+        let (rank, mut passed) = ((self.0.values().sum::<u64>() * percent).div_ceil(100), 0);
+        let reaches = |(_, count): &(&Span, &u64)| {
+            passed += **count;
+            passed >= rank
+        };
+        self.0.iter().find(reaches).map(|(class, _)| *class)
+    }
+}
+
+/// Rounds down to three significant bits, which gives four classes per doubling.
+pub(crate) fn class(span: Span) -> Span {
+    let dropped = span.as_millis().checked_ilog2().unwrap_or(0).saturating_sub(2);
+    Span::from_millis(span.as_millis() >> dropped << dropped)
+}

@@ -1,0 +1,77 @@
+//! The slices of a device, and how it counts in the comparison of crashes.
+
+use tidegate_model::{DeviceFacts as _, ReleaseId, Span, Timestamp};
+
+use super::{DeviceRow, Rules};
+use crate::adaptive::Timing;
+use crate::bucket::{end_of, round_up};
+use crate::health::index::Name;
+use crate::ledger::entry::{Entry, Label, Labels, Period, Traits};
+use crate::limits::{MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+
+/// The name of the slices by previous release.
+const PREVIOUS: &str = "previous release";
+
+impl Rules {
+    /// An update can change what a device reports, so these are its values at the offer.
+    pub(super) fn traits_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Traits {
+        let mut traits = Traits::default();
+        // The cap on the failures of a site applies to no further slice.
+        let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
+        let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
+        let was_offered = seen.offered.as_ref() == Some(&self.release);
+        if !was_offered && row.trial.is_some() {
+            return traits;
+        }
+        // Devices that fail or ignore every release collect on old ones, and say nothing about them.
+        let has_skipped = if was_offered { seen.history.has_skipped_offer } else { seen.has_pending_offer() };
+        let (previous, others) = traits.split_at_mut(1);
+        previous[0] = self.previous(row).filter(|_| !has_skipped).map(|release| labels.intern_pair(PREVIOUS, release.as_str()));
+        for (name, value) in seen.facts.attributes().take_while(|_| learned.attributes[0].is_some()) {
+            let hash = Some(Name::of(name));
+            let Some(index) = learned.attributes.iter().position(|sliced| *sliced == hash) else { continue };
+            let replaced = seen.history.replaced.get(name).filter(|_| was_offered).map(String::as_str);
+            others[index] = Some(labels.intern_pair(name, replaced.or(row.known.attribute(name)).unwrap_or(value)));
+        }
+        traits
+    }
+
+    /// Until when the device's last crash on the release is recent.
+    pub(super) fn crashing_until(timing: &Timing, row: &DeviceRow<'_>) -> Option<Timestamp> {
+        row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
+    }
+
+    pub(super) fn crash_entries(
+        &self,
+        timing: &Timing,
+        row: &DeviceRow<'_>,
+        labels: &mut Labels,
+        emit: &mut impl FnMut(Entry, Period),
+    ) {
+        let Some(seen) = row.known.seen else { return };
+        let (window, crashing_until) = (timing.crash_window(), Self::crashing_until(timing, row));
+        let previous = |labels: &mut Labels| self.previous(row).map(|release| labels.intern(release.as_str()));
+        if seen.runs.as_ref() == Some(&self.release) || crashing_until.is_some() {
+            let had_crashed = seen.history.crashed_before.is_some_and(|before| before <= window);
+            let crashed_on = (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| previous(labels)).flatten();
+            let model = row.known.attribute(MODEL_ATTRIBUTE).map(|model| labels.intern_pair(MODEL_ATTRIBUTE, model));
+            let slices = self.traits_of(row, labels).into_iter().chain([model]).flatten().map(Some);
+            for slice in slices.chain([None::<Label>]) {
+                for (period, is_crashing) in Period::ALWAYS.split(crashing_until) {
+                    emit(Entry::Updated { slice, crashed_on, is_crashing }, period);
+                }
+            }
+        } else if row.trial.is_none_or(|trial| trial.outcomes.is_empty()) {
+            let bucket = Span::from_millis(SILENT_AFTER_MAX.as_millis() / SILENCE_BUCKETS);
+            let while_seen = Period::until(Some(round_up(seen.at.plus(SILENT_AFTER_MAX.max(self.period())), bucket)));
+            for (period, has_crashed) in while_seen.split(seen.history.last_crash_at.map(|at| end_of(at, window))) {
+                emit(Entry::NotUpdated { crashed_on: has_crashed.then(|| previous(labels)).flatten() }, period);
+            }
+        }
+    }
+
+    /// The release that the device ran before this one, or still runs.
+    fn previous<'a>(&self, row: &DeviceRow<'a>) -> Option<&'a ReleaseId> {
+        row.trial.map_or(row.known.seen?.runs.as_ref(), |trial| trial.before.as_ref()).filter(|runs| **runs != self.release)
+    }
+}

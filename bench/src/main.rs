@@ -30,6 +30,7 @@ mod population;
 mod propagation;
 mod sender;
 mod slices;
+mod slow_fleets;
 mod store;
 mod table;
 mod usage;
@@ -48,6 +49,8 @@ enum Bench {
     Cost(cost::Arguments),
     /// Simulate how many devices a bad release harms, or with --live measure a real cluster that knows a large fleet.
     Fleet(fleet::Arguments),
+    /// Simulate good and bad releases on servers, gateways, container hosts, sensors, phones and desktop apps.
+    SlowFleets(slow_fleets::Arguments),
     /// Measure how fast a failing rollout is paused while thousands of others are active.
     Verdict(verdict::Arguments),
     /// Measure file downloads against nginx, uploads against the disk, and checks during downloads.
@@ -70,6 +73,7 @@ async fn main() -> anyhow::Result<()> {
         Bench::Compare(arguments) => compare::run(&arguments).await,
         Bench::Cost(arguments) => cost::run(&arguments).await,
         Bench::Fleet(arguments) => fleet::run(&arguments).await,
+        Bench::SlowFleets(arguments) => tokio::task::block_in_place(|| slow_fleets::run(&arguments)),
         Bench::Verdict(arguments) => verdict::run(&arguments).await,
         Bench::Payloads(arguments) => payloads::run(&arguments).await,
         Bench::Console(arguments) => fleet::live::console::run(&arguments).await,

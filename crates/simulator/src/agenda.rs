@@ -18,6 +18,8 @@ pub(crate) enum Action {
     Refresh,
     /// It reports progress.
     Progress(EventKind),
+    /// Its wait ends, and it installs.
+    Resume,
     /// Its attempt fails.
     Fail,
     /// It has restarted after the installation.

@@ -7,7 +7,8 @@ use tidegate_model::{DeviceKey, Ppm, Span, Timestamp};
 use crate::agenda::{Action, Agenda, Message, Random, percent_of};
 use crate::cluster::Cluster;
 use crate::fleet::{Fleet, Symptom};
-use crate::limits::{ATTEMPTS_MAX, CRASHES_MAX, QUIET_CHECKS_MAX, SIGHTING_REFRESH};
+use crate::habits::Wait;
+use crate::limits::{ATTEMPTS_MAX, CRASHES_MAX, HISTORY_DEVICES_MAX, QUIET_CHECKS_MAX, SIGHTING_REFRESH};
 use crate::network::{self, Inbox};
 use crate::offers::{self, Offer};
 use crate::population::{Member, Population, index_of};
@@ -38,6 +39,11 @@ pub(crate) struct Totals {
     pub(crate) admitted: u64,
     pub(crate) reached: u64,
     pub(crate) harmed: u64,
+    /// Devices that have been created, and those of them that can update.
+    pub(crate) created: u64,
+    pub(crate) willing: u64,
+    /// Devices that have restarted into the release.
+    pub(crate) updated: u64,
     /// Broken devices whose failure, crash or rollback the cluster has learned of.
     reported: u64,
     /// `reached` when `reported` became ten.
@@ -62,6 +68,8 @@ struct Device {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     Outdated,
+    /// It has begun an attempt, and keeps checking until that goes on.
+    Waiting,
     Installing,
     Updated,
     /// Absent or bricked.
@@ -74,6 +82,10 @@ enum Defect {
     Fault,
     /// It cannot install any release.
     Permanent,
+    /// It never finishes an installation.
+    Unwilling,
+    /// It vanishes at its restart.
+    Retired,
 }
 
 #[derive(Clone, Copy)]
@@ -131,6 +143,7 @@ impl<'a> Devices<'a> {
             match action {
                 Action::Check | Action::Refresh => self.check(cluster, index, now),
                 Action::Progress(kind) => self.report(cluster, index, kind, now),
+                Action::Resume => self.install(index, now),
                 Action::Fail => self.settle(cluster, index, State::Outdated, Some(EventKind::Failed), now),
                 Action::Boot => self.boot(cluster, index, now),
                 Action::Break => self.show_fault(cluster, index, now),
@@ -151,12 +164,33 @@ impl<'a> Devices<'a> {
         let (fleet, random) = (self.fleet, &mut self.random);
         let age = if member.is_absent { ABSENT_FOR } else { random.between(Span::ZERO, fleet.check_interval) };
         let first_check = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(age.as_millis()));
-        self.inbox.introduce(cluster, &member.key, member.group, first_check);
         let defect = if random.happens(fleet.groups[member.group].failing.unwrap_or(Ppm::NOBODY)) {
             Some(Defect::Fault)
+        } else if random.happens(fleet.conditions.permanent_failures) {
+            Some(Defect::Permanent)
         } else {
-            random.happens(fleet.conditions.permanent_failures).then_some(Defect::Permanent)
+            (fleet.conditions.retired > Ppm::NOBODY && random.happens(fleet.conditions.retired)).then_some(Defect::Retired)
         };
+        let is_unwilling = fleet.habits.unwilling.is_some_and(|share| random.happens(share));
+        let defect = if is_unwilling { Some(Defect::Unwilling) } else { defect };
+        if !member.is_absent {
+            self.totals.created += member.weight;
+            self.totals.willing += member.weight * u64::from(matches!(defect, None | Some(Defect::Fault)));
+        }
+        if fleet.habits.has_history
+            && !fleet.habits.sends_no_events
+            && !member.is_absent
+            && self.devices.len() < HISTORY_DEVICES_MAX
+        {
+            let took = fleet.resumes_at(first_check, random).since(first_check).plus(fleet.install_in.1);
+            let outcome = match defect {
+                Some(Defect::Unwilling) => None,
+                Some(Defect::Permanent) => Some(EventKind::Failed),
+                None | Some(Defect::Fault | Defect::Retired) => Some(EventKind::Succeeded),
+            };
+            network::report_previous(cluster, &member.key, outcome, took, first_check);
+        }
+        self.inbox.introduce(cluster, &member.key, member.group, first_check);
         let clock = match random.happens(fleet.conditions.wrong_clocks).then(|| random.below(3)) {
             None => Clock::Offset(0),
             Some(0) => Clock::Volatile(None),
@@ -196,6 +230,9 @@ impl<'a> Devices<'a> {
         {
             return;
         }
+        if self.fleet.misses_check(now, &mut self.random) {
+            return self.schedule_check(index, now, Action::Check);
+        }
         let Member { key, position, group, .. } = &device.member;
         let is_offered = device.state == State::Outdated
             && self.offers[*group].admits(cluster.rollout().rollout(), key, *position)
@@ -226,14 +263,37 @@ impl<'a> Devices<'a> {
             self.totals.reach(device);
         }
         device.attempts += 1;
-        (device.state, device.next_check) = (State::Installing, None);
+        let is_slow = device.defect == Some(Defect::Fault) && fleet.fault.symptom == Symptom::SlowFailure;
+        let is_unwilling = device.defect == Some(Defect::Unwilling);
         let is_switched_off = is_first && random.happens(fleet.conditions.switched_off);
         let resumed = if is_switched_off { now.plus(random.between(Span::ZERO, fleet.period.times(4))) } else { now };
+        let resumed = if is_slow { now.plus(fleet.update_max().times(3)) } else { resumed.max(fleet.resumes_at(now, random)) };
+        if fleet.habits.wait == Wait::Nothing && !is_slow && !is_unwilling {
+            self.install(index, resumed);
+        } else {
+            (device.state, device.quiet_checks) = (State::Waiting, 0);
+            if is_slow || matches!(fleet.habits.wait, Wait::Restart(_)) {
+                self.agenda.push(now.plus(percent_of(fleet.install_in.0, 50)), index, Action::Progress(EventKind::Installing));
+            }
+            if !is_unwilling {
+                self.agenda.push(resumed, index, Action::Resume);
+            }
+            self.schedule_check(index, now, Action::Check);
+        }
+        self.report(cluster, index, EventKind::Downloading, now);
+    }
+
+    /// Schedules the rest of an attempt from `resumed` on. The device does not check meanwhile.
+    fn install(&mut self, index: usize, resumed: Timestamp) {
+        let (fleet, random, device) = (self.fleet, &mut self.random, &mut self.devices[index]);
+        (device.state, device.next_check) = (State::Installing, None);
         let duration = random.between(fleet.install_in.0, fleet.install_in.1);
         let fails = match device.defect {
             Some(Defect::Permanent) => true,
-            Some(Defect::Fault) if fleet.fault.symptom == Symptom::Failure && fleet.fault.after.is_none() => true,
-            Some(Defect::Fault) | None => is_first && random.happens(fleet.conditions.transient_failures),
+            Some(Defect::Fault) if fleet.fault.is_failure() && fleet.fault.after.is_none() => true,
+            Some(Defect::Fault | Defect::Unwilling | Defect::Retired) | None => {
+                device.attempts == 1 && random.happens(fleet.conditions.transient_failures)
+            }
         };
         // Failures are reported sooner than successes.
         let steps: &[(u64, Action)] = if fails {
@@ -244,28 +304,32 @@ impl<'a> Devices<'a> {
         for (percent, action) in steps {
             self.agenda.push(resumed.plus(percent_of(duration, *percent)), index, *action);
         }
-        self.report(cluster, index, EventKind::Downloading, now);
     }
 
     fn boot(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
         self.devices[index].clock.reboot(now);
+        if self.devices[index].defect == Some(Defect::Retired) {
+            self.devices[index].state = State::Silent;
+            return;
+        }
         if self.devices[index].defect == Some(Defect::Fault) {
             let soon = self.random.between(Span::ZERO, percent_of(self.fleet.period, 33));
             let delay = self.fleet.fault.after.or(match self.fleet.fault.symptom {
-                Symptom::Failure | Symptom::Brick => None,
+                Symptom::Failure | Symptom::SlowFailure | Symptom::Brick => None,
                 Symptom::CrashLoop => Some(soon),
                 Symptom::Rollback | Symptom::UnreportedRollback => (self.random.below(2) == 0).then_some(soon),
             });
             let Some(delay) = delay else { return self.show_fault(cluster, index, now) };
             self.agenda.push(now.plus(delay), index, Action::Break);
         }
+        self.totals.updated += self.devices[index].member.weight;
         self.settle(cluster, index, State::Updated, Some(EventKind::Succeeded), now);
     }
 
     fn show_fault(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
         self.devices[index].clock.reboot(now);
         match self.fleet.fault.symptom {
-            Symptom::Failure => self.settle(cluster, index, State::Outdated, Some(EventKind::Failed), now),
+            Symptom::Failure | Symptom::SlowFailure => self.settle(cluster, index, State::Outdated, Some(EventKind::Failed), now),
             Symptom::Brick => self.devices[index].state = State::Silent,
             Symptom::CrashLoop => self.crash(cluster, index, CRASHES_MAX - 1, now),
             Symptom::Rollback => self.settle(cluster, index, State::Outdated, Some(EventKind::RolledBackLocally), now),
@@ -291,6 +355,9 @@ impl<'a> Devices<'a> {
     }
 
     fn report(&mut self, cluster: &mut Cluster, index: usize, kind: EventKind, now: Timestamp) {
+        if self.fleet.habits.sends_no_events {
+            return;
+        }
         self.events_sent += 1;
         let message = Message::Event { id: self.events_sent, kind, at: self.devices[index].clock.read(now) };
         self.send(cluster, index, message, now);
@@ -312,12 +379,12 @@ impl<'a> Devices<'a> {
         let is_bad = matches!(receipt.kind, Some(EventKind::Failed | EventKind::RolledBackLocally | EventKind::Crashed));
         let is_fault = is_bad && device.defect == Some(Defect::Fault) && !device.is_reported;
         // A transient failure before a delayed fault is not a report of the fault.
-        if is_fault && (receipt.kind != Some(EventKind::Failed) || self.fleet.fault.symptom == Symptom::Failure) {
+        if is_fault && (receipt.kind != Some(EventKind::Failed) || self.fleet.fault.is_failure()) {
             device.is_reported = true;
             self.totals.count_report(device.member.weight);
         }
         // The next check may contradict what the cluster has just learned.
-        if receipt.may_be_outdated && matches!(device.state, State::Outdated | State::Updated) {
+        if receipt.may_be_outdated && matches!(device.state, State::Outdated | State::Waiting | State::Updated) {
             device.quiet_checks = 0;
             self.schedule_check(index, now, Action::Check);
         }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{DeviceFacts, Exposure, Policy, Ppm, Span};
 
+use crate::habits::Habits;
+
 /// A fleet and the fault of its release.
 #[derive(Clone, Debug)]
 pub struct Fleet {
@@ -15,6 +17,8 @@ pub struct Fleet {
     pub install_in: (Span, Span),
     /// The bake period, which scales outages and crash loops.
     pub period: Span,
+    /// What devices wait for, and when they do not check.
+    pub habits: Habits,
     /// What goes wrong regardless of the release.
     pub conditions: Conditions,
     /// What the release does to the devices that it breaks.
@@ -45,6 +49,8 @@ pub struct Conditions {
     pub permanent_failures: Ppm,
     /// Devices that are switched off during their first download, for up to four bake periods.
     pub switched_off: Ppm,
+    /// Devices that are retired during their update, and are never heard of again.
+    pub retired: Ppm,
     /// Reports that never arrive.
     pub lost: Ppm,
     /// Reports that arrive twice.
@@ -69,6 +75,8 @@ pub struct Fault {
 pub enum Symptom {
     /// The device reports that each attempt failed.
     Failure,
+    /// The same, but only after three times as long as a success can take. It keeps checking meanwhile.
+    SlowFailure,
     /// It is silent after `rebooting`.
     Brick,
     /// It reports success, then crashes repeatedly.
@@ -93,13 +101,27 @@ impl Fleet {
         let period = shortest.unwrap_or(Span::from_secs(3 * 60 * 60));
         let part = |parts: u64| Span::from_millis(period.as_millis() / parts);
         let install_in = if shortest.is_some() { (part(6), part(3)) } else { (part(18), part(18)) };
-        Self { groups, check_interval: part(3), install_in, period, conditions: Conditions::realistic(), fault }
+        Self {
+            groups,
+            check_interval: part(3),
+            install_in,
+            period,
+            habits: Habits::default(),
+            conditions: Conditions::realistic(),
+            fault,
+        }
     }
 
     /// Number of active devices.
     #[must_use]
     pub fn devices(&self) -> u64 {
         self.groups.iter().map(|group| group.devices).sum()
+    }
+}
+
+impl Fault {
+    pub(crate) fn is_failure(self) -> bool {
+        matches!(self.symptom, Symptom::Failure | Symptom::SlowFailure)
     }
 }
 
@@ -113,6 +135,7 @@ impl Conditions {
             transient_failures: per_mille(50),
             permanent_failures: per_mille(3),
             switched_off: per_mille(50),
+            retired: Ppm::NOBODY,
             lost: per_mille(50),
             duplicated: per_mille(50),
             delayed: per_mille(100),

@@ -4,7 +4,7 @@
 //! Large fleets are sampled (see `population`). All randomness comes from a seed.
 //!
 //! Start with [`play`], which runs a [`Fleet`] and returns a [`Report`]. [`replay`] evaluates past events under another policy, and
-//! [`targets`] measures a policy against the product's safety targets.
+//! [`targets`] and [`slow_targets`] measure a policy against the product's safety targets.
 
 mod agenda;
 mod batch;
@@ -12,6 +12,7 @@ mod cluster;
 mod devices;
 mod drawing;
 mod fleet;
+mod habits;
 mod limits;
 mod mix;
 mod network;
@@ -20,12 +21,14 @@ mod population;
 mod replay;
 mod report;
 mod run;
+pub mod slow_targets;
 pub mod targets;
 
 pub use batch::play_seeds;
 pub use cluster::SimulationError;
 pub use drawing::drawing;
 pub use fleet::{Conditions, Fault, Fleet, Group, Symptom};
+pub use habits::{Habits, Kind, Wait};
 pub use mix::{Mix, RARE_MODEL};
 pub use replay::{Replay, Stop, replay};
 pub use report::{Ending, Point, Report};

@@ -28,3 +28,7 @@ pub(crate) const SAMPLE: (u64, u64) = (6_000, 150_000);
 pub(crate) const GROUP_SAMPLE_MIN: u64 = 10;
 /// Keys hashed to find a sample within a tiny share; the sample shrinks to fit.
 pub(crate) const KEYS_TRIED_MAX: f64 = 2e7;
+/// Devices whose reports on the previous release are simulated.
+pub(crate) const HISTORY_DEVICES_MAX: usize = 1_500;
+/// The percentage of the willing devices of a typical fleet that have updated when its run ends.
+pub(crate) const FINISHED_PERCENT: u64 = 95;

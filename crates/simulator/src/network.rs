@@ -2,7 +2,7 @@
 
 use tidegate_controller::{CheckTiming, Event, EventKind, Sighting};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{DeviceKey, Span, Timestamp};
+use tidegate_model::{DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 
 use crate::agenda::{Message, Random};
 use crate::cluster::Cluster;
@@ -19,6 +19,32 @@ pub(crate) fn delays(message: Message, fleet: &Fleet, random: &mut Random) -> [O
     let (is_delayed, is_duplicated) = (random.happens(conditions.delayed), is_event && random.happens(conditions.duplicated));
     let mut delay = || random.between(Span::ZERO, fleet.check_interval);
     [Some(if is_delayed { delay() } else { Span::ZERO }), is_duplicated.then(delay)]
+}
+
+/// Records a device's attempt at the previous release, which ended at `at`.
+pub(crate) fn report_previous(cluster: &mut Cluster, key: &DeviceKey, outcome: Option<EventKind>, took: Span, at: Timestamp) {
+    let began_at = Timestamp::from_millis(at.as_millis().saturating_sub_unsigned(took.as_millis()));
+    for (kind, at) in [(EventKind::Downloading, began_at)].into_iter().chain(outcome.map(|kind| (kind, at))) {
+        let event = event(format!("{key}/{}", kind.as_str()), &cluster.product, key, &cluster.previous, kind, at);
+        cluster.health.ingest(cluster.state.catalog(), &event, at);
+    }
+}
+
+/// It has no code, so a gate cannot tell the fault from background failures.
+fn event(event_id: String, product: &ProductId, key: &DeviceKey, release: &ReleaseId, kind: EventKind, at: Timestamp) -> Event {
+    Event {
+        event_id,
+        product: product.clone(),
+        device: key.clone(),
+        release: Some(release.clone()),
+        bundle: None,
+        version: None,
+        kind,
+        at,
+        code: String::new(),
+        message: String::new(),
+        run_minutes: 0,
+    }
 }
 
 /// What the cluster learned from a message.
@@ -70,20 +96,7 @@ impl Inbox {
         let (catalog, health) = (cluster.state.catalog(), &mut cluster.health);
         match message {
             Message::Event { id, kind, at } => {
-                // Without a code, a gate cannot tell the fault from background failures.
-                let event = Event {
-                    event_id: id.to_string(),
-                    product: cluster.product.clone(),
-                    device: key.clone(),
-                    release: Some(cluster.release.clone()),
-                    bundle: None,
-                    version: None,
-                    kind,
-                    at,
-                    code: String::new(),
-                    message: String::new(),
-                    run_minutes: 0,
-                };
+                let event = event(id.to_string(), &cluster.product, key, &cluster.release, kind, at);
                 health.ingest(catalog, &event, now);
                 Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
             }

@@ -6,7 +6,7 @@ use tidegate_model::{CellState, Exposure, Held, HeldCause, Policy, RolloutState,
 use crate::cluster::{Cluster, SimulationError};
 use crate::devices::Devices;
 use crate::fleet::Fleet;
-use crate::limits::{DURATION_MAX, IDLE_PERIODS_MAX, REACHED_FOR_LONG_TICKS, TICKS_PER_PERIOD};
+use crate::limits::{DURATION_MAX, FINISHED_PERCENT, IDLE_PERIODS_MAX, REACHED_FOR_LONG_TICKS, TICKS_PER_PERIOD};
 use crate::report::{Ending, Point, Report};
 
 /// When every simulation begins.
@@ -28,7 +28,8 @@ pub struct Run {
 /// # Errors
 /// The policy cannot be applied.
 pub fn play(run: &Run) -> Result<Report, SimulationError> {
-    let mut simulation = Simulation::new(run)?;
+    let run = Run { fleet: run.fleet.of_seed(run.seed), ..run.clone() };
+    let mut simulation = Simulation::new(&run)?;
     loop {
         if let Some(ending) = simulation.step()? {
             return Ok(simulation.report(ending));
@@ -67,7 +68,7 @@ impl<'a> Simulation<'a> {
         let (devices, now) = (&mut self.devices, self.now);
         devices.follow(&mut self.cluster, &[], now);
         self.cluster.run_controller(now, |cluster, joined| devices.follow(cluster, joined, now))?;
-        if self.cluster.rollout().rollout().state == RolloutState::Completed {
+        if self.cluster.rollout().rollout().state == RolloutState::Completed && !self.run.fleet.habits.is_typical {
             self.devices.reach_admitted();
         }
         self.record();
@@ -82,8 +83,14 @@ impl<'a> Simulation<'a> {
     }
 
     fn ending(&mut self) -> Option<Ending> {
-        let view = self.cluster.rollout();
+        let (view, fleet, totals) = (self.cluster.rollout(), &self.run.fleet, self.devices.totals);
+        let has_most = totals.created == fleet.devices() && 100 * totals.updated >= FINISHED_PERCENT * totals.willing;
         match view.rollout().state {
+            RolloutState::Active | RolloutState::Completed if fleet.habits.is_typical => {
+                if has_most {
+                    return Some(Ending::Everybody);
+                }
+            }
             RolloutState::Active => {}
             RolloutState::Completed => return Some(Ending::Everybody),
             // In a simulation, only a gate pauses or withdraws.
@@ -91,7 +98,8 @@ impl<'a> Simulation<'a> {
                 return Some(Ending::Stopped(view.rollout().reason.clone()));
             }
         }
-        if self.is_settled() && stages::last_stage_has_passed(view.release(), &view.policy, self.now) {
+        if !fleet.habits.is_typical && self.is_settled() && stages::last_stage_has_passed(view.release(), &view.policy, self.now)
+        {
             return Some(Ending::Everybody);
         }
         if self.now.since(START) > DURATION_MAX {
@@ -125,7 +133,7 @@ impl<'a> Simulation<'a> {
     fn gives_up_at(&self) -> Timestamp {
         let (fleet, view) = (&self.run.fleet, self.cluster.rollout());
         let progressed = self.points.last().map_or(Span::ZERO, |point| point.after);
-        let period = fleet.period.max(fleet.check_interval).max(fleet.install_in.1);
+        let period = fleet.period.max(fleet.check_interval).max(fleet.update_max());
         let timers = view.stage().map_or(Span::ZERO, timers).plus(fleet.fault.after.unwrap_or(Span::ZERO));
         // Roster slots are reassigned more slowly as a stage ages, so the wait grows with it.
         START.plus(progressed.times(2)).plus(period.times(IDLE_PERIODS_MAX)).plus(timers.times(2))
@@ -135,6 +143,7 @@ impl<'a> Simulation<'a> {
     fn next_tick(&mut self) -> Timestamp {
         let fleet = &self.run.fleet;
         let tick = (fleet.period.min(fleet.check_interval.times(3)).as_millis() / TICKS_PER_PERIOD).max(1);
+        let tick = if fleet.habits.is_typical { tick.max(fleet.check_interval.as_millis() / TICKS_PER_PERIOD) } else { tick };
         let soonest = self.now.plus(Span::from_millis(tick).times(if self.devices.totals.reached < REACHED_FOR_LONG_TICKS {
             1
         } else {

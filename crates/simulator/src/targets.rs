@@ -106,6 +106,7 @@ impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = |symptom: &Symptom| match symptom {
             Symptom::Failure => "failure",
+            Symptom::SlowFailure => "slow failure",
             Symptom::Brick => "brick",
             Symptom::CrashLoop => "crash loop",
             Symptom::Rollback => "rollback",
@@ -158,22 +159,39 @@ impl Measurement {
     /// The smallest value that this percentage of the runs do not exceed.
     #[must_use]
     pub fn percentile(&self, percent: usize, value: impl Fn(&Report) -> f64) -> f64 {
-        let mut values: Vec<f64> = self.runs.iter().map(|(_, report)| value(report)).collect();
-        values.sort_by(f64::total_cmp);
-        values.get((values.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or(f64::NAN)
+        percentile(self.runs.iter().map(|(_, report)| value(report)), percent)
     }
 
     fn rate(&self, name: &'static str, unit: &str, min: f64, holds: impl Fn(&Report) -> bool) -> Figure {
-        let value = (100 * self.runs.iter().filter(|(_, report)| holds(report)).count()) as f64 / self.runs.len() as f64;
-        // Rounded down, so that a miss never reads as the target.
-        Figure { name, value, text: format!("{}% {unit}", (value * 10.0).floor() / 10.0), is_missed: value < min }
+        Figure::rate(name, unit, min, self.runs.iter().map(|(_, report)| holds(report)))
     }
 }
 
-/// A table cell. † marks a missed target.
+pub(crate) fn percentile(values: impl Iterator<Item = f64>, percent: usize) -> f64 {
+    let mut values: Vec<f64> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values.get((values.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or(f64::NAN)
+}
+
+impl Figure {
+    /// The percentage of the runs for which something holds.
+    pub(crate) fn rate(name: &'static str, unit: &str, min: f64, holds: impl ExactSizeIterator<Item = bool>) -> Self {
+        let runs = holds.len();
+        let value = (100 * holds.filter(|holds| *holds).count()) as f64 / runs as f64;
+        // Rounded down, so that a miss never reads as the target.
+        Self { name, value, text: format!("{}% {unit}", (value * 10.0).floor() / 10.0), is_missed: value < min }
+    }
+
+    /// A table cell. † marks a missed target.
+    #[must_use]
+    pub fn cell(figures: &[Self]) -> String {
+        let text = |figure: &Self| format!("{}{}", figure.text, if figure.is_missed { "†" } else { "" });
+        figures.iter().map(text).collect::<Vec<_>>().join(", ")
+    }
+}
+
 impl fmt::Display for Measurement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = |figure: &Figure| format!("{}{}", figure.text, if figure.is_missed { "†" } else { "" });
-        f.write_str(&self.figures().iter().map(text).collect::<Vec<_>>().join(", "))
+        f.write_str(&Figure::cell(&self.figures()))
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use tidegate_simulator::Kind;
 
 #[derive(Debug, Args)]
 pub struct Simulate {
@@ -15,6 +16,9 @@ pub struct Simulate {
     /// Release whose policy to simulate, if the manifest has several
     #[arg(long, value_name = "RELEASE", requires = "policy")]
     pub release: Option<String>,
+    /// A typical fleet, whose timing varies by a factor of three between seeds [default: devices as fast as the policy's bake]
+    #[arg(long, value_name = "KIND", value_parser = clap::builder::PossibleValuesParser::new(Kind::ALL.iter().map(|kind| kind.as_str())))]
+    pub fleet: Option<String>,
     /// Number of active devices
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000_000))]
     pub devices: u64,
@@ -63,6 +67,8 @@ pub struct Simulate {
 pub enum FaultKind {
     /// Devices report that the installation failed
     Failure,
+    /// The same, long after other devices have succeeded
+    SlowFailure,
     /// Devices are silent after rebooting
     Brick,
     /// Devices report success, then crash repeatedly

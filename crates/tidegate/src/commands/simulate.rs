@@ -7,7 +7,7 @@ use tidegate_manifest::percent;
 use tidegate_manifest::print::Value;
 use tidegate_model::{Held, Policy, Ppm, ReleaseId, Span, Spec};
 use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
-use tidegate_simulator::{Ending, Fault, Fleet, Group, Mix, Point, Report, Run, Symptom, drawing, play_seeds};
+use tidegate_simulator::{Ending, Fault, Fleet, Group, Kind, Mix, Point, Report, Run, Symptom, drawing, play_seeds};
 
 use crate::cli::Output;
 use crate::cli::simulate::{FaultKind, Simulate};
@@ -56,6 +56,7 @@ fn read(arguments: &Simulate) -> Outcome<Run> {
         group.failing = failing.iter().filter(|failing| failing.matches(group)).map(|failing| failing.share).max();
     }
     let mut fleet = Fleet::realistic(groups, &policy, fault(arguments)?);
+    arguments.fleet.as_deref().and_then(Kind::parse).into_iter().for_each(|kind| kind.apply(&mut fleet));
     if let Some(interval) = optional_duration("--ask-every", arguments.ask_every.as_deref())? {
         fleet.check_interval = interval;
     }
@@ -80,6 +81,7 @@ fn fault(arguments: &Simulate) -> Outcome<Fault> {
         None if arguments.silent => Symptom::Brick,
         None if after.is_some() => Symptom::Rollback,
         None | Some(FaultKind::Failure) => Symptom::Failure,
+        Some(FaultKind::SlowFailure) => Symptom::SlowFailure,
         Some(FaultKind::Brick) => Symptom::Brick,
         Some(FaultKind::CrashLoop) => Symptom::CrashLoop,
         Some(FaultKind::Rollback) => Symptom::Rollback,

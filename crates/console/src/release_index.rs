@@ -42,7 +42,7 @@ impl ReleaseIndex {
         let active = newest.iter().filter(|stored| stored.body.rollout.state == RolloutState::Active).cloned().collect();
         let is_open = |release: &Release| {
             !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
-                || withdrawal::is_latest_rollback(release)
+                || withdrawal::rollback_since(&release.rollout).is_some()
         };
         let open = newest.iter().filter(|stored| is_open(&stored.body)).cloned().collect();
         Self { catalog: catalog.clone(), newest, active, open, by_product }

@@ -71,7 +71,7 @@ impl DeviceReports<'_> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
         if ledger.rules().has_passed {
             Slots::of(self.catalog, rollout, ledger, self.now)?.waitlist_step()
-        } else if !rollout.is_stage_open() || !rollout.is_latest() {
+        } else if !rollout.is_stage_open() || !rollout.has_stages() {
             None
         } else if stage.reassigns_slots() {
             Slots::of(self.catalog, rollout, ledger, self.now)?.step()

@@ -34,7 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
+use tidegate_model::withdrawal::{DOWNGRADE_REFUSED, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
     BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, Timestamp,
 };
@@ -217,6 +217,9 @@ impl Health {
         let presumed = || SeenFacts::new(about.map(|about| ("cohort", about.cohort.as_str())).into_iter(), []);
         let (old, mut seen) = self.touch(&event.product, &event.device, at, presumed);
         let is_counted = self.record_attempt(event, about, &mut seen, at);
+        if event.kind.is_attempt() {
+            seen.history.has_refused = event.kind == EventKind::Failed && event.code == DOWNGRADE_REFUSED;
+        }
         self.record_stability(event, &mut seen, about, at);
         if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
             self.record_running(&event.product, &mut seen, about.map(|about| &about.release), at);
@@ -301,6 +304,11 @@ impl Health {
         self.trials.get(release)
     }
 
+    /// The releases of a product on which devices have reported.
+    pub(crate) fn attempted_releases<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = &'a ReleaseId> {
+        self.trials.iter().filter(move |(_, trials)| trials.product == *product).map(|(release, _)| release)
+    }
+
     pub(crate) fn trial(&self, release: &ReleaseId, device: &DeviceKey) -> Option<Arc<Trial>> {
         self.tables.attempts.get(self.trials.get(release)?.table, device)
     }
@@ -383,7 +391,7 @@ impl Health {
     fn record_running(&mut self, product: &ProductId, seen: &mut Seen, runs: Option<&ReleaseId>, at: Timestamp) {
         if let Some(runs) = runs.filter(|runs| seen.runs.as_ref() != Some(*runs)) {
             let before = seen.runs.replace(runs.clone());
-            seen.history.record_update(at);
+            seen.history.record_update(before.clone(), at);
             self.crashes.count(product, &seen.facts, before.as_ref(), false);
             self.crashes.count(product, &seen.facts, Some(runs), true);
             self.versions.note(product, Some(before.as_ref()), Some(runs), at);
@@ -393,7 +401,9 @@ impl Health {
     /// Adds an event to its attempt.
     fn record_trial(&mut self, about: &Attribution, event: &Event, seen: &mut Seen, at: Timestamp) {
         let old = self.trial(&about.release, &event.device);
-        let new = || Trial::new(about.stage, seen.runs.clone().filter(|runs| *runs != about.release));
+        // The check that implies a success has already named the new release.
+        let before = if seen.runs.as_ref() == Some(&about.release) { &seen.history.previous } else { &seen.runs };
+        let new = || Trial::new(about.stage, before.clone());
         let mut trial = old.as_deref().cloned().unwrap_or_else(new);
         let new = || Trials::new(event.product.clone(), about.bundle.clone(), self.tables.create());
         let trials = self.trials.entry(about.release.clone()).or_insert_with(new);

@@ -35,7 +35,8 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
     };
     // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
     let has_failed = counted.stage.adaptive.failure.is_some() || counted.stage.query == Some(QueryState::Failed);
-    let of_adaptive = (has_failed && view.rollout().stage_state == StageState::Passed).then(|| counted.stage.against());
+    let is_over = view.rollout().stage_state == StageState::Passed || view.rollout().was_completed;
+    let of_adaptive = (has_failed && is_over).then(|| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
     let evidence = Evidence { stage, ..Evidence::default() };
     // This reason starts no automatic rollback.

@@ -128,8 +128,14 @@ pub const USUAL_FAILURES_MAX: f64 = 0.05;
 pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
-/// After this many deadlines, it takes a device that still checks to wait for a window, a lock or its user.
+/// Without earlier installations, after this many deadlines it takes a device that still checks to wait for a window, a lock or its user.
 pub const DEFERRED_AFTER_DEADLINES: u64 = 3;
+/// If installations are slow, a roster is limited for this many deadlines.
+pub const EARLY_DEADLINES: u64 = 2;
+/// It then has at most this multiple of its first slots.
+pub const EARLY_FACTOR: usize = 10;
+/// A shorter time until a rollout finishes is not worth an estimate.
+pub const ESTIMATE_MIN: Span = Span::from_secs(30 * 60);
 /// While all its canaries wait like that, it may admit one in this many known devices.
 pub const SPARE_KNOWN_PART: u64 = 5;
 /// The tolerated and the unacceptable share of devices with one failed attempt or one early crash, unless the gate's are higher.

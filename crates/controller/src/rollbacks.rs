@@ -85,18 +85,15 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
     last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error && last.ingested.at > since)
 }
 
-/// Whether devices that may be active still have a release that is rolled back, or one that was rolled back with it. Reads only counters.
+/// Whether devices that may be active still have a release that is rolled back. It reads counters, and a few failed devices.
 pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
-    let Some(rollback) = InProgress::of(health, bad) else { return false };
-    let window = catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
-    let goes_there = |id: &ReleaseId| {
-        let other = catalog.releases().get(id).and_then(|other| InProgress::of(health, &other.body));
-        other.is_some_and(|other| other.target == rollback.target)
-    };
-    let is_running = health.current_versions(&bad.product).any(|(runs, _)| runs.is_some_and(goes_there));
-    let is_installing = || health.outcomes(&bad.id).values().any(|outcomes| outcomes.running > 0);
-    let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|device| rollback.has_failed(device));
-    now <= rollback.since.plus(window) && (is_running || is_installing() || has_failed())
+    let window = || catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
+    let Some(rollback) = InProgress::of(health, bad).filter(|it| now <= it.since.plus(window())) else { return false };
+    // The attempt of a device that has moved on to a fix stays open.
+    let is_installing = || bad.next.is_none() && health.outcomes(&bad.id).values().any(|outcomes| outcomes.running > 0);
+    let had_it = |device: &DeviceKey| bad.next.is_none() || health.trial(&bad.id, device).is_some();
+    let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
+    rollback.running() > 0 || is_installing() || has_failed()
 }
 
 /// A rollback is urgent, so it tolerates as many failures as a gate does strikes.
@@ -134,8 +131,13 @@ impl<'a> InProgress<'a> {
         versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
     }
 
-    /// A device that has moved on to a fix no longer counts.
+    /// A refusal says nothing about the old version.
     fn has_failed(&self, device: &DeviceKey) -> bool {
+        self.is_stuck(device) && !self.health.device(&self.bad.product, device).is_some_and(|seen| seen.history.has_refused)
+    }
+
+    /// Whether it has failed or refused. A device that has moved on to a fix no longer counts.
+    fn is_stuck(&self, device: &DeviceKey) -> bool {
         let runs = || self.health.running_release(&self.bad.product, device);
         has_failed_since(self.health, self.target, device, self.since)
             && (self.bad.next.is_none() || runs().is_none_or(|runs| runs == self.bad.id || runs == *self.target))

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
-    Stored, Timestamp, pacing, waitlist,
+    Stored, Timestamp, continuous, pacing, waitlist,
 };
 
 /// A release with its effective policy.
@@ -92,9 +92,9 @@ impl<'a> RolloutView<'a> {
         }
     }
 
-    /// True if it is the latest of its cohort: only then do its stages and exposures limit anybody.
-    pub(crate) fn is_latest(&self) -> bool {
-        self.release().linked && self.release().next.is_none()
+    /// Whether its stages and exposures limit anybody.
+    pub(crate) fn has_stages(&self) -> bool {
+        self.release().linked && (self.release().next.is_none() || continuous::is_overtaken(self.release(), &self.policy))
     }
 
     /// When the exposure of the current stage reaches its end, all pauses and freezes so far counted.

@@ -62,6 +62,8 @@ pub struct Status<'a> {
     pub proposal: Option<u64>,
     /// A proposed rollback of it that can no longer be approved, unless another change replaces that.
     pub stale_rollback: Option<u64>,
+    /// When it is expected to finish, while it is running.
+    pub estimated_finish: Option<Timestamp>,
     /// The instant that it describes.
     pub as_of: Timestamp,
 }
@@ -77,6 +79,8 @@ pub struct DeviceCounts {
     pub targets: Option<u64>,
     /// Targets that a hold or a closed window keeps from the release.
     pub blocked: Option<u64>,
+    /// Targets of a paced stage that have checked since it opened, and have not been offered the release.
+    pub online: Option<u64>,
     /// The size of the roster, if the current stage has one.
     pub admitted: Option<u64>,
 }
@@ -146,6 +150,7 @@ impl Statuses {
             held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
             proposal: open.first().map(|it| it.id),
             stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
+            estimated_finish: None,
             as_of: self.now,
         };
         status.counts = self.counts(&status, counters);
@@ -158,15 +163,16 @@ impl Statuses {
         }
         conditions.sort_by_key(|condition| condition.cause);
         conditions.dedup_by_key(|condition| condition.cause);
-        Status { conditions, ..status }
+        let status = Status { conditions, ..status };
+        let remaining = counters.and_then(|counters| counters.remaining).filter(|_| status.state() == State::Running);
+        Status { estimated_finish: remaining.map(|remaining| self.now.plus(remaining)), ..status }
     }
 
-    /// Whether its rollback has stopped or has devices left, and no newer release has been published for them.
+    /// Whether its rollback has devices left, or has stopped and no newer release has been published for them.
     #[must_use]
     pub fn is_rolling_back(&self, release: &Release) -> bool {
         let has_devices = |health| rollbacks::has_devices_left(&self.catalog, health, release, self.now);
-        withdrawal::is_latest_rollback(release)
-            && (withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices))
+        release.next.is_none() && withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices)
     }
 
     fn restrictions(&self) -> &Restrictions {
@@ -193,6 +199,7 @@ impl Statuses {
             stage,
             targets: counters.map(|counters| counters.targets),
             blocked: counters.map(|counters| counters.blocked),
+            online: counters.map(|counters| counters.online),
             admitted: tidegate_model::pacing::current_exposure(status.release, &status.policy)
                 .filter(|exposure| exposure.needs_roster())
                 .map(|_| rollout.admitted.len() as u64),

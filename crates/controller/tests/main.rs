@@ -3,6 +3,7 @@
 
 mod adaptive;
 mod contact;
+mod continuous;
 mod domains;
 mod evidence;
 mod fixed_point;
@@ -12,6 +13,7 @@ mod held;
 mod incremental;
 mod inference;
 mod judge;
+mod learning;
 mod life;
 mod missing_files;
 mod outcomes;

@@ -449,8 +449,10 @@ fn it_stays_in_progress_while_any_active_device_is_not_back() {
     let mut runner = completed();
     roll_back(runner.reported(0..2, "r2", Succeeded), "r2", None, false).unwrap();
     assert!(is_incomplete(runner.at(60).reported(0..1, "r1", Succeeded)));
+    runner.apply(vec![Spec::Bundle(bundle("b3")), Spec::Release(Box::new(release(3)))]).act("r3", PUBLISH);
+    assert!(is_incomplete(&runner), "the fix has not reached it");
     assert!(!is_incomplete(runner.at(70).reported(1..2, "r1", Succeeded)));
-    assert!(is_incomplete(runner.at(80).reported(2..3, "r1", Failed)), "a repair has failed");
+    assert!(is_incomplete(runner.at(80).reported(1..2, "r1", Failed)), "a repair has failed");
     assert!(!is_incomplete(runner.at(365 * 24 * HOUR)));
 }
 
@@ -482,4 +484,15 @@ fn a_proposed_rollback_whose_target_was_withdrawn_is_not_suggested_for_approval(
     let withdraw = || Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: true };
     assert_eq!(suggested(runner.act("r2", withdraw())), "tidegate change approve 7");
     assert_eq!(suggested(runner.act("r1", withdraw())), "tidegate rollback os --version r2");
+}
+
+#[test]
+fn refusals_for_lack_of_a_signature_do_not_halt_it_and_outlast_a_restart_of_it() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..10, "r2", Succeeded), "r2", None, false).unwrap();
+    (0..10).for_each(|device| _ = runner.at(60).reports(device, "r1", Failed, "DOWNGRADE_REFUSED"));
+    assert_eq!((next(&runner, "r2", &[]), progress(&runner, "r2")), ("OFFER_REVERT r1".into(), "FAILED 10".into()));
+    roll_back(runner.at(120), "r2", Some("r0"), false).unwrap();
+    assert_eq!(progress(runner.at(HOUR), "r2"), "FAILED 10");
+    assert_eq!(progress(runner.reported(0..10, "r0", Succeeded), "r2"), "BACK 10");
 }

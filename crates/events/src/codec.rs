@@ -161,6 +161,7 @@ pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
     stored.last_crash_at_ms = history.last_crash_at.map(Timestamp::as_millis);
     stored.crashed_before_ms = history.crashed_before.map(Span::as_millis);
     (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
+    (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
     (*history != History::default()).then_some(stored)
 }
 
@@ -170,6 +171,8 @@ pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
         last_crash_at: stored.last_crash_at_ms.map(Timestamp::from_millis),
         crashed_before: stored.crashed_before_ms.map(Span::from_millis),
         has_skipped_offer: stored.has_skipped_offer,
+        previous: ReleaseId::new(&stored.previous).ok(),
+        has_refused: stored.has_refused,
         replaced: stored.replaced,
     }
 }

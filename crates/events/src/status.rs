@@ -93,6 +93,8 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         stage: Some(counters.stage.into()),
         targets: counters.targets,
         blocked: counters.blocked,
+        online: counters.online,
+        remaining_ms: counters.remaining.map(tidegate_model::Span::as_millis),
         awaits_blocked: counters.waits.targets.is_some(),
         awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
         awaits_query: counters.waits.query,
@@ -108,6 +110,8 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
         stage: counters.stage.unwrap_or_default().into(),
         targets: counters.targets,
         blocked: counters.blocked,
+        online: counters.online,
+        remaining: counters.remaining_ms.map(tidegate_model::Span::from_millis),
         held: counters.held.as_ref().and_then(|held| held.to_model()),
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),

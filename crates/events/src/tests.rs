@@ -394,6 +394,26 @@ fn removals_and_erasures_of_the_second_format_are_read() {
 }
 
 #[test]
+fn the_history_of_a_device_is_read_from_a_snapshot() {
+    let history = tidegate_controller::health::History {
+        last_crash_at: Some(at(3)),
+        crashed_before: Some(Span::from_secs(2)),
+        has_skipped_offer: true,
+        has_refused: true,
+        previous: ReleaseId::new("r1").ok(),
+        replaced: [("kernel".to_owned(), "5".to_owned())].into(),
+    };
+    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
+    let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
+    let seen = SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
+    let mut state = LogState::default();
+    state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
+    for stored in [frozen("event-state-history-v1.bin", || records_of(state.clone())), records_of(state.clone())] {
+        assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
+    }
+}
+
+#[test]
 fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
     let (mut entry, mut extension) = (codec::new_entry(at(100)), storage::EventEntryExtension::default());
     let minute = Span::from_secs(60);

@@ -80,3 +80,5 @@ pub const PROPOSALS_PER_OWNER_MAX: usize = 64;
 pub const PROPOSALS_MAX: usize = 512;
 /// Interim holds for unapproved edits of one hold. A further edit that also frees devices waits for its review as a whole.
 pub const INTERIM_HOLDS_MAX: u32 = 16;
+/// Rollouts of a cohort that continue behind its latest one. Beyond that, a new release supersedes the latest.
+pub const OVERTAKEN_MAX: usize = 8;

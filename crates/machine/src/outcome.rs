@@ -82,5 +82,7 @@ named_enum! {
         ExclusionNotBinding = "EXCLUSION_NOT_BINDING",
         /// No artifact has the fields that an enabled protocol requires, so its clients get no offer.
         MissingForProtocol = "MISSING_FOR_PROTOCOL",
+        /// The latest rollout is superseded, because too many earlier ones are in progress.
+        TooManyRollouts = "TOO_MANY_ROLLOUTS",
     }
 }

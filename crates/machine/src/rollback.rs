@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
-use tidegate_model::{BundleState, Catalog, Command, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
+use tidegate_model::{
+    BundleState, Catalog, Command, Exposure, Release, ReleaseId, RolloutState, Version, continuous, withdrawal,
+};
 
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +45,9 @@ pub enum Refusal {
     NotEarlier(ReleaseId),
     #[error("{0} cannot be offered: it is paused or disabled. Resume or enable it, or roll back with --to and another version")]
     Stopped(ReleaseId),
-    #[error("{0} cannot be offered: it is withdrawn, recalled or a dead end. Roll back with --to and another version")]
+    #[error(
+        "{0} cannot be offered: it is withdrawn, recalled or a dead end. Repeat the rollback, with --to if you want to choose the version"
+    )]
     Unavailable(ReleaseId),
     #[error("{0} has the same bundle. Roll back with --to and another version")]
     SameBundle(ReleaseId),
@@ -92,7 +96,9 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     }
     let is_repeated = has_begun && goes_there(release);
     // Devices would update to a release in between again, if it stayed on offer.
-    let is_on_offer = |other: &Release| other.rollout.state != RolloutState::RolledBack && history.is_available(other);
+    let is_on_offer = |other: &Release| {
+        other.rollout.state != RolloutState::RolledBack && history.is_available(other) && !history.is_overtaken(other)
+    };
     let (skipped, passed_over): (Vec<&Release>, Vec<&Release>) = between.into_iter().rev().partition(|other| {
         withdrawal::rollback_since(&other.rollout).is_some() && goes_there(other)
             || matches!(to, Target::Chosen(_))
@@ -174,6 +180,11 @@ impl<'c> History<'c> {
         can_revert_to(self.catalog, other) && !self.paused_copies.contains(&other.id)
     }
 
+    /// Whether its stages still limit who gets it.
+    fn is_overtaken(&self, other: &Release) -> bool {
+        self.catalog.policies().get(&other.id).is_some_and(|policy| continuous::is_overtaken(other, &policy.body))
+    }
+
     fn last_healthy(&self) -> Option<&'c Release> {
         let own = self.version(self.release);
         let is_higher = |other| own.as_ref().zip(self.version(other)).is_some_and(|(own, other)| own.is_below(&other));
@@ -181,11 +192,12 @@ impl<'c> History<'c> {
             self.is_available(other)
                 && other.bundle != self.release.bundle
                 && !is_higher(other)
-                && (other.rollout.state != RolloutState::RolledBack || self.was_open_to_targets(other))
+                && (other.rollout.state != RolloutState::RolledBack && !self.is_overtaken(other)
+                    || self.was_open_to_targets(other))
         })
     }
 
-    /// Whether a superseded release had passed its gates for all devices that may have the bad one.
+    /// Whether a superseded or overtaken release had passed its gates for all devices that may have the bad one.
     fn was_open_to_targets(&self, superseded: &Release) -> bool {
         let stages = |release: &Release| self.catalog.policies().get(&release.id).map_or(&[][..], |policy| &policy.body.stages);
         let passed = stages(superseded).iter().zip(&superseded.rollout.passed);

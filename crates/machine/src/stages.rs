@@ -102,6 +102,15 @@ pub fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> b
     }
 }
 
+/// True if the rollout may go on, still gated, when a newer release is published. Devices cannot skip a required one, so it may not.
+#[must_use]
+pub fn can_continue_behind(release: &Release, policy: &Policy, now: Timestamp) -> bool {
+    let rollout = &release.rollout;
+    tidegate_model::continuous::can_be_overtaken(release, policy)
+        && rollout.state == RolloutState::Active
+        && !(release.required || release.disabled || rollout.waits_for_trigger(now))
+}
+
 /// True if the release is critical for all devices, and no domain of its current stage holds them back.
 #[must_use]
 pub fn is_opened_by_urgency(release: &Release, policy: &Policy) -> bool {

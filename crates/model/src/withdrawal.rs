@@ -6,6 +6,8 @@ use crate::{Catalog, Exposure, Release, Rollout, RolloutState, Span, Stage, Time
 pub const SUPERSEDED: &str = "SUPERSEDED";
 /// The reason of the step that halts a rollback.
 pub const ROLLBACK_FAILED: &str = "ROLLBACK_FAILED";
+/// The failure code of a device that does not go back, because no signature allows it.
+pub const DOWNGRADE_REFUSED: &str = "DOWNGRADE_REFUSED";
 /// The attestation of a bundle from which devices cannot go back. Its evidence is the reason.
 pub const NO_ROLLBACK: &str = "no-rollback";
 /// The attribute by which a device names a release that it has installed, and that is not healthy.
@@ -109,10 +111,4 @@ pub fn is_superseded_healthy(release: &Release) -> bool {
         && has_passed_gates(rollout)
         && !rollout.gate_failed
         && rollout.revert_to.is_none()
-}
-
-/// Whether it was rolled back, and no newer release has been published for its devices.
-#[must_use]
-pub fn is_latest_rollback(release: &Release) -> bool {
-    release.next.is_none() && rollback_since(&release.rollout).is_some()
 }

@@ -24,7 +24,9 @@ impl Audience {
             |id: &ReleaseId| [ObjectRef::Release, ObjectRef::Policy].iter().any(|name| written.contains(&name(id.clone())));
         let releases = after.releases().values().map(|stored| &stored.body);
         let rollouts = releases
-            .filter(|it| it.rollout.state == RolloutState::Active && it.next.is_none() && !it.disabled)
+            .filter(|it| {
+                it.rollout.state == RolloutState::Active && tidegate_model::continuous::has_stages(after, it) && !it.disabled
+            })
             .filter(|it| products.contains(&it.product) && (unblocks || is_written(&it.id)))
             .map(|it| (it.clone(), graph::policy(after, &it.id), Targets::under(after, it, std::iter::empty())));
         Self { after: after.clone(), rollouts: rollouts.collect() }

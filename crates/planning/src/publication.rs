@@ -163,9 +163,9 @@ fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {
     graph::latest(catalog, &followed).filter(|latest| is_gated(catalog, latest)).map(|latest| ungated_followers(catalog, latest))
 }
 
-/// Gates apply only to the latest release, and only until its rollout ends.
+/// Whether gates limit who is offered the release.
 pub(crate) fn is_gated(catalog: &Catalog, release: &Release) -> bool {
-    release.next.is_none()
+    tidegate_model::continuous::has_stages(catalog, release)
         && !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
         && has_gate(catalog, release)
 }

@@ -144,8 +144,11 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
             shared.map(|name| format!("{} is not only for {name}: it is withdrawn from its other targets too", release.id)),
         );
         notices.extend(plan.passed_over.iter().map(|id| {
-            let is_paused = catalog.releases().get(id).is_some_and(|other| other.body.rollout.state == RolloutState::Paused);
-            let instead = if is_paused { "; to go back to it instead, resume it first" } else { "" };
+            let instead = match catalog.releases().get(id).map(|other| &other.body) {
+                Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => "; its own rollout is unchanged",
+                Some(other) if other.rollout.state == RolloutState::Paused => "; to go back to it instead, resume it first",
+                Some(_) | None => "",
+            };
             format!("{id} is skipped, and any devices that run it keep it{instead}; to send those back too: tidegate rollback {product} --version {id}")
         }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);

@@ -24,6 +24,8 @@ pub fn summary(catalog: &Catalog, status: &Status<'_>) -> RolloutSummary {
     out.stage_counts = status.counts.stage.map(Into::into);
     out.targets = status.counts.targets;
     out.blocked = status.counts.blocked;
+    out.online = status.counts.online;
+    out.estimated_finish_ms = status.estimated_finish.map(tidegate_model::Timestamp::as_millis);
     out.admitted = status.counts.admitted;
     out.lifecycle = release.rollout.state.as_str().into();
     out.reason.clone_from(&release.rollout.reason);

@@ -49,11 +49,11 @@ impl Until {
 #[derive(Default)]
 pub struct Stragglers {
     outcomes: Option<u64>,
-    was_online: bool,
-    /// When an outcome last arrived, online devices were first seen on a waitlist, or that ended.
+    /// The outcomes that there will be, once the targets that were last known to be online have reported.
+    expected: u64,
+    /// When an outcome last arrived, or online targets were last waiting for a gate.
     moved_at: Option<Duration>,
-    /// The number of targets, if they had a waitlist with online devices. Its last batch gets the release when it ends.
-    listed_targets: Option<u64>,
+    was_listed: bool,
 }
 
 impl Stragglers {
@@ -61,17 +61,19 @@ impl Stragglers {
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
         let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
         let Some(counts) = rollout.total_counts else { return false };
-        let (is_online, outcomes) = (has(Cause::WaitlistOnline), counts.succeeded + counts.failed);
+        let (outcomes, online) = (counts.succeeded + counts.failed, rollout.online.unwrap_or_default());
         let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
-        let was_online = std::mem::replace(&mut self.was_online, is_online);
-        if has_outcome || is_online && self.listed_targets.is_none() || was_online && !has(Cause::Waitlist) {
+        let has_list_changed = std::mem::replace(&mut self.was_listed, has(Cause::WaitlistOnline)) != has(Cause::WaitlistOnline);
+        let is_gated = has(Cause::Baking) || has(Cause::AwaitingOutcomes);
+        if has_outcome || has_list_changed || is_gated && online > 0 {
             self.moved_at = Some(elapsed);
         }
-        if is_online {
-            self.listed_targets = rollout.targets.or(self.listed_targets).or(Some(u64::MAX));
+        // The leader stops counting when the rollout has finished.
+        if online > 0 || is_gated {
+            self.expected = outcomes + counts.running + online;
         }
-        let has_last_batch = !has(Cause::Waitlist) && self.listed_targets.is_some_and(|targets| outcomes < targets);
-        let bakes = if is_online { WAITLIST_BAKES } else { u64::from(has_last_batch || counts.running > 0) };
+        let has_more = counts.running > 0 || outcomes < self.expected;
+        let bakes = if has(Cause::WaitlistOnline) { WAITLIST_BAKES } else { u64::from(has_more) };
         let period = policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period);
         self.moved_at.zip(period).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
     }
@@ -128,7 +130,7 @@ mod tests {
                 cause.as_str().clone_into(&mut condition.cause);
                 rollout.conditions.push(condition);
             }
-            rollout.targets = Some(100).filter(|_| !causes.is_empty());
+            rollout.online = (!matches!(causes, [] | [Cause::Waitlist])).then(|| 100 - succeeded - running);
             rollout.total_counts = Some(RolloutCounts { succeeded, running, ..Default::default() });
             stragglers.are_updating(&rollout, &policy, Duration::from_secs(secs))
         };
@@ -148,6 +150,13 @@ mod tests {
     fn the_last_batch_of_a_waitlist_is_awaited_until_it_is_done_or_quiet() {
         assert_eq!(waits(&[(0, 30, 0, ONLINE), (9, 30, 0, &[]), (12, 80, 0, &[]), (13, 100, 0, &[])]), [true, true, true, false]);
         assert_eq!(waits(&[(0, 30, 0, ONLINE), (12, 80, 0, &[]), (22, 80, 0, &[])]), [true, true, false]);
+    }
+
+    #[test]
+    fn online_targets_that_get_the_release_only_with_the_last_gate_are_awaited() {
+        let polls: [(_, _, _, &[_]); 5] =
+            [(0, 40, 0, &[Cause::Baking]), (15, 40, 0, &[Cause::Baking]), (16, 40, 0, &[]), (20, 90, 0, &[]), (21, 100, 0, &[])];
+        assert_eq!(waits(&polls), [true, true, true, true, false]);
     }
 
     #[test]

@@ -190,6 +190,21 @@ fn rollbacks_extend_an_entry_in_which_older_builds_find_no_command() {
 }
 
 #[test]
+fn the_gate_fields_of_cluster_version_8_are_read() {
+    use tidegate_model::gate::{PrometheusQuery, Threshold};
+    let gate = Gate {
+        auto_rollback: true,
+        trust_anonymous_reports: true,
+        prometheus: Some(PrometheusQuery::new("prod", "errors").within(None, Threshold::parse("0.5").ok())),
+        learn: true,
+        continuous: true,
+        ..Gate::default()
+    };
+    let messages = frozen("gate-v8", || vec![wire::Gate::from(&gate).encode_to_vec()]);
+    assert_eq!(Gate::try_from(wire::Gate::decode(messages[0].as_slice()).unwrap()), Ok(gate));
+}
+
+#[test]
 fn a_cascading_deletion_is_an_operation_of_its_own() {
     let command = Command::from(CascadeDelete { product: ProductId::new("os").unwrap(), expected_version: Some(3) });
     let messages = frozen("cascade-delete-v1", || vec![wire::Command::from(&command).encode_to_vec()]);

@@ -3,8 +3,9 @@
 
 use tidegate_manifest::Source;
 use tidegate_model::{HeldCause, Policy, Ppm, Spec};
+use tidegate_simulator::slow_targets::Release;
 use tidegate_simulator::targets::Scenario;
-use tidegate_simulator::{Ending, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
+use tidegate_simulator::{Ending, Kind, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
 
 const GATE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
 const CANARY: &str = "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}, \
@@ -125,4 +126,32 @@ fn a_missed_target_is_marked() {
     let cell = |stages| scenario.measure(&policy(stages), 30, 1, 4).unwrap().to_string();
     assert_eq!(cell("{name: all}"), "30 harmed†, 0% stopped");
     assert!(cell(CANARY).ends_with(" harmed, 100% stopped"));
+}
+
+fn typical(release: Release, kind: Kind, devices: u64, has_history: bool) -> Report {
+    let gate = "{bake: 15m, deadline: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10}";
+    let mut run = release.run(&policy(&CANARY.replace("1h", "15m").replace("GATE", gate)), kind, devices, 1);
+    run.fleet.habits.has_history = has_history;
+    let report = play(&run).unwrap();
+    eprintln!(
+        "{kind:?}, {release:?}, history {has_history}, seed {}\n{}",
+        run.seed,
+        drawing(std::slice::from_ref(&report), devices)
+    );
+    report
+}
+
+#[test]
+fn without_any_option_a_good_release_finishes_on_every_typical_fleet_and_a_fatal_one_harms_ten() {
+    for (kind, has_history) in Kind::ALL.into_iter().flat_map(|kind| [(kind, true), (kind, false)]) {
+        assert_eq!(typical(Release::Good, kind, 100, has_history).ending, Ending::Everybody);
+        let report = typical(Release::CutOff, kind, 100, has_history);
+        assert!(report.ending != Ending::Everybody && (1..=10).contains(&report.last().harmed));
+    }
+}
+
+#[test]
+fn prompt_successes_do_not_outvote_failures_that_take_days() {
+    let report = typical(Release::SlowFailures, Kind::ContainerHosts, 1_000, true);
+    assert!(report.ending == stopped() && report.last().harmed <= 30);
 }

@@ -32,6 +32,8 @@ pub struct Released {
     pub version: Version,
     pub build: Build,
     pub is_widened: bool,
+    /// A newer release was published while it was rolling out, without superseding it.
+    pub is_overtaken: bool,
     pub is_paused: bool,
     pub is_disabled: bool,
     pub is_undone: bool,

@@ -205,7 +205,9 @@ impl Oracle {
         let was_open = |id: &String| {
             offer.is_revert || self.finished_at(id, device).is_some() || self.journal.bypassed.contains(&offer.version)
         };
-        let is_fallback = before.offer().is_some() && offer.release.as_ref().is_some_and(was_open);
+        // An overtaken rollout has a roster of its own, which `judge_pace` bounds. A follower's copies overtake each other unasked.
+        let is_overtaken = |id: &String| self.journal.release(id).map_or(id.ends_with("@mirror"), |release| release.is_overtaken);
+        let is_fallback = before.offer().is_some() && offer.release.as_ref().is_some_and(|id| was_open(id) || is_overtaken(id));
         Property::Permissions
             .require(is_fallback, || format!("without approval, {} goes from {before:?} to {offer:?}", device.key))
     }

@@ -116,7 +116,8 @@ impl Preview {
 fn reach(view: &RolloutView<'_>) -> Option<String> {
     let release = view.release;
     let reach = Reach::of(view)
-        .filter(|_| release.rollout.state == RolloutState::Active && release.next.is_none() && !release.disabled)?;
+        .filter(|_| release.rollout.state == RolloutState::Active && !release.disabled)
+        .filter(|_| release.next.is_none() || tidegate_model::continuous::is_overtaken(release, &view.policy()))?;
     Some(format!("In stage {}, {} will be {}.", reach.stage, release.id, reach.audience()))
 }
 

@@ -36,7 +36,7 @@ pub fn meaning(code: &str) -> String {
 pub fn label(status: &Status<'_>) -> (Tone, &'static str) {
     let blocked = if status.is_in_progress() { Tone::Warn } else { Tone::Neutral };
     match (status.state(), status.cause()) {
-        _ if status.has(Cause::RollbackFailed) => (Tone::Bad, "Rollback stopped"),
+        _ if status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete) => (Tone::Bad, "Rollback stopped"),
         _ if status.has(Cause::RollbackIncomplete) => (Tone::Warn, "Rolling back"),
         (_, Cause::Superseded) => (Tone::Neutral, "Superseded"),
         (State::Withdrawn, _) => (Tone::Neutral, "Withdrawn"),

@@ -2,6 +2,8 @@
 //!
 //! It comes from counters, so it reads no device. Only completed releases count as history: a stopped one never enters a baseline.
 
+use std::collections::BTreeMap;
+
 use tidegate_model::{Catalog, Outcomes, Product, ReleaseId, RolloutState, Span};
 
 use crate::health::Health;
@@ -30,18 +32,21 @@ pub(crate) struct Learned {
 /// The part of a product's evidence that its rollouts learn from.
 pub(crate) struct Habits {
     without_history: Learned,
-    /// The completed releases that most devices run, with their outcomes and installation time.
+    /// The completed releases that most devices run, or else the newest, with their outcomes and installation time.
     history: Vec<(ReleaseId, Outcomes, Option<Span>)>,
 }
 
 impl Habits {
     pub(crate) fn of(catalog: &Catalog, health: &Health, product: &Product) -> Self {
-        let is_completed =
-            |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| it.body.rollout.state == RolloutState::Completed);
-        let running = health.current_versions(&product.id).filter_map(|(runs, devices)| Some((devices, runs?)));
-        let mut running: Vec<_> = running.collect();
-        running.sort_unstable_by(|a, b| b.cmp(a));
-        let earlier = running.into_iter().map(|(_, id)| id).filter(|id| is_completed(id)).take(HISTORY_RELEASES_MAX);
+        let running: BTreeMap<_, _> =
+            health.current_versions(&product.id).filter_map(|(runs, devices)| Some((runs?, devices))).collect();
+        let rank = |id| {
+            let rollout = &catalog.releases().get(id)?.body.rollout;
+            (rollout.state == RolloutState::Completed).then(|| (running.get(id), rollout.activated_at, id))
+        };
+        let mut ranked: Vec<_> = health.attempted_releases(&product.id).filter_map(rank).collect();
+        ranked.sort_unstable_by(|a, b| b.cmp(a));
+        let earlier = ranked.into_iter().map(|(.., id)| id).take(HISTORY_RELEASES_MAX);
         let history = earlier.map(|id| {
             let mut total = Outcomes::default();
             health.outcomes(id).values().for_each(|outcomes| add_totals(&mut total, outcomes));

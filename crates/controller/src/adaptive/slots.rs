@@ -5,15 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Timestamp};
+use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, pacing};
 
 use super::assessment::Outlook;
 use super::{Census, Membership, Population, Tests};
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
-    ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX,
-    SIGHTING_LAG, SPARE_KNOWN_PART,
+    ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
+    PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, SIGHTING_LAG, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -89,6 +89,18 @@ impl<'a> Slots<'a> {
         counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked));
     }
 
+    /// About how long the remaining stages will take; `None` unless they are paced, or if that is only minutes.
+    pub(crate) fn remaining(&self) -> Option<Span> {
+        let Exposure::Proven(proven) = self.stage.exposure else { return None };
+        let targets = self.ledger.summary().roster_members.min(ROSTER_KEYS_MAX as u64);
+        let slots = std::iter::successors(self.allowance(), |slots| Some(slots.saturating_mul(u64::from(proven.factor).max(2))));
+        let generations = 1 + slots.take_while(|slots| *slots < targets).count() as u64;
+        let stages = self.view.policy.stages.iter().skip(self.view.rollout().stage_index as usize);
+        let bakes = stages.filter_map(|stage| stage.gate.as_ref()).fold(Span::ZERO, |sum, gate| sum.plus(gate.bake));
+        let remaining = self.ledger.rules().generation()?.times(generations).plus(bakes);
+        (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
+    }
+
     /// Whether the stage must still give devices their first slot.
     fn is_growing(&self) -> bool {
         let is_open_ended = matches!(self.stage.exposure, Exposure::Proven(_));
@@ -144,10 +156,20 @@ impl<'a> Slots<'a> {
             self.absent_at(None),
             self.presence_known_at(),
             self.unblocked_checked_at(),
+            self.early_until(),
         ]
         .into_iter()
         .chain(domains)
         .flatten()
+    }
+
+    /// Until when the roster stays small. Where installations are slow, prompt successes earn slots long before a slow failure shows.
+    fn early_until(&self) -> Option<Timestamp> {
+        let opened_at = self
+            .view
+            .opened_at()
+            .filter(|_| !pacing::continues_pace(&self.view.policy, self.view.rollout().stage_index as usize))?;
+        Some(opened_at.plus(self.ledger.rules().slow_install()?.times(EARLY_DEADLINES)))
     }
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
@@ -275,6 +297,11 @@ impl<'a> Slots<'a> {
     fn joining(&self) -> BTreeSet<DeviceKey> {
         let admitted = &self.population.admitted;
         let mut free = usize::try_from(self.free()).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
+        if let (Exposure::Proven(proven), true) = (&self.stage.exposure, self.early_until().is_some_and(|until| self.now < until))
+        {
+            let own = admitted.total() - self.population.inherited.total();
+            free = free.min((proven.first as usize * EARLY_FACTOR).saturating_sub(own as usize));
+        }
         let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
         let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(admitted);

@@ -124,6 +124,11 @@ impl Timing {
         crashed.or(reached.map(|(_, standing)| standing)).unwrap_or(Standing::Waiting)
     }
 
+    /// The deadline, if earlier installations have made it more than twice as long.
+    pub(crate) fn slow_install(&self) -> Option<Span> {
+        (with_margin(self.learned?.install?) > self.configured.times(2)).then_some(self.deadline)
+    }
+
     /// The window in which crashes are compared with the control group.
     pub(crate) fn crash_window(&self) -> Span {
         self.soak.plus(self.configured)
@@ -197,7 +202,9 @@ impl Timing {
         // Reports with the same timestamp are copies of one.
         let mut faults = failures().filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at);
         let fault = faults.next();
-        if faults.any(|at| Some(at) != fault) {
+        // A retry would take as long again, while prompt successes earn slots.
+        let is_late = |(limit, began_at): (Span, Timestamp)| fault.is_some() && last.ingested.at > began_at.plus(limit);
+        if faults.any(|at| Some(at) != fault) || self.slow_install().zip(trial.began_at).is_some_and(is_late) {
             return always(Standing::Failed);
         }
         // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.
@@ -239,8 +246,12 @@ impl Timing {
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
         let silent = (Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent });
-        // The download and the installation have a deadline each. Only a device that is not silent outlasts both.
-        let stalled = (Some(end_of(began_at, self.deadline.times(2))), Standing::Stalled { is_download_error: false });
+        // The download and the installation have a deadline each, unless both were learned together. Only a device that is not silent
+        // outlasts them.
+        let stalled = (
+            Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))),
+            Standing::Stalled { is_download_error: false },
+        );
         let deferred = self.deferred_at(began_at, checked_at).map(|at| (Some(at), Standing::Deferred));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
@@ -265,7 +276,11 @@ impl Timing {
 
     /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then.
     fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
-        let wait = self.deadline.times(if self.learned?.leaves_unfinished { 1 } else { DEFERRED_AFTER_DEADLINES });
+        let wait = self.deadline.times(match self.learned? {
+            Learned { leaves_unfinished: true, .. } => 1,
+            Learned { install: None, .. } => DEFERRED_AFTER_DEADLINES,
+            Learned { install: Some(_), .. } => LOST_AFTER_DEADLINES,
+        });
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
 

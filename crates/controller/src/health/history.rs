@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Span, Timestamp};
+use tidegate_model::{ReleaseId, Span, Timestamp};
 
 use super::facts::SeenFacts;
 use super::seen::Seen;
@@ -10,19 +10,24 @@ use super::seen::Seen;
 /// The past of one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
+    /// The release that it ran before its current one.
+    pub previous: Option<ReleaseId>,
     /// Its last crash on the release that it runs.
     pub last_crash_at: Option<Timestamp>,
     /// How long before it got that release it last crashed on the previous one.
     pub crashed_before: Option<Span>,
     /// Whether it had not installed its previous offer when it got its last one.
     pub has_skipped_offer: bool,
+    /// Whether its last report of an attempt refused a downgrade that no signature allows. It retries that at each check.
+    pub has_refused: bool,
     /// The values that it reported at its last offer, for the attributes that have changed since.
     pub replaced: BTreeMap<String, String>,
 }
 
 impl History {
     /// The device runs another release from `at` on.
-    pub(super) fn record_update(&mut self, at: Timestamp) {
+    pub(super) fn record_update(&mut self, previous: Option<ReleaseId>, at: Timestamp) {
+        self.previous = previous;
         self.crashed_before = self.last_crash_at.take().map(|crashed_at| at.since(crashed_at));
     }
 

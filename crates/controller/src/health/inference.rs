@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, waitlist};
 
 use super::trial::Trial;
 use super::{Attribution, Health};
@@ -115,7 +115,12 @@ impl Health {
     /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.
     fn implied_success(&self, check: &Check<'_>) -> Option<Event> {
         let runs = check.sighting.runs.as_ref()?;
-        Attribution::open_stage(check.catalog, &check.catalog.releases().get(runs)?.body, check.at)?;
+        let release = &check.catalog.releases().get(runs)?.body;
+        Attribution::open_stage(check.catalog, release, check.at)?;
+        // The attempts at a completed release expire, and the checks of its devices must not bring them back.
+        let seen = || self.device(&check.sighting.product, &check.sighting.device);
+        let has_just_updated = || seen().is_some_and(|seen| seen.has_pending_offer() && seen.offered.as_ref() == Some(runs));
+        (waitlist::is_watched(check.catalog, release) || has_just_updated()).then_some(())?;
         let trial = self.trial(runs, &check.sighting.device);
         let trial = trial.as_deref();
         let last = trial.and_then(|trial| trial.outcomes.last());

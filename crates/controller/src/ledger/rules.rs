@@ -155,6 +155,18 @@ impl Rules {
         self.timing.filter(|timing| timing.learned.is_some()).map_or(Span::ZERO, |timing| timing.deadline).max(self.period())
     }
 
+    /// The usual time from a slot to the check that proves its device; `None` unless the gate learns.
+    pub(crate) fn generation(&self) -> Option<Span> {
+        let (timing, learned) = (self.timing?, self.learned()?);
+        let interval = learned.check_interval.unwrap_or_default();
+        Some(interval.plus(learned.install.unwrap_or(interval)).plus(timing.soak.max(interval)))
+    }
+
+    /// See [`Timing::slow_install`].
+    pub(crate) fn slow_install(&self) -> Option<Span> {
+        self.timing?.slow_install()
+    }
+
     pub(crate) fn crash_window(&self) -> Span {
         self.timing.map(|timing| timing.crash_window()).unwrap_or_default()
     }

@@ -156,6 +156,8 @@ impl Subject {
         let attempt = match self.installing_since(health, known.key, seen) {
             // A device that has moved on to a fix no longer needs the target.
             _ if needs_target && self.has_failed(health, known.key, now) => Some(Return::Failed),
+            // It reports that only once, also if the rollback starts again.
+            _ if bad.is_some() && seen.history.has_refused => Some(Return::Failed),
             Some(at) if at.plus(silence_limit(self.patience, seen, trials.iter().map(|it| &**it))) < now => Some(Return::Silent),
             Some(_) => Some(Return::Pending),
             None => is_target_unhealthy.then_some(Return::Failed),

@@ -120,6 +120,7 @@ impl Status<'_> {
             | Cause::Completed
             | Cause::Waitlist
             | Cause::WaitlistOnline
+            | Cause::Overtaken
             | Cause::RequiredRelease
             | Cause::DevicesHeld
             | Cause::Window

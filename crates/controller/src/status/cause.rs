@@ -118,6 +118,8 @@ named_enum! {
         Waitlist = "WAITLIST",
         /// Some of them are online.
         WaitlistOnline = "WAITLIST_ONLINE",
+        /// It continues behind a newer release, which devices get instead if that admits them.
+        Overtaken = "OVERTAKEN",
         /// Devices cannot get past an earlier required release that is not offered.
         RequiredRelease = "REQUIRED_RELEASE",
         /// A hold covers some devices.
@@ -188,6 +190,7 @@ impl Cause {
             | Self::Completing
             | Self::Waitlist
             | Self::WaitlistOnline
+            | Self::Overtaken
             | Self::RequiredRelease
             | Self::DevicesHeld
             | Self::Window

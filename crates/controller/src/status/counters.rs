@@ -1,7 +1,8 @@
 //! The part of a status that only the leader's controller knows.
 
-use tidegate_model::{Held, Outcomes, Stage, Timestamp};
+use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
 
+use crate::adaptive::Slots;
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
 use crate::held;
@@ -16,6 +17,10 @@ pub struct Counters {
     pub targets: u64,
     /// Targets that a hold or a closed window keeps from the release.
     pub blocked: u64,
+    /// Targets of a paced stage that have checked since it opened, and have not been offered the release.
+    pub online: u64,
+    /// About how long it will take to finish.
+    pub remaining: Option<Span>,
     /// Why it cannot progress.
     pub held: Option<Held>,
     /// What it waits for.
@@ -56,6 +61,8 @@ impl Counters {
             stage: if has_failed { round.reports.counted(view).stage.against() } else { stage.all },
             targets: stage.known,
             blocked: stage.blocked,
+            online: ledger.map_or(0, |ledger| ledger.summary().present),
+            remaining: ledger.and_then(|ledger| Slots::of(round.catalog, view, ledger, round.now)?.remaining()),
             held: held::held(round.reports, view, counted, round.is_suspended(view)),
             waits: Waits {
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),

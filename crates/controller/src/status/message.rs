@@ -52,7 +52,7 @@ impl Status<'_> {
                 format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
             }
             Cause::DowngradeNotSigned => format!(
-                "Agents that verify signatures refuse {id}, until you allow its version with `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSION`.",
+                "Agents that verify signatures refuse {id}, until you add its version to the list in `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSIONS`.",
                 release.version.as_ref().map_or("VERSION", |version| version.as_str()),
                 release.product
             ),
@@ -121,6 +121,7 @@ impl Status<'_> {
                 rollout.dismissed.len()
             ),
             Cause::WaitlistOnline => "Some of them are online.".into(),
+            Cause::Overtaken => format!("It continues behind {id}, until that has finished."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),
@@ -171,7 +172,8 @@ impl Status<'_> {
         match &rollout.revert_to {
             Some(to) if self.has(Cause::RollbackFailed) => {
                 format!(
-                    "Withdrawn{because}; its rollback has stopped, because devices that went back to {to} have failed or fallen silent."
+                    "Withdrawn{because}; its rollback has stopped, because devices that went back to {to} have failed or fallen silent. \
+                     To continue, repeat `tidegate rollback` with --acknowledge, or with --to and another version."
                 )
             }
             Some(to) if self.has(Cause::RevertBlocked) => {

@@ -3,7 +3,7 @@
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{missed_by_revert, needs_monitoring};
 use tidegate_machine::ReasonCode;
-use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger, waitlist};
+use tidegate_model::{InstallMode, ObjectRef, Release, RolloutState, Stored, Trigger, continuous, waitlist};
 
 use super::cause::{Cause, Condition};
 use super::{Status, Statuses};
@@ -34,6 +34,8 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);
     conditions.extend(flags.into_iter().filter(|(_, applies)| *applies).map(|(cause, _)| cause.into()).chain(lifecycle));
+    let newer = successor(inputs, release).filter(|_| continuous::is_overtaken(release, &status.policy));
+    conditions.extend(newer.map(|newer| Cause::Overtaken.by(newer)));
     conditions
 }
 
@@ -54,15 +56,16 @@ fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
     };
     let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
     let unsigned = (inputs.is_revert_refused)(catalog, release).then(|| by_target(Cause::DowngradeNotSigned));
-    if tidegate_model::withdrawal::is_halted(&release.rollout) {
-        return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).collect();
-    }
     let incomplete = inputs.is_rolling_back(release).then(|| by_target(Cause::RollbackIncomplete));
+    if tidegate_model::withdrawal::is_halted(&release.rollout) {
+        return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).chain(incomplete).collect();
+    }
     let is_origin_paused = || inputs.restrictions().on(catalog, target).iter().any(|it| it.cause == Cause::OriginPaused);
     if !can_revert_to(catalog, target) || is_origin_paused() {
         return [by_target(Cause::RevertBlocked)].into_iter().chain(incomplete).collect();
     }
-    let staged = (target.next.is_none() && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
+    let staged =
+        (continuous::has_stages(catalog, target) && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
     let missed = missed_by_revert(catalog, &release.id).pop();
     let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
     staged.into_iter().chain(missed).chain(unsigned).chain(incomplete).collect()

@@ -275,3 +275,11 @@ fn compare_software(a: &Node, b: &Node) -> Ordering {
 fn compare_entries(a: &Node, b: &Node) -> Ordering {
     compare_versions(a, b).then_with(|| creation(a).cmp(&creation(b)))
 }
+
+impl Node {
+    /// Whether the stages of its rollout apply while that is in progress.
+    #[inline]
+    pub(crate) fn has_stages(&self) -> bool {
+        self.next.is_none() || self.view.is_overtaken
+    }
+}

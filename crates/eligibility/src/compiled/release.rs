@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_model::{
     InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Stored, Trigger, Urgency, Version,
-    VersionRequirement, VersionText, pacing, waitlist,
+    VersionRequirement, VersionText, continuous, pacing, waitlist,
 };
 
 use crate::compiled::bundle::BundleView;
@@ -42,6 +42,8 @@ pub(crate) struct ReleaseView {
     pub(crate) has_waitlist: bool,
     /// Whether devices on the waitlist of a later release need a slot of this one.
     pub(crate) is_still_paced: bool,
+    /// Whether its stages apply although it is not the latest.
+    pub(crate) is_overtaken: bool,
 }
 
 /// Whether a release is stopped by the release that it copies.
@@ -147,6 +149,7 @@ impl ReleaseView {
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
             has_waitlist: waitlist::of(release, &policy.body).is_some(),
             is_still_paced: waitlist::is_open(release, &policy.body),
+            is_overtaken: continuous::is_overtaken(release, &policy.body),
             hash: KeyHash::of(release.id.as_str()),
             bundle_hash: KeyHash::of(release.bundle.as_str()),
             stored: stored.clone(),

@@ -99,7 +99,7 @@ fn may_be_installed(context: &Context<'_, '_>, node: &Node) -> bool {
     let rollout = &view.release().rollout;
     let is_by_hash = |exposure: &Exposure| matches!(exposure, Exposure::All | Exposure::Percent { basis: Basis::Hash, .. });
     let has_stages = match rollout.state {
-        RolloutState::Active | RolloutState::Paused => node.next.is_none(),
+        RolloutState::Active | RolloutState::Paused => node.has_stages(),
         // Rosters and ramps do not describe a rollout that has ended.
         RolloutState::RolledBack => view.policy.body.stages.iter().all(|stage| is_by_hash(&stage.exposure)),
         RolloutState::Draft | RolloutState::Completed => false,

@@ -20,7 +20,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     compatible(context, view)?;
     from_version(context, view)?;
     let past_holds = not_held(context, view)?;
-    let past_phase = if node.next.is_none() && view.release().rollout.state == RolloutState::Active {
+    let past_phase = if node.has_stages() && view.release().rollout.state == RolloutState::Active {
         phase::admitted(context, view)?
     } else {
         false

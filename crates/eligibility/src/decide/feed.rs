@@ -66,7 +66,7 @@ fn verdict(context: &Context<'_, '_>, unlimited: &Active, node: &Node, kind: Fee
     {
         return Err(failure.reason);
     }
-    if node.next.is_none() && release.rollout.state == RolloutState::Active { phasing(node, context.now) } else { Ok(None) }
+    if node.has_stages() && release.rollout.state == RolloutState::Active { phasing(node, context.now) } else { Ok(None) }
 }
 
 /// Checks 14 to 16: a reached stage must admit all devices, or the current one be a ramp that clients can apply.

@@ -1,4 +1,4 @@
-//! Checks 14 to 16 of the latest release while it is rolling out: stage, domain, exposure.
+//! Checks 14 to 16 of a release while it is rolling out: stage, domain, exposure.
 //!
 //! A device passes if any reached stage selects and admits it. Urgency, or an interactive check if the policy allows, bypasses
 //! stage and exposure, but not the current stage's domains. (Using an earlier stage without domains would let every critical

@@ -131,7 +131,7 @@ fn check(context: &Context<'_, '_>, Way { from: current, to: node, is_repair }: 
     }
     check::compatible(context, view)?;
     check::not_held(context, view)?;
-    if node.next.is_none() && is_gated_rollout(view.release(), &view.policy.body) {
+    if node.has_stages() && is_gated_rollout(view.release(), &view.policy.body) {
         phase::admitted(context, view)?;
         check::monitored(context, view)?;
     }

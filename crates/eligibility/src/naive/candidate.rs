@@ -33,7 +33,7 @@ impl Device<'_> {
         // 12
         let mut as_critical = self.not_held_by_limited(release)?;
         // 14 to 16
-        if self.next(candidate).is_none() && release.rollout.state == RolloutState::Active {
+        if self.has_stages(candidate) && release.rollout.state == RolloutState::Active {
             as_critical |= self.checks_14_to_16(release)?;
         }
         if self.is_waitlisted(release) {
@@ -67,10 +67,14 @@ impl Device<'_> {
         self.fits(bundle, &[&bundle.requires, &candidate.body.requirement])?;
         self.not_held_by_limited(&candidate.body)?;
         let has_gate = self.policy(&candidate.body).stages.iter().any(|stage| stage.gate.is_some());
-        if has_gate && self.next(candidate).is_none() && candidate.body.rollout.state == RolloutState::Active {
+        if has_gate && self.has_stages(candidate) && candidate.body.rollout.state == RolloutState::Active {
             self.checks_14_to_16(&candidate.body)?;
         }
         Ok(())
+    }
+
+    fn has_stages(&self, candidate: &Stored<Release>) -> bool {
+        self.next(candidate).is_none() || tidegate_model::continuous::is_overtaken(&candidate.body, &self.policy(&candidate.body))
     }
 
     pub(crate) fn is_waitlisted(&self, release: &Release) -> bool {

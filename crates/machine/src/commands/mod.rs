@@ -5,6 +5,7 @@ mod cascade_delete;
 mod control;
 mod controller_step;
 mod delete;
+mod overtaken;
 mod product_trust;
 mod rollback;
 mod stage_change;

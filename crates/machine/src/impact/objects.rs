@@ -60,7 +60,7 @@ pub(super) fn opened_to_all(edit: &Edit, name: &ObjectRef) -> Option<ReleaseId> 
         let at = release.rollout.stage_opened_at.map_or(edit.now, |at| at.max(edit.now));
         is_on_offer(release)
             && tidegate_model::waitlist::of(release, policy).is_none()
-            && (release.next.is_some()
+            && (release.next.is_some() && !tidegate_model::continuous::is_overtaken(release, policy)
                 || stages::is_unconstrained(release, policy, at)
                 || stages::is_opened_by_urgency(release, policy))
     };

@@ -1,11 +1,11 @@
 //! Manifests that recreate objects in an empty cluster.
 //!
-//! Salts (unless fixed by the cohort), rosters, approvals and history are lost. Paused and withdrawn releases are created
+//! Salts (unless fixed by the cohort), rosters, approvals and history are lost. Paused, withdrawn and overtaken releases are created
 //! disabled, so that they reach no additional devices. That is in `on_create`, so the cluster that they came from stays as it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Object, Release, ReleaseId, ReleaseSpec, RolloutState, Spec};
+use tidegate_model::{Object, Release, ReleaseId, ReleaseSpec, RolloutState, Spec, continuous};
 
 use super::value::Value;
 use crate::kinds;
@@ -16,12 +16,16 @@ use crate::reconcile::OnCreate;
 #[must_use]
 pub fn export(objects: &[Object]) -> Vec<Value> {
     let previous = previous(objects);
+    let policies =
+        objects.iter().filter_map(|object| if let Object::Policy(stored) = object { Some(&stored.body) } else { None });
+    let policies: BTreeMap<_, _> = policies.map(|policy| (&policy.release, policy)).collect();
     let mut sorted: Vec<&Object> = objects.iter().collect();
     sorted.sort_by_key(|object| (object.reference().kind(), object.created()));
     let adopted = |object: &Object| match object {
         Object::Release(stored) => {
             let edges = previous.get(&stored.body.id).cloned().unwrap_or_default();
-            let (spec, on_create) = release(&stored.body, edges);
+            let is_overtaken = policies.get(&stored.body.id).is_some_and(|policy| continuous::is_overtaken(&stored.body, policy));
+            let (spec, on_create) = release(&stored.body, edges, is_overtaken);
             (Spec::Release(Box::new(spec)), on_create)
         }
         // The default differs for new products, so make the value explicit.
@@ -46,12 +50,12 @@ fn previous(objects: &[Object]) -> BTreeMap<ReleaseId, BTreeSet<ReleaseId>> {
     edges
 }
 
-fn release(body: &Release, edges: BTreeSet<ReleaseId>) -> (ReleaseSpec, OnCreate) {
+fn release(body: &Release, edges: BTreeSet<ReleaseId>, is_overtaken: bool) -> (ReleaseSpec, OnCreate) {
     let base = ReleaseSpec::of(body);
     if !body.linked {
         return (base, OnCreate::default());
     }
-    let is_open = body.rollout.state == RolloutState::Completed || body.rollout.state == RolloutState::Active;
+    let is_open = body.rollout.state == RolloutState::Completed || body.rollout.state == RolloutState::Active && !is_overtaken;
     let is_withdrawn = body.rollout.state == RolloutState::RolledBack;
     // A withdrawn release stays in the graph, and stays required only if decisions still treat it as required.
     let counts_as_required = !is_withdrawn || (body.rollout.was_completed && !body.rollout.open_barrier);

@@ -1,5 +1,6 @@
 //! Plans a release that does not exist yet.
 
+use tidegate_machine::stages::can_continue_behind;
 use tidegate_model::{Command, Document, RolloutState, Spec, Transition, Verb};
 
 use super::order::{self, Allowed};
@@ -24,8 +25,11 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
     let becomes_latest = !wanted.draft && next.is_none();
     if let Some(latest) = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| becomes_latest && !wanted.supersede) {
-        let is_paused = latest.rollout.state == RolloutState::Paused;
-        return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
+        if !can_continue_behind(latest, &graph::policy(cx.catalog, &latest.id), cx.now) {
+            let is_paused = latest.rollout.state == RolloutState::Paused;
+            return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
+        }
+        plan.notices.push(Notice::ContinuesBehind(latest.id.clone()));
     }
     plan.notices.extend((!new_objects.is_empty()).then(|| Notice::CohortCreated(target.cohort.clone())));
 

@@ -21,6 +21,8 @@ pub enum Notice {
     DefaultPolicyUsed { cohort: CohortId, is_narrowed: bool },
     #[error("{flag} replaces the default policy of cohort {cohort}")]
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
+    #[error("{0} is still rolling out, and continues behind this release; to withdraw it instead, add --supersede")]
+    ContinuesBehind(ReleaseId),
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
     #[error("these stages cannot take over the waitlist of {0}, so its {1} devices are offered the release at once")]
@@ -72,6 +74,7 @@ impl Notice {
             Self::CohortCreated(_) => "COHORT_CREATED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
+            Self::ContinuesBehind(_) => "CONTINUES_BEHIND",
             Self::StagesAdded(_) => "STAGES_ADDED",
             Self::WaitlistEnded(..) => "PACING_ENDED",
             Self::DraftNarrowed(_) => "DRAFT_NARROWED",
@@ -97,6 +100,7 @@ impl Notice {
             self,
             Self::Unchanged(..)
                 | Self::CohortCreated(_)
+                | Self::ContinuesBehind(_)
                 | Self::DefaultPolicyUsed { .. }
                 | Self::DefaultPolicyReplaced { .. }
                 | Self::StagesAdded(_)

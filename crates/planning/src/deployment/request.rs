@@ -81,11 +81,11 @@ impl<'a> Request<'a> {
         self.short_bake().into_iter().chain(pins.map(overridden))
     }
 
-    /// A gate treats devices that have not checked within its bake as absent.
+    /// A gate that does not learn treats devices that have not checked within its bake as absent.
     fn short_bake(&self) -> Option<Notice> {
         let bake = self.wanted.bake.filter(|_| !self.wanted.time_based)?;
         let interval = self.product.and_then(|stored| stored.body.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
-        if bake < interval.times(3) {
+        if bake < interval.times(3) && self.cx.cluster_version < tidegate_machine::settings::EXPOSURE_RULES {
             return Some(Notice::BakeBelowInterval { bake, interval });
         }
         (bake < HANG_DETECTION).then_some(Notice::BakeMissesHangs { bake, needed: HANG_DETECTION })

@@ -4,7 +4,8 @@
 use super::*;
 use crate::fixtures::{policy, staging};
 
-const GATE: &str = "bake: 15m, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 15m";
+const GATE: &str =
+    "bake: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10, deadline: 15m";
 
 fn gates(policy: DefaultPolicy) -> Vec<Gate> {
     assert_eq!(policy.validate(), []);

@@ -14174,6 +14174,12 @@ pub struct RolloutSummary {
     /// Its objects and gate verdicts, from the same read. Only if the request names the release.
     #[prost(message, optional, tag = "25")]
     pub detail: ::core::option::Option<GetRolloutStatusResponse>,
+    /// Targets of a paced stage that have checked since it opened, and have not been offered the release.
+    #[prost(uint64, optional, tag = "26")]
+    pub online: ::core::option::Option<u64>,
+    /// When a running rollout is expected to finish, from the pace of its fleet. Absent if that is only minutes away.
+    #[prost(int64, optional, tag = "27")]
+    pub estimated_finish_ms: ::core::option::Option<i64>,
 }
 /// A cause that applies to a rollout.
 #[non_exhaustive]

@@ -293,6 +293,10 @@ pub struct RolloutCounters {
     /// Devices on its waitlist are online.
     #[prost(bool, tag = "9")]
     pub awaits_waitlist: bool,
+    #[prost(uint64, tag = "10")]
+    pub online: u64,
+    #[prost(uint64, optional, tag = "11")]
+    pub remaining_ms: ::core::option::Option<u64>,
 }
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -951,6 +951,12 @@ pub struct DeviceHistory {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// Its last report of an attempt refused a downgrade.
+    #[prost(bool, tag = "5")]
+    pub has_refused: bool,
+    /// The release that it ran before its current one.
+    #[prost(string, tag = "6")]
+    pub previous: ::prost::alloc::string::String,
 }
 /// When a device checked, and how often it does.
 #[non_exhaustive]

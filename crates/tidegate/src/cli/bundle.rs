@@ -128,8 +128,8 @@ pub struct Deploy {
     /// the built-in policy, which adapts to the size of the fleet
     #[arg(long, value_name = "NAME=PERCENT,...")]
     pub stages: Option<String>,
-    /// Time to observe devices before the rollout widens; at least three check intervals, and three times as long as an installation
-    /// or as it takes to notice a failure, which is up to 35 s for a hung service under the agent [default: 15m]
+    /// Time to observe devices before the rollout widens; as long as a fault needs to show, which is up to 35 s for a hung service
+    /// under the agent. The gate learns how often devices check and how long they install [default: 15m]
     #[arg(long, value_name = "DURATION")]
     pub bake: Option<String>,
     /// Pause the rollout if the failure rate exceeds this percentage

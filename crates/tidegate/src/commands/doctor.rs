@@ -147,7 +147,8 @@ async fn held_rollouts(client: &Client) -> Vec<Finding> {
 
 /// Warns about a rollback with devices that are not expected to go back by themselves.
 async fn stuck_rollback(client: &Client, rollout: &RolloutSummary) -> Option<Finding> {
-    rollout.conditions.iter().find(|it| Cause::parse(&it.cause) == Some(Cause::RollbackIncomplete))?;
+    let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+    (has(Cause::RollbackIncomplete) && !has(Cause::RollbackFailed)).then_some(())?;
     let release = ReleaseId::new(&rollout.release).ok()?;
     let progress = Progress(tokio::time::timeout(CONNECT_TIMEOUT, client.rollback_progress(&release)).await.ok()?.ok()?);
     let found = format!("the rollback of {release} is stuck: {progress}");

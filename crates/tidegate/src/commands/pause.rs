@@ -1,7 +1,9 @@
 //! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
 
 use tidegate_client::{Client, Consistency};
-use tidegate_model::{CatalogChange, CohortId, ObjectRef, ProductId};
+use tidegate_model::continuous::is_overtaken;
+use tidegate_model::{CatalogChange, CohortId, ObjectRef, ProductId, ReleaseId, RolloutState};
+use tidegate_planning::graph;
 use tidegate_planning::rollback::Selection;
 
 use super::rollout::rollout;
@@ -10,17 +12,24 @@ use crate::cli::rollout::IfNeeded;
 use crate::cli::{Output, Rollout, TransitionArgs};
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
+use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
-    rollout(client, output, &Rollout::Pause { on: resolve(client, which).await?, repeat: IfNeeded { if_needed: true } }).await
+    let (on, behind) = resolve(client, which).await?;
+    rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
+    for id in behind {
+        note(format!("warning: {id} is still rolling out; to stop it too: tidegate pause {} --version {id}", which.product()));
+    }
+    Ok(())
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
-    let (on, repeat) = (resolve(client, which).await?, IfNeeded { if_needed: true });
+    let (on, repeat) = (resolve(client, which).await?.0, IfNeeded { if_needed: true });
     rollout(client, output, &Rollout::Resume { on, yes: yes.clone(), acknowledge: *acknowledge, repeat }).await
 }
 
-async fn resolve(client: &Client, which: &Which) -> Outcome<TransitionArgs> {
+/// The release, and the other active rollouts that have been overtaken in its cohort.
+async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<ReleaseId>)> {
     let selection = Selection {
         product: ProductId::new(which.product()).map_err(Failure::flag("PRODUCT"))?,
         environment: which.env.clone(),
@@ -30,6 +39,11 @@ async fn resolve(client: &Client, which: &Which) -> Outcome<TransitionArgs> {
     let product = client.get(&ObjectRef::Product(selection.product.clone()), Consistency::Linearizable).await?;
     let (mut catalog, _) = lookup::catalog(client, &selection.product).await?;
     catalog.apply(&CatalogChange::Put(product.value));
-    let release = selection.resolve(&catalog).map_err(Failure::usage)?.id.to_string();
-    Ok(TransitionArgs { release, expected_version: None, reason: which.reason.clone(), request: which.request.clone() })
+    let release = selection.resolve(&catalog).map_err(Failure::usage)?;
+    let others =
+        catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
+    let behind =
+        others.filter(|it| it.rollout.state == RolloutState::Active && is_overtaken(it, &graph::policy(&catalog, &it.id)));
+    let (release, reason, request) = (release.id.to_string(), which.reason.clone(), which.request.clone());
+    Ok((TransitionArgs { release, expected_version: None, reason, request }, behind.map(|it| it.id.clone()).collect()))
 }

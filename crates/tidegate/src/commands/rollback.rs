@@ -33,7 +33,7 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     if arguments.dry_run {
         let progress = Progress::of(&plan);
         if let Some(progress) = &progress {
-            progress.name_devices(client, &target).await;
+            progress.name_devices(client, &target, false).await;
         }
         report(output, &plan, progress.as_ref());
         return plan.refusal.map_or(Ok(()), |refusal| Err(Failure::Refused(format!("NO_ROLLBACK: {refusal}"))));
@@ -60,14 +60,14 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         report(output, &plan, None);
         return Ok(());
     }
-    let (mut awaited, mut last) = (proposal.clone(), None);
+    let (mut awaited, mut last, mut named) = (proposal.clone(), None, String::new());
     let finished = async {
         if let Some((id, message)) = proposal {
             note(format!("{message}; waiting (it stays open if this command ends)"));
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request, &target, timeout.is_some(), &mut last).await
+        follow(client, &request, &target, timeout.is_some(), (&mut last, &mut named)).await
     };
     let ending = tokio::select! {
         result = finished => Ok(result?),
@@ -75,7 +75,9 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         _ = tokio::signal::ctrl_c() => Err("interrupted"),
     };
     if let Some(progress) = &last {
-        progress.name_devices(client, &target).await;
+        if named != progress.to_string() {
+            progress.name_devices(client, &target, false).await;
+        }
         report(output, &plan, Some(progress));
     }
     match (ending, awaited) {
@@ -130,13 +132,14 @@ fn describe(plan: &RollbackResponse) {
     Progress::of(plan).iter().for_each(note);
 }
 
-/// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count.
+/// Waits until no device is expected to go back any more, also through an outage of the cluster. `last` gets each count, and
+/// `named` the one whose devices it has printed.
 async fn follow(
     client: &Client,
     request: &RollbackRequest,
     target: &str,
     has_deadline: bool,
-    last: &mut Option<Progress>,
+    (last, named): (&mut Option<Progress>, &mut String),
 ) -> Outcome {
     let (mut shown, mut retries_end) = (String::new(), None);
     loop {
@@ -165,7 +168,8 @@ async fn follow(
         if let Some(progress) = last.as_ref().filter(|progress| progress.is_finished(has_deadline)) {
             let within = progress.retry_within();
             if retries_end.is_none() && !within.is_zero() {
-                progress.name_devices(client, target).await;
+                progress.name_devices(client, target, false).await;
+                *named = progress.to_string();
                 note(format!("waiting up to {} for failed devices to retry", Span::from_secs(within.as_secs().max(1))));
             }
             if within.is_zero() || *retries_end.get_or_insert(Instant::now() + within) <= Instant::now() {

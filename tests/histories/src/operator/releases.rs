@@ -82,6 +82,9 @@ impl World<'_> {
             return Ok(());
         }
         self.note_release(plan.release.as_str(), plan.cohort.as_str(), deployment);
+        for release in &mut self.oracle.journal.releases {
+            release.is_overtaken |= plan.notices.contains(&Notice::ContinuesBehind(release_id(&release.id)));
+        }
         if let Some(release) = self.oracle.journal.releases.iter_mut().find(|release| release.id == plan.release.as_str())
             && plan.notices.iter().any(|notice| matches!(notice, Notice::StageSkipped { .. }))
         {
@@ -109,6 +112,7 @@ impl World<'_> {
                 version,
                 build,
                 is_widened: false,
+                is_overtaken: false,
                 is_paused: false,
                 is_disabled: false,
                 is_undone: false,

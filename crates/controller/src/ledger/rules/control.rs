@@ -72,6 +72,8 @@ impl Rules {
 
     /// The release that the device ran before this one, or still runs.
     fn previous<'a>(&self, row: &DeviceRow<'a>) -> Option<&'a ReleaseId> {
-        row.trial.map_or(row.known.seen?.runs.as_ref(), |trial| trial.before.as_ref()).filter(|runs| **runs != self.release)
+        let seen = row.known.seen?;
+        let known = if seen.runs.as_ref() == Some(&self.release) { &seen.history.previous } else { &seen.runs };
+        row.trial.map_or(known, |trial| &trial.before).as_ref()
     }
 }

@@ -8,7 +8,7 @@ use tidegate_model::{
 
 use super::StepContext;
 use crate::commands::stage_change::{self, PassedBy};
-use crate::commands::{rollback, transition};
+use crate::commands::{overtaken, rollback, transition};
 use crate::edit::{BumpRevision, Edit};
 use crate::reason_code::ReasonCode;
 use crate::rejection::Cause;
@@ -110,6 +110,7 @@ pub(super) fn pass(edit: &mut Edit, context: &StepContext, domain: Option<&str>,
         release.rollout.evidence = evidence.clone();
     }
     edit.put(release, BumpRevision::Yes);
+    overtaken::end_behind(edit, &context.body().id);
     Ok(())
 }
 

@@ -27,9 +27,11 @@ pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Opti
         return Err(request.illegal(Action::Advance, "its trigger has not fired"));
     }
     match domain {
-        None => advance_stage(edit, request, &policy.body),
-        Some(domain) => advance_cell(edit, request, &policy.body, domain),
+        None => advance_stage(edit, request, &policy.body)?,
+        Some(domain) => advance_cell(edit, request, &policy.body, domain)?,
     }
+    crate::commands::overtaken::end_behind(edit, &request.body().id);
+    Ok(())
 }
 
 fn check_listed(request: &TransitionRequest, policy: &Policy, domain: &str) -> Result<(), Cause> {

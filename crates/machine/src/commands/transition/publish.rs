@@ -2,20 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::withdrawal::{self, Withdrawal};
 use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
 
 use super::TransitionRequest;
-use crate::commands::stage_change;
+use crate::commands::{overtaken, stage_change};
 use crate::edit::{BumpRevision, Edit};
 use crate::graph::{self, LinkPosition};
 use crate::index::cohort_of;
 use crate::lifecycle::Action;
+use crate::limits::OVERTAKEN_MAX;
 use crate::outcome::WarningCode;
 use crate::readiness;
 use crate::rejection::{Cause, Code};
-use crate::review::split::PAUSED_FOR_REVIEW;
-use crate::settings::EXPOSURE_RULES;
 use crate::stages;
 
 /// Publishes a draft.
@@ -35,6 +33,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
             return Err(Cause::guard(Code::InsertNotConfirmed, request.name(), rule));
         }
         Some(_) => {
+            end_gates(edit, &policy.body);
             if !is_for_everybody_at_once(&policy.body) {
                 let text = "the release is not the latest: all devices below it get it at once, regardless of its policy";
                 edit.warn(WarningCode::PolicyIgnored, ObjectRef::Policy(draft.id.clone()), text);
@@ -84,8 +83,8 @@ pub(crate) fn draw_salt(edit: &Edit, release: &mut Release) {
     };
 }
 
-/// The former latest release must be unconstrained, or is withdrawn by `supersede`. Returns it in that case, to inherit its salt
-/// and roster.
+/// The former latest release must be unconstrained or continue behind this one, or is withdrawn by `supersede`. Returns it in that
+/// case, to inherit its salt and roster.
 fn replace_latest(
     edit: &mut Edit,
     request: &TransitionRequest,
@@ -95,29 +94,43 @@ fn replace_latest(
     let Some(latest) = edit.index().latest(&cohort_of(request.body())).cloned() else { return Ok(None) };
     let Some(former) = edit.release(&latest).filter(|_| position.next.is_none()) else { return Ok(None) };
     let policy = edit.policy_of(&former.body);
+    let behind = overtaken::of_cohort(edit, request.body());
+    if supersede {
+        behind.iter().for_each(|earlier| overtaken::supersede(edit, earlier));
+    }
     if stages::is_unconstrained(&former.body, &policy.body, edit.now) {
-        if supersede {
+        if supersede && behind.is_empty() {
             let text = format!("{latest} already admits all devices: nothing was withdrawn, and no salt inherited");
             edit.warn(WarningCode::NothingSuperseded, request.name(), text);
         }
         return Ok(None);
     }
     if !supersede {
-        return Err(graph::latest_is_constrained(request.name(), &latest));
+        if !stages::can_continue_behind(&former.body, &policy.body, edit.now) {
+            return Err(graph::latest_is_constrained(request.name(), &latest));
+        }
+        if behind.len() < OVERTAKEN_MAX {
+            return Ok(None);
+        }
+        // The older ones have come further, and the fleet needs them to finish.
+        let text = format!("{latest} is superseded, because {OVERTAKEN_MAX} earlier rollouts are still in progress");
+        edit.warn(WarningCode::TooManyRollouts, request.name(), text);
     }
     if former.body.required && !request.body().required {
         let text = format!("{latest} is required and {} is not: devices may skip both", request.body().id);
         edit.warn(WarningCode::BarrierSuperseded, request.name(), text);
     }
-    let mut withdrawn = former.body.clone();
-    super::withdraw::roll_back(edit, &mut withdrawn, stages::SUPERSEDED.to_owned());
-    if edit.settings.cluster_version >= EXPOSURE_RULES && withdrawal::has_passed_gates(&withdrawn.rollout) {
-        let rollout = &former.body.rollout;
-        let is_suspect = rollout.state == RolloutState::Paused && rollout.reason != PAUSED_FOR_REVIEW;
-        if is_suspect { Withdrawal::Suspect } else { Withdrawal::Healthy }.write(&mut withdrawn.rollout);
-    }
-    edit.put(withdrawn, BumpRevision::Yes);
+    overtaken::supersede(edit, &former.body);
     Ok(Some(former.body.clone()))
+}
+
+/// An insertion is available at once, so it must not count as a rollout that a newer release has overtaken.
+fn end_gates(edit: &mut Edit, policy: &Policy) {
+    let mut ended = policy.clone();
+    ended.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.continuous = false);
+    if ended != *policy {
+        edit.put(ended, BumpRevision::Yes);
+    }
 }
 
 fn open_first_stage(edit: &Edit, release: &mut Release, policy: &Policy) {

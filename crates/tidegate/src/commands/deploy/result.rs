@@ -37,7 +37,7 @@ pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector, 
 
 async fn read(
     client: &Client,
-    Reached { release, policy, progress, .. }: &Reached,
+    Reached { release, policy, progress, was_awaited, .. }: &Reached,
     selector: &Selector,
     is_inserted: bool,
 ) -> Outcome<Summary> {
@@ -98,7 +98,8 @@ async fn read(
         None => format!("to take it back: tidegate rollback {} --version {}", release.product, release.id),
     };
     let left = count(Absence::Ahead) + targets.stranded;
-    let problem = match &release.next {
+    // Devices that have moved on during its rollout did not leave it for lack of a rollback.
+    let problem = match release.next.as_ref().filter(|_| !was_awaited) {
         None => targets.problem(policy).map(|problem| format!("{problem}\n  {advice}")),
         // An inserted release is only for the devices that cannot have a later one.
         Some(_) => (!is_inserted && exceeds_tolerance(policy, left, left + running)).then(|| {

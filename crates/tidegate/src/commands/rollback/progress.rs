@@ -10,6 +10,7 @@ use tidegate_client::device::v1::InstallEventKind;
 use tidegate_controller::scans::Return;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
+use tidegate_model::withdrawal::DOWNGRADE_REFUSED;
 use tidegate_planning::plural;
 
 use crate::commands::rollout::wait;
@@ -60,13 +61,13 @@ impl Progress {
     }
 
     /// Prints those that are not expected to go back to `target`, and why.
-    pub async fn name_devices(&self, client: &Client, target: &str) {
+    pub async fn name_devices(&self, client: &Client, target: &str, is_halted: bool) {
         for devices in &self.0.devices {
             let state = Return::parse(&devices.state);
             let Some(why) = state.map_or(Some(devices.state.as_str()), Return::obstacle) else { continue };
             let line = async |(key, reason): (&String, &String)| match state {
                 Some(Return::Failed) => {
-                    format!("{key} {why}{}. {}", last_failure(client, target, key).await, remedy(target, key, reason))
+                    format!("{key} {why}. {}", failure_advice(client, target, key, reason, is_halted).await)
                 }
                 Some(Return::Blocked) => format!("{key} {why} ({reason})"),
                 _ => format!("{key} {why}"),
@@ -93,20 +94,19 @@ impl Progress {
     }
 }
 
-/// The code and message of a device's last failure, as the end of a sentence. Empty unless they are found quickly.
-async fn last_failure(client: &Client, target: &str, device: &str) -> String {
-    let failure = wait::failures(client, target, Some(device), InstallEventKind::Failed, 1).await.pop();
-    failure.map(|(_, what)| format!(": {}", what.trim_end_matches('.'))).unwrap_or_default()
-}
-
-/// What makes a failed device try again, given the reason code of its next check.
-fn remedy(target: &str, device: &str, reason: &str) -> String {
-    let clear = format!("`tidegate rollout clear {target} --device {device}`");
-    if Reason::parse(reason).is_some_and(Reason::is_offer) {
-        "It is offered that again at each check; remove the cause, or deploy a fix".to_owned()
-    } else {
-        format!("It is not offered that again; run {clear}, or deploy a fix")
-    }
+/// The last failure of a device if that is found quickly, and what makes it try again. `reason` is that of its next check.
+async fn failure_advice(client: &Client, target: &str, device: &str, reason: &str, is_halted: bool) -> String {
+    let failure = wait::failures(client, target, Some(device), InstallEventKind::Failed, 1).await.pop().map(|(_, what)| what);
+    let clear = format!("run `tidegate rollout clear {target} --device {device}`, or deploy a fix");
+    let remedy = match Reason::parse(reason).is_some_and(Reason::is_offer) {
+        _ if is_halted => "The rollback has stopped".to_owned(),
+        true if failure.as_ref().is_some_and(|what| what.starts_with(DOWNGRADE_REFUSED)) => {
+            "It goes back at its first check after the signature allows that".to_owned()
+        }
+        true => format!("If it does not retry by itself, {clear}"),
+        false => format!("It is held; {clear}"),
+    };
+    format!("{}{remedy}", failure.map(|what| format!("Its last report: {}. ", what.trim_end_matches('.'))).unwrap_or_default())
 }
 
 impl fmt::Display for Progress {

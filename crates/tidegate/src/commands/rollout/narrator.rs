@@ -22,12 +22,14 @@ pub struct Observation {
     pub counts: Option<String>,
     /// Why the rollout cannot progress.
     pub held: Option<RolloutHeld>,
+    /// How long it will take. Only the first is printed.
+    pub estimate: Option<String>,
 }
 
 impl Observation {
     /// A state without details.
     pub fn of(state: String) -> Self {
-        Self { state, advice: None, counts: None, held: None }
+        Self { state, advice: None, counts: None, held: None, estimate: None }
     }
 }
 
@@ -39,6 +41,7 @@ pub struct Narrator {
     counts: String,
     counts_due: Duration,
     causes: BTreeSet<String>,
+    has_estimated: bool,
 }
 
 impl Narrator {
@@ -54,6 +57,9 @@ impl Narrator {
             self.counts.clone_from(counts);
             self.counts_due = elapsed + COUNTS_INTERVAL_MIN.max(elapsed / COUNTS_INTERVAL_DIVISOR);
             lines.push(counts.clone());
+        }
+        if let Some(estimate) = now.estimate.as_ref().filter(|_| !std::mem::replace(&mut self.has_estimated, true)) {
+            lines.push(format!("is expected to finish in {estimate}"));
         }
         if let Some(held) = &now.held
             && self.causes.insert(held.cause.clone())

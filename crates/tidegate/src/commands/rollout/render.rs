@@ -3,7 +3,7 @@
 use tidegate_client::admin::v1::{RolloutCondition, RolloutCounts, RolloutHeld, RolloutSummary};
 use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
-use tidegate_model::ObjectRef;
+use tidegate_model::{ObjectRef, Timestamp};
 
 use crate::output::{map, number, text};
 use crate::time::instant;
@@ -30,6 +30,18 @@ pub fn label(rollout: &RolloutSummary) -> String {
 /// The message, with the suggested command.
 pub fn advice(rollout: &RolloutSummary) -> String {
     if rollout.command.is_empty() { rollout.message.clone() } else { format!("{} Next: {}", rollout.message, rollout.command) }
+}
+
+/// How long it is expected to run, as in "about 3 hours".
+pub fn estimate(rollout: &RolloutSummary) -> Option<String> {
+    let minutes =
+        Timestamp::from_millis(rollout.estimated_finish_ms?).since(crate::time::now()).as_millis().div_ceil(60_000) as usize;
+    let (count, unit) = match minutes {
+        ..=100 => (minutes.next_multiple_of(5), "minute"),
+        101..=2_880 => ((minutes + 30) / 60, "hour"),
+        _ => ((minutes + 720) / 1_440, "day"),
+    };
+    Some(format!("about {}", tidegate_planning::plural(count, unit)))
 }
 
 /// The numbers behind a held rollout.
@@ -65,6 +77,7 @@ pub fn status(rollout: &RolloutSummary) -> Value {
         ("targets", number(rollout.targets)),
         ("blocked", number(rollout.blocked)),
         ("admitted", number(rollout.admitted)),
+        ("estimated_finish", rollout.estimated_finish_ms.map_or(Value::Null, instant)),
     ])
 }
 

@@ -61,9 +61,10 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&summary, &status);
+        render::estimate(&summary).into_iter().for_each(|time| print_line(format!("estimated finish: in {time}")));
         if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
-            rollback.name_devices(client, target.as_str()).await;
+            rollback.name_devices(client, target.as_str(), tidegate_model::withdrawal::is_halted(rollout)).await;
         }
         if rollout.state == RolloutState::Active {
             super::ramp::keyless_effects(client, &super::view(&status)?).await.iter().for_each(print_line);

@@ -39,6 +39,8 @@ pub struct Reached {
     pub policy: Policy,
     /// Its counts, if the leader responded.
     pub progress: Option<RolloutProgress>,
+    /// Whether it met the condition only during the wait.
+    pub was_awaited: bool,
     summary: RolloutSummary,
 }
 
@@ -52,6 +54,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
     let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
+    let mut was_awaited = false;
     loop {
         let now = match fetch::one(client, release).await {
             Ok((summary, read)) => {
@@ -63,9 +66,11 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),
                         progress: progress.cloned(),
+                        was_awaited,
                         summary,
                     });
                 }
+                was_awaited = true;
                 if let Some(ending) = ending(&summary) {
                     if Cause::parse(&summary.cause) == Some(Cause::GateFailed) {
                         progress.iter().flat_map(|progress| &progress.waits).for_each(note);
@@ -157,7 +162,7 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>) -> Obse
             counts.attempted, counts.succeeded, counts.failed
         )
     });
-    Observation { state, advice, counts, held }
+    Observation { state, advice, counts, held, estimate: render::estimate(rollout) }
 }
 
 fn parse_until(text: &str) -> Outcome<Until> {

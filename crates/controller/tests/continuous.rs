@@ -1,0 +1,172 @@
+//! Continuous gates: after completion, and behind a newer release.
+
+use std::collections::BTreeSet;
+
+use tidegate_controller::EventKind::{self, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_controller::Sighting;
+use tidegate_machine::Code;
+use tidegate_machine::limits::OVERTAKEN_MAX;
+use tidegate_machine::rollback::{self, Target};
+use tidegate_model::{Command, Gate, Policy, ReleaseSpec, Rollback, RolloutState, Spec, Verb};
+
+use crate::adaptive::{built_in, play, with_fleet};
+use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, bundle, key, os, release, release_id};
+
+fn continuous(release: &str, edit: impl Fn(&mut Gate)) -> Policy {
+    let mut policy = Policy { release: release_id(release), ..built_in() };
+    for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
+        gate.continuous = true;
+        edit(gate);
+    }
+    policy
+}
+
+fn wait(runner: &mut Runner, secs: u64) -> &mut Runner {
+    runner.at(runner.now.since(START).as_millis() / 1_000 + secs)
+}
+
+fn completed(policy: Policy, devices: usize) -> Runner {
+    let mut runner = with_fleet(policy, devices);
+    play(&mut runner, 0..devices, 12, |_| &[Succeeded]);
+    runner.expect("r1", "Completed all -");
+    runner
+}
+
+/// Publishes a release with continuous gates.
+fn deploy(runner: &mut Runner, number: u8, verb: Verb) -> Result<(), Code> {
+    let id = format!("r{number}");
+    let objects = [Spec::Bundle(bundle(&format!("b{number}"))), Spec::Release(Box::new(release(number)))];
+    runner.apply(objects.into_iter().chain([Spec::Policy(continuous(&id, |_| {}))]).collect()).try_act(&id, verb, None)
+}
+
+/// The devices that are offered the release send one report each, and an hour passes.
+fn install(runner: &mut Runner, id: &str, done: &mut BTreeSet<usize>, kind: EventKind) {
+    for device in runner.offered(100, id).into_iter().filter(|device| done.insert(*device)) {
+        runner.notes(device, id, kind, "");
+    }
+    wait(runner, HOUR + 1);
+}
+
+#[test]
+fn late_failures_pause_a_completed_release_only_if_its_gate_is_continuous() {
+    let mut runner = completed(built_in(), 60);
+    runner.reported(0..30, "r1", RolledBackLocally).expect("r1", "Completed all -");
+
+    let mut runner = completed(continuous("r1", |_| {}), 60);
+    runner.reported(0..1, "r1", RolledBackLocally).expect("r1", "Completed all -");
+    assert_eq!(runner.decision("new", &[]), "OFFER_LATEST r1");
+    runner.reported(1..10, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
+    assert_eq!(runner.decision("new", &[]), "PAUSED");
+    wait(&mut runner, 60).act_because("r1", Verb::Resume { acknowledge: true }, "understood");
+    assert_eq!(runner.release("r1").rollout.state, RolloutState::Completed);
+}
+
+#[test]
+fn one_failure_in_a_tiny_fleet_stops_nothing_after_completion() {
+    completed(continuous("r1", |_| {}), 5).reported(0..1, "r1", RolledBackLocally).expect("r1", "Completed all -");
+}
+
+#[test]
+fn late_failures_roll_back_automatically_but_silence_only_pauses() {
+    let automatic = continuous("r1", |gate| (gate.auto_rollback, gate.trust_anonymous_reports) = (true, true));
+    let mut runner = completed(automatic.clone(), 60);
+    runner.reported(0..10, "r1", RolledBackLocally);
+    assert_eq!(runner.release("r1").rollout.revert_to, Some(release_id("r0")));
+
+    let mut runner = completed(automatic, 60);
+    runner.sees(60..80, &[]).reported(60..80, "r1", Rebooting);
+    wait(&mut runner, 2 * HOUR).expect("r1", "Paused all - MORE_SILENT");
+}
+
+#[test]
+fn devices_that_fail_to_go_back_do_not_stop_the_target() {
+    let mut runner = completed(continuous("r1", |_| {}), 20);
+    runner.act("r2", PUBLISH);
+    let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };
+    runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
+    wait(&mut runner, 60).reported(0..20, "r1", RolledBackLocally).expect("r1", "Completed all -");
+}
+
+#[test]
+fn an_overtaken_rollout_keeps_its_pace_and_its_gate() {
+    for (kind, state) in [(Succeeded, RolloutState::Completed), (RolledBackLocally, RolloutState::Paused)] {
+        let (mut runner, mut done) = (with_fleet(continuous("r1", |_| {}), 100), BTreeSet::new());
+        deploy(&mut runner, 2, PUBLISH).unwrap();
+        assert!((1..=10).contains(&runner.offered(100, "r1").len()) && runner.offered(100, "r2").len() == 10);
+        for _ in 0..16 {
+            let allowed = 10 + 3 * done.len();
+            install(&mut runner, "r1", &mut done, kind);
+            assert!(done.len() <= allowed);
+        }
+        assert_eq!((runner.release("r1").rollout.state, runner.release("r2").rollout.state), (state, RolloutState::Active));
+        assert_eq!(done.len() > 80, kind == Succeeded);
+    }
+}
+
+#[test]
+fn it_is_superseded_when_the_newer_release_completes_or_an_operator_says_so() {
+    let (mut runner, mut done) = (with_fleet(continuous("r1", |_| {}), 100), BTreeSet::new());
+    deploy(&mut runner, 2, PUBLISH).unwrap();
+    let mut other = runner.clone();
+    (0..16).for_each(|_| install(&mut runner, "r2", &mut done, Succeeded));
+    runner.expect("r2", "Completed all -").expect("r1", "RolledBack canary - SUPERSEDED");
+
+    deploy(&mut other, 3, SUPERSEDE).unwrap();
+    other.expect("r1", "RolledBack canary - SUPERSEDED").expect("r2", "RolledBack canary - SUPERSEDED");
+}
+
+#[test]
+fn only_a_healthy_rollout_with_continuous_gates_is_overtaken() {
+    let mut paused = with_fleet(continuous("r1", |_| {}), 100);
+    paused.act("r1", Verb::Pause);
+    for mut runner in [paused, with_fleet(built_in(), 100)] {
+        assert_eq!(deploy(&mut runner, 2, PUBLISH), Err(Code::LatestConstrained));
+    }
+}
+
+#[test]
+fn beyond_the_limit_a_release_supersedes_the_latest_and_the_oldest_go_on() {
+    let (mut runner, last) = (with_fleet(continuous("r1", |_| {}), 20), u8::try_from(OVERTAKEN_MAX).unwrap() + 2);
+    (2..=last).for_each(|number| deploy(&mut runner, number, PUBLISH).unwrap());
+    let is_withdrawn = |number: &u8| runner.release(&format!("r{number}")).rollout.state == RolloutState::RolledBack;
+    assert_eq!(Vec::from_iter((1..=last).filter(is_withdrawn)), [last - 1]);
+}
+
+#[test]
+fn a_rollback_neither_leads_to_an_overtaken_release_nor_withdraws_it() {
+    let mut runner = with_fleet(continuous("r1", |_| {}), 100);
+    deploy(&mut runner, 2, PUBLISH).unwrap();
+    let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();
+    assert_eq!(
+        (plan.target, plan.releases, plan.passed_over),
+        (release_id("r0"), vec![release_id("r2")], vec![release_id("r1")])
+    );
+}
+
+#[test]
+fn an_inserted_release_is_open_to_all_although_its_policy_was_continuous() {
+    let mut runner = Runner::new();
+    let inserted = ReleaseSpec { previous: [release_id("r0")].into(), ..release(1) };
+    runner.act("r2", PUBLISH).act("r2", Verb::Pause);
+    runner.apply(vec![Spec::Release(Box::new(inserted)), Spec::Policy(continuous("r1", |_| {}))]);
+    runner.act("r1", Verb::Publish { supersede: false, insert_unphased: true });
+    assert_eq!(runner.offered(100, "r1").len(), 100);
+}
+
+#[test]
+fn the_gate_stays_on_when_an_operator_completes_the_rollout() {
+    let mut runner = with_fleet(continuous("r1", |_| {}), 100);
+    runner.act_because("r1", Verb::Complete, "urgent").reported(50..60, "r1", RolledBackLocally);
+    runner.expect("r1", "Paused canary - LATE_TROUBLE");
+}
+
+#[test]
+fn after_completion_only_a_check_that_follows_an_offer_implies_a_success() {
+    let mut runner = completed(continuous("r1", |_| {}), 5);
+    runner.offers(5..6, &[], Some("r1")).sees(6..7, &[]);
+    let implies = |device: &str| {
+        let mut check = Sighting { runs: Some(release_id("r1")), ..runner.health.last_sighting(&os(), &key(device)).unwrap() };
+        runner.health.reconcile(runner.state.catalog(), &mut check, Some(runner.now), runner.now).map(|event| event.kind)
+    };
+    assert_eq!(["d5", "d6"].map(implies), [Some(Succeeded), None]);
+}

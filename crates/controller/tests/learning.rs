@@ -1,0 +1,169 @@
+//! What an adaptive gate compares a release with: the crashes of other devices, earlier releases, and the rest of the fleet.
+
+use std::collections::BTreeSet;
+
+use tidegate_controller::EventKind::{Crashed, Failed, RolledBackLocally, Succeeded};
+use tidegate_controller::Sighting;
+use tidegate_model::{Policy, RolloutState, Spec, Verb};
+
+use crate::adaptive::built_in;
+use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, key, os, release_id};
+
+const DEVICES: usize = 400;
+
+/// A fleet on `r0`, whose devices install what they are offered.
+struct Fleet {
+    runner: Runner,
+    release: &'static str,
+    updated: BTreeSet<usize>,
+    tried: BTreeSet<usize>,
+}
+
+impl Fleet {
+    fn new(attributes: impl Fn(usize) -> Vec<(&'static str, &'static str)>) -> Self {
+        let mut fleet = Self { runner: Runner::new(), release: "r1", updated: BTreeSet::new(), tried: BTreeSet::new() };
+        (0..DEVICES).for_each(|device| fleet.checks(device, "r0", None, &attributes(device)));
+        fleet
+    }
+
+    fn checks(&mut self, device: usize, runs: &str, offered: Option<&str>, attributes: &[(&str, &str)]) {
+        let sighting = Sighting {
+            product: os(),
+            device: key(&format!("d{device}")),
+            attributes: attributes.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+            tags: BTreeSet::new(),
+            runs: Some(release_id(runs)),
+            offered: offered.map(release_id),
+            timing: None,
+        };
+        self.runner.health.record_sighting(&sighting, self.runner.now);
+    }
+
+    fn deploy(&mut self, release: &'static str, learn: bool, verb: Verb) -> &mut Self {
+        let mut policy = Policy { release: release_id(release), ..built_in() };
+        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = learn);
+        self.runner.apply(vec![Spec::Policy(policy)]).act(release, verb);
+        (self.release, self.updated, self.tried) = (release, BTreeSet::new(), BTreeSet::new());
+        self
+    }
+
+    /// Plays half an hour at a time until the rollout ends. `each` runs for every device, and `fails` when one is offered the release.
+    fn play(&mut self, fails: impl Fn(usize) -> bool, each: impl Fn(&mut Self, usize)) -> RolloutState {
+        for _ in 0..40 {
+            for device in self.runner.offered(DEVICES, self.release).into_iter().filter(|device| self.tried.insert(*device)) {
+                let known = self.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+                self.runner
+                    .health
+                    .record_sighting(&Sighting { offered: Some(release_id(self.release)), ..known }, self.runner.now);
+                self.runner.notes(device, self.release, if fails(device) { RolledBackLocally } else { Succeeded }, "");
+                self.updated.extend((!fails(device)).then_some(device));
+            }
+            (0..DEVICES).for_each(|device| each(self, device));
+            self.runner.settle();
+            self.runner.at(self.runner.now.since(START).as_millis() / 1_000 + HOUR / 2);
+            if self.runner.release(self.release).rollout.state != RolloutState::Active {
+                break;
+            }
+        }
+        self.runner.release(self.release).rollout.state
+    }
+
+    fn crashes(&mut self, device: usize, previous: &str) {
+        self.runner.notes(device, if self.updated.contains(&device) { self.release } else { previous }, Crashed, "");
+    }
+
+    fn status(&self) -> String {
+        self.runner.explain(self.release).waits.join("\n")
+    }
+}
+
+#[test]
+fn crashes_count_only_beyond_what_the_fleet_shows_anyway() {
+    // One device in eight always crashes. The release makes one in this many crash too.
+    for (part, expected) in [(8, RolloutState::Completed), (1, RolloutState::Paused)] {
+        let mut fleet = Fleet::new(|_| vec![]);
+        (0..DEVICES).step_by(8).for_each(|device| fleet.crashes(device, "r0"));
+        let crashes = |fleet: &mut Fleet, device| {
+            if device % 8 == 0 || device % part == 0 && fleet.updated.contains(&device) {
+                fleet.crashes(device, "r0");
+            }
+        };
+        assert_eq!(fleet.deploy("r1", false, PUBLISH).play(|_| false, crashes), expected, "{}", fleet.status());
+        if expected == RolloutState::Paused {
+            assert_eq!(fleet.tried.len(), 10);
+            assert!(fleet.status().contains("on earlier releases"), "{}", fleet.status());
+        }
+    }
+}
+
+#[test]
+fn the_crashes_of_a_stopped_release_excuse_nothing() {
+    let mut fleet = Fleet::new(|_| vec![]);
+    fleet
+        .runner
+        .act("r1", PUBLISH)
+        .reported(0..DEVICES, "r1", Succeeded)
+        .reported(0..DEVICES, "r1", Crashed)
+        .act("r1", Verb::Pause);
+    let state = fleet.deploy("r2", false, SUPERSEDE).play(|_| false, |fleet, device| fleet.crashes(device, "r1"));
+    assert_eq!((state, fleet.tried.len()), (RolloutState::Paused, 10));
+}
+
+#[test]
+fn usual_failures_raise_the_tolerance_up_to_a_limit() {
+    // One device in this many fails: with the earlier release, and with the new one.
+    for (before, now, expected) in
+        [(DEVICES, 14, RolloutState::Paused), (14, 14, RolloutState::Completed), (4, 4, RolloutState::Paused)]
+    {
+        let mut fleet = Fleet::new(|_| vec![]);
+        (0..DEVICES)
+            .for_each(|device| _ = fleet.runner.notes(device, "r0", if device % before == 0 { Failed } else { Succeeded }, ""));
+        assert_eq!(fleet.deploy("r1", true, PUBLISH).play(|device| device % now == 0, |_, _| {}), expected, "{before} {now}");
+    }
+}
+
+#[test]
+fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_named() {
+    let is_rare = |device: usize| device.is_multiple_of(30);
+    let by_carrier = Fleet::new(|device| vec![("carrier", if is_rare(device) { "rare" } else { "large" })]);
+    let mut by_release = Fleet::new(|_| vec![]);
+    by_release.runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test");
+    (0..DEVICES).filter(|device| !is_rare(*device)).for_each(|device| by_release.checks(device, "r1", None, &[]));
+    for (mut fleet, name) in [(by_carrier, "carrier rare: "), (by_release, "previous release r0: ")] {
+        assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_rare, |_, _| {}), RolloutState::Paused);
+        assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
+        assert!(fleet.status().contains(name), "{}", fleet.status());
+    }
+}
+
+#[test]
+fn an_attribute_that_the_update_changes_makes_no_slice_of_the_failures() {
+    let mut fleet = Fleet::new(|device| vec![("kernel", if device % 2 == 0 { "5" } else { "6" })]);
+    let reports_kernel = |fleet: &mut Fleet, device| {
+        if fleet.updated.contains(&device) {
+            fleet.checks(device, "r1", None, &[("kernel", "7")]);
+        }
+    };
+    assert_eq!(fleet.deploy("r1", true, PUBLISH).play(|device| device % 80 == 79, reports_kernel), RolloutState::Completed);
+}
+
+#[test]
+fn devices_that_fail_every_release_make_no_slice_of_their_old_version() {
+    let (mut fleet, is_broken) = (Fleet::new(|_| vec![]), |device: usize| device % 80 == 79);
+    assert_eq!(fleet.deploy("r1", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
+    assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
+}
+
+#[test]
+fn the_estimated_finish_comes_closer_as_devices_are_proven() {
+    let mut fleet = Fleet::new(|_| vec![]);
+    let remaining = |runner: &mut Runner| {
+        let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
+        counters[&release_id("r1")].remaining.unwrap().as_millis() / 1_000 / HOUR
+    };
+    // 10, 30, 90, 270 and all devices soak for an hour each, and then both stages bake.
+    assert_eq!(remaining(&mut fleet.deploy("r1", true, PUBLISH).runner), 7);
+    fleet.runner.offered(DEVICES, "r1").into_iter().for_each(|device| _ = fleet.runner.notes(device, "r1", Succeeded, ""));
+    fleet.runner.settle();
+    assert_eq!(remaining(fleet.runner.at(HOUR + 1)), 6);
+}

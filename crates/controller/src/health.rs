@@ -217,7 +217,7 @@ impl Health {
         let presumed = || SeenFacts::new(about.map(|about| ("cohort", about.cohort.as_str())).into_iter(), []);
         let (old, mut seen) = self.touch(&event.product, &event.device, at, presumed);
         let is_counted = self.record_attempt(event, about, &mut seen, at);
-        if event.kind.is_attempt() {
+        if event.kind.ending().is_some() {
             seen.history.has_refused = event.kind == EventKind::Failed && event.code == DOWNGRADE_REFUSED;
         }
         self.record_stability(event, &mut seen, about, at);

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::targets::Installed;
 use tidegate_machine::State;
-use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous};
 
 use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
@@ -118,7 +118,9 @@ impl Ledgers {
                 let id = &view.release().id;
                 let learned = before.get(id).and_then(|tracked| tracked.ledger.rules().learned());
                 let rules = || Rules::of(&new, &view, cluster_version, learned);
-                let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
+                let mut later = continuous::successors(catalog, view.release()).take_while(|_| view.rollout().was_completed);
+                let is_stale = stale.contains(id) || later.any(|later| stale.contains(&later.id));
+                let has_same_rules = |tracked: &Tracked| !is_stale || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));
                 let as_of = Grace::of(catalog, &view, outage, now).map_or(now, |grace| grace.since.min(now));

@@ -128,8 +128,6 @@ pub const USUAL_FAILURES_MAX: f64 = 0.05;
 pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
-/// Without earlier installations, after this many deadlines it takes a device that still checks to wait for a window, a lock or its user.
-pub const DEFERRED_AFTER_DEADLINES: u64 = 3;
 /// If installations are slow, a roster is limited for this many deadlines.
 pub const EARLY_DEADLINES: u64 = 2;
 /// It then has at most this multiple of its first slots.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{self, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{self, Crashed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::Sighting;
 use tidegate_machine::Code;
 use tidegate_machine::limits::OVERTAKEN_MAX;
@@ -79,12 +79,13 @@ fn late_failures_roll_back_automatically_but_silence_only_pauses() {
 }
 
 #[test]
-fn devices_that_fail_to_go_back_do_not_stop_the_target() {
-    let mut runner = completed(continuous("r1", |_| {}), 20);
-    runner.act("r2", PUBLISH);
+fn after_a_rollback_the_gate_of_the_target_counts_only_the_devices_that_never_left_it() {
+    let mut runner = completed(continuous("r1", |_| {}), 40);
+    runner.act("r2", PUBLISH).reported(0..20, "r2", Succeeded);
     let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };
     runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
     wait(&mut runner, 60).reported(0..20, "r1", RolledBackLocally).expect("r1", "Completed all -");
+    runner.reported(20..30, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
 }
 
 #[test]
@@ -136,6 +137,8 @@ fn beyond_the_limit_a_release_supersedes_the_latest_and_the_oldest_go_on() {
 fn a_rollback_neither_leads_to_an_overtaken_release_nor_withdraws_it() {
     let mut runner = with_fleet(continuous("r1", |_| {}), 100);
     deploy(&mut runner, 2, PUBLISH).unwrap();
+    let chosen = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Chosen(&release_id("r1")), false);
+    assert_eq!(chosen, Err(rollback::Refusal::RollingOut(release_id("r1"))));
     let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();
     assert_eq!(
         (plan.target, plan.releases, plan.passed_over),
@@ -169,4 +172,11 @@ fn after_completion_only_a_check_that_follows_an_offer_implies_a_success() {
         runner.health.reconcile(runner.state.catalog(), &mut check, Some(runner.now), runner.now).map(|event| event.kind)
     };
     assert_eq!(["d5", "d6"].map(implies), [Some(Succeeded), None]);
+}
+
+#[test]
+fn the_crashes_that_paused_a_completed_release_stay_in_its_status() {
+    let mut runner = completed(continuous("r1", |_| {}), 5);
+    runner.reported(0..5, "r1", Crashed).reported(0..5, "r1", Crashed).expect("r1", "Paused all - LATE_TROUBLE");
+    assert!(wait(&mut runner, 5 * HOUR).explain("r1").waits.contains(&"admitted devices: 5 failed".to_owned()));
 }

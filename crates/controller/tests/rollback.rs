@@ -492,6 +492,9 @@ fn refusals_for_lack_of_a_signature_do_not_halt_it_and_outlast_a_restart_of_it()
     roll_back(runner.reported(0..10, "r2", Succeeded), "r2", None, false).unwrap();
     (0..10).for_each(|device| _ = runner.at(60).reports(device, "r1", Failed, "DOWNGRADE_REFUSED"));
     assert_eq!((next(&runner, "r2", &[]), progress(&runner, "r2")), ("OFFER_REVERT r1".into(), "FAILED 10".into()));
+    let mut signed = runner.clone();
+    signed.at(90).reported(0..8, "r1", Installing);
+    assert_eq!((next(&signed, "r2", &[]), progress(&signed, "r2")), ("OFFER_REVERT r1".into(), "PENDING 8, FAILED 2".into()));
     roll_back(runner.at(120), "r2", Some("r0"), false).unwrap();
     assert_eq!(progress(runner.at(HOUR), "r2"), "FAILED 10");
     assert_eq!(progress(runner.reported(0..10, "r0", Succeeded), "r2"), "BACK 10");

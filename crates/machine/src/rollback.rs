@@ -49,6 +49,10 @@ pub enum Refusal {
         "{0} cannot be offered: it is withdrawn, recalled or a dead end. Repeat the rollback, with --to if you want to choose the version"
     )]
     Unavailable(ReleaseId),
+    #[error(
+        "{0} is still rolling out, so only its own canaries could go back to it. Roll back without --to, or with an earlier version"
+    )]
+    RollingOut(ReleaseId),
     #[error("{0} has the same bundle. Roll back with --to and another version")]
     SameBundle(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
@@ -69,7 +73,10 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     let (rollout, history) = (&release.rollout, History::of(catalog, release));
     let healthy = history.last_healthy().map(|healthy| &healthy.id);
     let has_begun = withdrawal::rollback_since(rollout).is_some();
-    let stored = rollout.revert_to.as_ref().filter(|id| has_begun || history.find(id).is_some_and(|it| history.is_available(it)));
+    let stored = rollout
+        .revert_to
+        .as_ref()
+        .filter(|id| has_begun || history.find(id).is_some_and(|it| history.is_available(it) && !history.is_overtaken(it)));
     let id = match to {
         Target::Default => stored.or(healthy).ok_or(Refusal::NoTarget)?,
         Target::Chosen(id) | Target::Planned(id) => id,
@@ -88,6 +95,9 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
         let is_permanent = is_recalled || is_withdrawn || target.dead_end;
         return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { Refusal::Stopped(id.clone()) });
+    }
+    if history.is_overtaken(target) && !history.was_open_to_targets(target) {
+        return Err(Refusal::RollingOut(id.clone()));
     }
     let goes_there = |other: &Release| other.rollout.revert_to.as_ref() == Some(id);
     let is_halted = |other: &&Release| withdrawal::is_halted(&other.rollout) && goes_there(other);

@@ -8,15 +8,19 @@ fn has_gate(release: &Release, policy: &Policy) -> bool {
     stage.and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.continuous)
 }
 
-/// Whether the release has completed, and its gate still runs. That ends when a later release completes. It also ends when one is
-/// reverted, because devices that fail to go back must not stop the version that they need.
+/// Whether the release has completed, and its gate still runs. That ends when a later release completes, unless that is withdrawn.
 #[must_use]
 pub fn is_on(catalog: &Catalog, release: &Release) -> bool {
-    let next = |release: &&Release| Some(&catalog.releases().get(release.next.as_ref()?)?.body);
-    let takes_over = |later: &Release| later.rollout.was_completed || later.rollout.revert_to.is_some();
+    let takes_over = |later: &Release| later.rollout.was_completed && later.rollout.state != RolloutState::RolledBack;
     release.rollout.state == RolloutState::Completed
         && catalog.policies().get(&release.id).is_some_and(|policy| has_gate(release, &policy.body))
-        && !std::iter::successors(next(&release), next).any(takes_over)
+        && !successors(catalog, release).any(takes_over)
+}
+
+/// The later releases on its path.
+pub fn successors<'c>(catalog: &'c Catalog, release: &'c Release) -> impl Iterator<Item = &'c Release> {
+    let next = |release: &&Release| Some(&catalog.releases().get(release.next.as_ref()?)?.body);
+    std::iter::successors(next(&release), next)
 }
 
 /// Whether device reports can still stop the release.

@@ -146,6 +146,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         notices.extend(plan.passed_over.iter().map(|id| {
             let instead = match catalog.releases().get(id).map(|other| &other.body) {
                 Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => "; its own rollout is unchanged",
+                Some(other) if other.rollout.gate_failed => ", although its gate has failed",
                 Some(other) if other.rollout.state == RolloutState::Paused => "; to go back to it instead, resume it first",
                 Some(_) | None => "",
             };

@@ -7,7 +7,7 @@ use tidegate_machine::copy_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
     Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, HoldScope, Policy, Ppm, Release, ReleaseId, ReleaseSpec,
-    RolloutState, Selector, Spec, Stage, Timestamp, Version, VersionText, environment,
+    RolloutState, Selector, Spec, Stage, Timestamp, Version, VersionText, continuous, environment,
 };
 
 use crate::graph;
@@ -89,12 +89,15 @@ fn can_leave(catalog: &Catalog, target: &Target, cohort: &Cohort) -> bool {
 
 /// The last releases that are offered to all devices that match `rule`, newest first.
 fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selector) -> Vec<Release> {
-    let policy = graph::policy(catalog, &latest.id);
-    let mut passed = latest.rollout.passed.iter().zip(&policy.stages);
-    let admits_all =
-        passed.any(|(passed, stage)| stage.selector.covers(rule) && passed.exposure.is_everybody(None, Timestamp::default()));
+    let is_limited = |release: &Release| {
+        let policy = graph::policy(catalog, &release.id);
+        let mut passed = release.rollout.passed.iter().zip(&policy.stages);
+        (release.id == latest.id || continuous::is_overtaken(release, &policy))
+            && !passed
+                .any(|(passed, stage)| stage.selector.covers(rule) && passed.exposure.is_everybody(None, Timestamp::default()))
+    };
     let candidate = |release: &Release| Release {
-        disabled: release.disabled || graph::is_recalled(catalog, release) || (release.id == latest.id && !admits_all),
+        disabled: release.disabled || graph::is_recalled(catalog, release) || is_limited(release),
         ..release.clone()
     };
     let releases: Vec<Release> = graph::published(catalog, target).into_iter().map(candidate).collect();

@@ -78,7 +78,7 @@ impl Comparison {
         let is_worse = |slice: &Updated| slice.now.exceeds(usual.max(slice.before.doubled()), false_alarms);
         if control.crashed == 0 && !is_completed {
             Counted::All
-        } else if usual <= tolerated || self.slices.values().chain([&self.updated]).any(is_worse) {
+        } else if usual <= tolerated || self.updated.now.exceeds(usual, false_alarms) || self.slices.values().any(is_worse) {
             Counted::Recent
         } else {
             Counted::None

@@ -9,9 +9,7 @@ use crate::contact::Contact;
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
-use crate::limits::{
-    DEFERRED_AFTER_DEADLINES, LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX,
-};
+use crate::limits::{LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX};
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
@@ -276,11 +274,7 @@ impl Timing {
 
     /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then.
     fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
-        let wait = self.deadline.times(match self.learned? {
-            Learned { leaves_unfinished: true, .. } => 1,
-            Learned { install: None, .. } => DEFERRED_AFTER_DEADLINES,
-            Learned { install: Some(_), .. } => LOST_AFTER_DEADLINES,
-        });
+        let wait = self.deadline.times(if self.learned?.leaves_unfinished { 1 } else { LOST_AFTER_DEADLINES });
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
 

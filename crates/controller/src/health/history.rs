@@ -18,7 +18,7 @@ pub struct History {
     pub crashed_before: Option<Span>,
     /// Whether it had not installed its previous offer when it got its last one.
     pub has_skipped_offer: bool,
-    /// Whether its last report of an attempt refused a downgrade that no signature allows. It retries that at each check.
+    /// Whether its last outcome was to refuse a downgrade that no signature allows. It retries that at each check.
     pub has_refused: bool,
     /// The values that it reported at its last offer, for the attributes that have changed since.
     pub replaced: BTreeMap<String, String>,

@@ -12,9 +12,10 @@ use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
+use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
     Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
-    Stage, Timestamp, pacing, waitlist,
+    Stage, Timestamp, continuous, pacing, waitlist,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -78,6 +79,10 @@ pub(crate) struct Rules {
     open_selectors: Vec<Selector>,
     /// Of these, the ones whose waitlist has become part of the last stage's.
     carried_selectors: Vec<Selector>,
+    /// After completion, the later releases that were reverted.
+    reverted: BTreeSet<ReleaseId>,
+    /// Whether the gate has failed after completion.
+    pub(super) has_failed_late: bool,
     /// Whether the last stage admits all its own targets. Those that had missed a slot are on the list all the same.
     is_pacing_ended: bool,
 }
@@ -110,7 +115,11 @@ impl Rules {
         let carried = (0..view.policy.stages.len()).filter(carries).map(|index| view.policy.stages[index].selector.clone());
         let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
         let ended = ended.map(|_| stage.selector.clone());
+        let is_completed = timing.is_some_and(|timing| timing.is_completed);
+        let later = continuous::successors(catalog, release).take_while(|_| timing.is_some() && rollout.was_completed);
         Some(Self {
+            reverted: later.filter(|later| later.rollout.revert_to.is_some()).map(|later| later.id.clone()).collect(),
+            has_failed_late: is_completed && rollout.gate_failed,
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
             has_passed,
@@ -205,7 +214,7 @@ impl Rules {
     pub(super) fn entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, mut emit: impl FnMut(Entry, Period)) {
         self.roster_entries(row, &mut emit);
         self.contact_entries(row, labels, &mut emit);
-        if self.is_isolated(&row.known) {
+        if self.is_isolated(&row.known) || self.is_returning(row) {
             return;
         }
         let group = self.group_of(&row.known, labels);
@@ -264,7 +273,8 @@ impl Rules {
 
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
     pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<End>)> {
-        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
+        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known));
+        let trial = trial.filter(|_| !self.is_returning(row))?;
         let reported = || trial.lifetime().map(|(since, failed_at)| (since, failed_at.map(End::Failure)));
         self.timing.map_or_else(reported, |timing| timing.lifetime(trial))
     }
@@ -337,6 +347,13 @@ impl Rules {
             && is_in_service(row)
             && (self.stage.selector.matches(&row.known) || self.is_carried(row))
             && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
+    }
+
+    /// Whether it comes back from a later release. That may have broken it, and its rollback has a test of its own.
+    fn is_returning(&self, row: &DeviceRow<'_>) -> bool {
+        let Some(seen) = row.known.seen.filter(|_| !self.reverted.is_empty()) else { return false };
+        let releases = [&seen.runs, &seen.history.previous].into_iter().flatten().map(ReleaseId::as_str);
+        releases.chain(seen.facts.attribute(UNHEALTHY_ATTRIBUTE)).any(|id| self.reverted.contains(id))
     }
 
     /// Whether a passed stage already admits the device. A paced stage watches it, but does not wait for it to start.

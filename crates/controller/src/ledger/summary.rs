@@ -135,7 +135,7 @@ impl Sums<'_> {
             }
         }
         let tolerated = self.rules.gate().and_then(|gate| gate.sequential_test).map_or(0.0, |test| fraction(test.tolerate));
-        *counted_crashes = crashes.counted(tolerated, self.rules.is_completed());
+        *counted_crashes = crashes.counted(tolerated, self.rules.is_completed() && !self.rules.has_failed_late);
         *counted_crashes
     }
 

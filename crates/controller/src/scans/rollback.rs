@@ -157,7 +157,7 @@ impl Subject {
             // A device that has moved on to a fix no longer needs the target.
             _ if needs_target && self.has_failed(health, known.key, now) => Some(Return::Failed),
             // It reports that only once, also if the rollback starts again.
-            _ if bad.is_some() && seen.history.has_refused => Some(Return::Failed),
+            _ if bad.is_some() && seen.history.has_refused && !self.is_retrying(health, known.key, now) => Some(Return::Failed),
             Some(at) if at.plus(silence_limit(self.patience, seen, trials.iter().map(|it| &**it))) < now => Some(Return::Silent),
             Some(_) => Some(Return::Pending),
             None => is_target_unhealthy.then_some(Return::Failed),
@@ -211,12 +211,17 @@ impl Subject {
 
     /// Whether its last attempt at a target has failed, and no retry is under way.
     fn has_failed(&self, health: &Health, device: &DeviceKey, now: Timestamp) -> bool {
-        let is_retrying = |target| {
-            let trial = health.trial(target, device).filter(|trial| trial.is_downloading || trial.is_installing());
-            trial.and_then(|trial| trial.reported_at).is_some_and(|at| !self.is_overdue(at, now))
-        };
-        let failed = |since| self.targets.iter().any(|it| has_failed_since(health, it, device, since) && !is_retrying(it));
-        self.since.is_some_and(failed)
+        self.since.is_some_and(|since| self.targets.iter().any(|target| has_failed_since(health, target, device, since)))
+            && !self.is_retrying(health, device, now)
+    }
+
+    fn is_retrying(&self, health: &Health, device: &DeviceKey, now: Timestamp) -> bool {
+        let open = self
+            .targets
+            .iter()
+            .filter_map(|target| health.trial(target, device))
+            .filter(|it| it.is_downloading || it.is_installing());
+        open.filter_map(|trial| trial.reported_at).any(|at| Some(at) >= self.since && !self.is_overdue(at, now))
     }
 
     fn lowers_epoch(&self, bad: &ReleaseId, known: &Known<'_>) -> bool {

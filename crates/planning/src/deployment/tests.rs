@@ -102,6 +102,17 @@ impl Cluster {
     }
 }
 
+fn overtakes(plan: &Plan) -> bool {
+    plan.notices.iter().any(|notice| matches!(notice, Notice::ContinuesBehind(_)))
+}
+
+#[test]
+fn an_environment_that_splits_off_gets_no_copy_of_an_overtaken_release() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    [new("2.0.0"), new("3.0.0"), to("4.0.0", "test")].into_iter().for_each(|release| _ = cluster.deploy(release));
+    assert_eq!(cluster.offer("unknown", "test", "1.0.0"), "-");
+}
+
 #[test]
 fn a_minimal_request_is_staged_and_can_be_repeated() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
@@ -110,6 +121,8 @@ fn a_minimal_request_is_staged_and_can_be_repeated() {
     assert_eq!(cluster.plan(new("2.0.0")).unwrap().command, None);
     let other = cluster.plan(NewRelease { artifacts: vec![file("b")], ..new("2.0.0") });
     assert!(matches!(other, Err(Refusal::BundleExists(_, BundleConflict::Content))));
+    assert!(overtakes(&cluster.plan(new("3.0.0")).unwrap()));
+    cluster.transition("web-2.0.0", Verb::Pause);
     assert!(matches!(cluster.plan(new("3.0.0")), Err(Refusal::LatestConstrained { .. })));
     assert_eq!(cluster.deploy(NewRelease { supersede: true, ..new("3.0.0") }).superseded.unwrap().as_str(), "web-2.0.0");
     assert!(matches!(cluster.plan(new("2.0.0")), Err(Refusal::Withdrawn(_))));
@@ -290,7 +303,7 @@ fn a_skipped_stage_admits_no_device_that_appears_later() {
 fn deploying_to_test_neither_widens_nor_withdraws_the_release_of_production() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(to("2.0.0", "prod"));
-    assert!(matches!(cluster.plan(to("2.0.1", "prod")), Err(Refusal::LatestConstrained { .. })));
+    assert!(overtakes(&cluster.plan(to("2.0.1", "prod")).unwrap()));
     cluster.deploy(to("3.0.0", "test"));
     assert_eq!(cluster.offers(), ["3.0.0", "2.0.0", "1.0.0"]);
     cluster.transition("web-2.0.0", ADVANCE);
@@ -320,7 +333,7 @@ fn holds_on_the_default_cohort_reach_only_the_cohorts_that_were_split_off() {
         cluster.deploy(to("3.0.0", "test"));
         let late = cluster.plan(to("3.0.0", "dev")).unwrap();
         cluster.apply(&format!("{{kind: hold, id: h, product: web, scope: {{cohort: stable}}, hold: {kind}}}"));
-        assert!(matches!(cluster.plan(to("3.0.0", "dev")), Err(Refusal::LatestConstrained { .. })));
+        assert_eq!(cluster.plan(to("3.0.0", "dev")).unwrap().cohort.as_str(), "stable", "the hold keeps it from splitting off");
         cluster.run(late.command.unwrap()).unwrap();
         let offers = |cluster: &Cluster| ["test", "prod", "dev"].map(|env| cluster.offer("m1", env, "2.0.0"));
         assert_eq!(offers(&cluster), ["3.0.0", "-", "-"], "{kind}");

@@ -1,11 +1,12 @@
 //! Health check for rollouts that cannot progress.
 
 use tidegate_controller::status::{Cause, State};
+use tidegate_model::LATE_TROUBLE;
 use tidegate_proto::admin::v1::RolloutSummary;
 
 use super::Finding;
 
-/// Warns about a rollout in progress that is held or blocked, or a rollback that has stopped.
+/// Warns about a rollout in progress that is held or blocked, a release that fails late, or a rollback that has stopped.
 pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let RolloutSummary { release, cause, message, .. } = rollout;
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
@@ -13,6 +14,8 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
         (State::Held, _) => format!("{release} is held: {cause}: {message}"),
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
+        // Much of the fleet may run it.
+        (State::Paused, Some(Cause::GateFailed)) if rollout.reason == LATE_TROUBLE => format!("{release}: {message}"),
         _ if rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::RollbackFailed)) => {
             format!("{release}: {message}")
         }

@@ -951,7 +951,7 @@ pub struct DeviceHistory {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// Its last report of an attempt refused a downgrade.
+    /// Its last outcome was to refuse a downgrade.
     #[prost(bool, tag = "5")]
     pub has_refused: bool,
     /// The release that it ran before its current one.

@@ -99,14 +99,17 @@ async fn read(
     };
     let left = count(Absence::Ahead) + targets.stranded;
     // Devices that have moved on during its rollout did not leave it for lack of a rollback.
+    let unhealthy = targets.problem(policy).map(|problem| format!("{problem}\n  {advice}"));
     let problem = match release.next.as_ref().filter(|_| !was_awaited) {
-        None => targets.problem(policy).map(|problem| format!("{problem}\n  {advice}")),
+        None => unhealthy,
         // An inserted release is only for the devices that cannot have a later one.
-        Some(_) => (!is_inserted && exceeds_tolerance(policy, left, left + running)).then(|| {
-            let (Release { product, cohort, id, .. }, active) = (release, left + running);
-            let command = format!("tidegate rollback {product} --cohort {cohort} --to {id}");
-            format!("{left} of {active} active targets have left it for a later version\n  to send them back: {command}")
-        }),
+        Some(_) => (!is_inserted && exceeds_tolerance(policy, left, left + running))
+            .then(|| {
+                let (Release { product, cohort, id, .. }, active) = (release, left + running);
+                let command = format!("tidegate rollback {product} --cohort {cohort} --to {id}");
+                format!("{left} of {active} active targets have left it for a later version\n  to send them back: {command}")
+            })
+            .or(unhealthy.filter(|_| !is_inserted)),
     };
     let absent: Vec<String> = absent.into_iter().map(|device| device.key).chain(matches.unknown).collect();
     if absent.len() > NAMES_MAX {

@@ -347,16 +347,19 @@ async fn a_mistyped_target_blocks_nothing_and_late_failures_fail_a_repeated_depl
         &["matches 0 of 5 known devices", "no known device"],
     );
     assert_has(&site.run_with_devices(&line, 0, "succeeded").await.1, &["skipping stage all"]);
-    for device in ACTIVE {
-        site.report(device, "rolled_back_locally").await;
-    }
     let file = site.cluster.folder.path().join("app.bin").display().to_string();
-    wait::until("the repeated deploy fails", TIMEOUT, || async {
-        let (code, _, err) = site.cluster.try_run(&["deploy", &file, "--product", "app", "--version", "2.0.0"]).await;
-        eprintln!("exit code {code:?}: {err}");
-        (code == Some(1) && err.contains("has passed its gates, but")).then_some(())
-    })
-    .await;
+    // Two failures are too few for the gate, which stays on.
+    for (devices, expected) in [(&ACTIVE[..2], "has passed its gates, but"), (&ACTIVE[2..], "is paused: LATE_TROUBLE")] {
+        for device in devices {
+            site.report(device, "rolled_back_locally").await;
+        }
+        wait::until("the repeated deploy fails", TIMEOUT, || async {
+            let (code, _, err) = site.cluster.try_run(&["deploy", &file, "--product", "app", "--version", "2.0.0"]).await;
+            eprintln!("exit code {code:?}: {err}");
+            (code == Some(1) && err.contains(expected)).then_some(())
+        })
+        .await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

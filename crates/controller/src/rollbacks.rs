@@ -1,6 +1,6 @@
 //! Halts a rollback when the old version fails on the devices that go back to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
@@ -10,7 +10,8 @@ use crate::health::index::min_key;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{
-    FALSE_ALARMS, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES,
+    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX,
+    ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES,
 };
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -79,10 +80,16 @@ impl Rollbacks {
     }
 }
 
-/// Whether the device has failed to install `target` since then, other than by a download error, and has not recovered.
+/// Whether the device has failed to install `target` since then, other than by a download error, and has not recovered, or has been
+/// in a crash loop on it.
 pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &DeviceKey, since: Timestamp) -> bool {
-    let last = health.trial(target, device).and_then(|trial| trial.outcomes.last().copied());
-    last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error && last.ingested.at > since)
+    let Some(trial) = health.trial(target, device) else { return false };
+    let last = trial.outcomes.last().filter(|last| last.ingested.at > since);
+    let is_looping = match trial.crashes[..] {
+        [.., one, two] => last.is_some_and(|last| last.ingested.at <= one.at) && two.at <= one.at.plus(ROLLBACK_CRASH_GAP_MAX),
+        _ => false,
+    };
+    is_looping || last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
 }
 
 /// Whether devices that may be active still have a release that is rolled back. It reads counters, and a few failed devices.
@@ -143,11 +150,14 @@ impl<'a> InProgress<'a> {
             && (self.bad.next.is_none() || runs().is_none_or(|runs| runs == self.bad.id || runs == *self.target))
     }
 
-    /// The devices on which the target has failed at least once during the rollback.
+    /// The devices on which the target has failed at least once during the rollback, and some on which it has crashed.
     fn failed_since(&self) -> impl Iterator<Item = &'a DeviceKey> {
         let Self { health, target, since, .. } = *self;
         let failures = health.failed_trials.range((target.clone(), min_key())..).take_while(move |((of, _), _)| of == target);
-        failures.filter(move |(_, (_, at))| *at > since).map(|((_, device), _)| device)
+        let failed: BTreeSet<_> = failures.filter(|(_, (_, at))| *at > since).map(|((_, device), _)| device).collect();
+        let crashing = health.trials(target).into_iter().flat_map(|trials| &trials.crashing).take(ROLLBACK_SAMPLE_MAX);
+        let crashing: Vec<_> = crashing.filter(|device| !failed.contains(device)).collect();
+        failed.into_iter().chain(crashing)
     }
 
     /// Tests the reported failures. Devices without an outcome count as healthy.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_controller::EventKind::{self, Crashed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::Sighting;
+use tidegate_controller::status::{Cause, Statuses};
 use tidegate_machine::Code;
 use tidegate_machine::limits::OVERTAKEN_MAX;
 use tidegate_machine::rollback::{self, Target};
@@ -179,4 +180,32 @@ fn the_crashes_that_paused_a_completed_release_stay_in_its_status() {
     let mut runner = completed(continuous("r1", |_| {}), 5);
     runner.reported(0..5, "r1", Crashed).reported(0..5, "r1", Crashed).expect("r1", "Paused all - LATE_TROUBLE");
     assert!(wait(&mut runner, 5 * HOUR).explain("r1").waits.contains(&"admitted devices: 5 failed".to_owned()));
+}
+
+#[test]
+fn devices_that_fall_back_from_a_later_release_and_then_crash_do_not_stop_this_one() {
+    let mut runner = completed(continuous("r1", |_| {}), 40);
+    runner.act("r2", PUBLISH).offers(0..10, &[], Some("r2")).reported(0..10, "r2", RolledBackLocally);
+    runner.reported(0..10, "r1", Crashed).reported(0..10, "r1", Crashed).expect("r1", "Completed all -");
+}
+
+#[test]
+fn devices_that_crash_after_going_back_halt_the_rollback_and_keep_it_listed() {
+    let mut runner = completed(continuous("r1", |_| {}), 40);
+    runner.act("r2", PUBLISH).reported(0..40, "r2", Succeeded);
+    let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };
+    runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
+    wait(&mut runner, 60).reported(0..40, "r1", Succeeded).reported(0..40, "r1", Crashed).reported(0..40, "r1", Crashed);
+    let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+    let status = statuses.of(runner.release("r2"), None);
+    assert!(status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete), "{status}");
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
+fn a_rollback_whose_target_has_failed_late_points_further_back() {
+    let mut runner = completed(continuous("r1", |_| {}), 40);
+    runner.act("r2", PUBLISH).reported(0..10, "r1", RolledBackLocally);
+    let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Chosen(&release_id("r1")), false);
+    assert_eq!(plan, Err(rollback::Refusal::Failing(release_id("r1"))));
 }

@@ -499,3 +499,21 @@ fn refusals_for_lack_of_a_signature_do_not_halt_it_and_outlast_a_restart_of_it()
     assert_eq!(progress(runner.at(HOUR), "r2"), "FAILED 10");
     assert_eq!(progress(runner.reported(0..10, "r0", Succeeded), "r2"), "BACK 10");
 }
+
+#[test]
+fn a_device_that_only_updates_to_the_target_is_no_part_of_the_rollback() {
+    let mut runner = completed();
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    checks(runner.at(60), 0, "r0", Some("r1"));
+    assert_eq!(progress(runner.reported(0..1, "r1", Succeeded), "r2"), "");
+}
+
+#[test]
+fn a_device_that_has_refused_is_awaited_while_its_window_is_closed() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();
+    runner.at(60).reports(0, "r1", Failed, "DOWNGRADE_REFUSED");
+    let window = Some(tidegate_model::Window { cron: "0 0 1 7 *".to_owned(), duration: Span::from_secs(HOUR), timezone: None });
+    runner.apply(vec![Spec::Hold(HoldSpec { window, ..hold("july", HoldKind::Window, HoldScope::Product) })]);
+    assert_eq!(progress(&runner, "r2"), "WINDOW 1");
+}

@@ -53,6 +53,8 @@ pub enum Refusal {
         "{0} is still rolling out, so only its own canaries could go back to it. Roll back without --to, or with an earlier version"
     )]
     RollingOut(ReleaseId),
+    #[error("the gate of {0} has failed too. To go back further, roll that back with --version {0}")]
+    Failing(ReleaseId),
     #[error("{0} has the same bundle. Roll back with --to and another version")]
     SameBundle(ReleaseId),
     #[error("{release} is marked as having no way back: {reason}")]
@@ -94,7 +96,8 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         let is_recalled = catalog.bundles().get(&target.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
         let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
         let is_permanent = is_recalled || is_withdrawn || target.dead_end;
-        return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { Refusal::Stopped(id.clone()) });
+        let stopped = if target.rollout.gate_failed { Refusal::Failing } else { Refusal::Stopped };
+        return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { stopped(id.clone()) });
     }
     if history.is_overtaken(target) && !history.was_open_to_targets(target) {
         return Err(Refusal::RollingOut(id.clone()));

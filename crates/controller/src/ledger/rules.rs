@@ -79,8 +79,8 @@ pub(crate) struct Rules {
     open_selectors: Vec<Selector>,
     /// Of these, the ones whose waitlist has become part of the last stage's.
     carried_selectors: Vec<Selector>,
-    /// After completion, the later releases that were reverted.
-    reverted: BTreeSet<ReleaseId>,
+    /// After completion, the later releases.
+    later: BTreeSet<ReleaseId>,
     /// Whether the gate has failed after completion.
     pub(super) has_failed_late: bool,
     /// Whether the last stage admits all its own targets. Those that had missed a slot are on the list all the same.
@@ -118,7 +118,7 @@ impl Rules {
         let is_completed = timing.is_some_and(|timing| timing.is_completed);
         let later = continuous::successors(catalog, release).take_while(|_| timing.is_some() && rollout.was_completed);
         Some(Self {
-            reverted: later.filter(|later| later.rollout.revert_to.is_some()).map(|later| later.id.clone()).collect(),
+            later: later.map(|later| later.id.clone()).collect(),
             has_failed_late: is_completed && rollout.gate_failed,
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
@@ -214,7 +214,7 @@ impl Rules {
     pub(super) fn entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, mut emit: impl FnMut(Entry, Period)) {
         self.roster_entries(row, &mut emit);
         self.contact_entries(row, labels, &mut emit);
-        if self.is_isolated(&row.known) || self.is_returning(row) {
+        if self.is_isolated(&row.known) {
             return;
         }
         let group = self.group_of(&row.known, labels);
@@ -273,8 +273,10 @@ impl Rules {
 
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
     pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<End>)> {
-        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known));
-        let trial = trial.filter(|_| !self.is_returning(row))?;
+        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
+        if self.has_moved_on(row) {
+            return trial.lifetime().map(|(since, _)| (since, None));
+        }
         let reported = || trial.lifetime().map(|(since, failed_at)| (since, failed_at.map(End::Failure)));
         self.timing.map_or_else(reported, |timing| timing.lifetime(trial))
     }
@@ -349,11 +351,11 @@ impl Rules {
             && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
     }
 
-    /// Whether it comes back from a later release. That may have broken it, and its rollback has a test of its own.
-    fn is_returning(&self, row: &DeviceRow<'_>) -> bool {
-        let Some(seen) = row.known.seen.filter(|_| !self.reverted.is_empty()) else { return false };
-        let releases = [&seen.runs, &seen.history.previous].into_iter().flatten().map(ReleaseId::as_str);
-        releases.chain(seen.facts.attribute(UNHEALTHY_ATTRIBUTE)).any(|id| self.reverted.contains(id))
+    /// Whether it was offered a later release. Its failures then do not count, because that release may have caused them.
+    fn has_moved_on(&self, row: &DeviceRow<'_>) -> bool {
+        let Some(seen) = row.known.seen.filter(|_| !self.later.is_empty()) else { return false };
+        let releases = [&seen.offered, &seen.runs, &seen.history.previous].into_iter().flatten().map(ReleaseId::as_str);
+        releases.chain(seen.facts.attribute(UNHEALTHY_ATTRIBUTE)).any(|id| self.later.contains(id))
     }
 
     /// Whether a passed stage already admits the device. A paced stage watches it, but does not wait for it to start.

@@ -148,6 +148,8 @@ impl Subject {
         let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
         let was_sent_back =
             seen.runs.as_ref().is_some_and(|runs| self.targets.contains(runs) && seen.offer_of(runs).is_some_and(is_since));
+        let was_sent_back =
+            was_sent_back && seen.history.previous.as_ref().is_none_or(|previous| self.releases.contains(previous));
         if bad.is_none() && trials.is_empty() && !was_sent_back {
             return None;
         }
@@ -172,6 +174,8 @@ impl Subject {
         };
         let reason = self.next_reason(product, known, cohort, now);
         let state = match reason {
+            // It finds out in its window whether the signature allows it now.
+            Reason::HoldWindow if seen.history.has_refused => Return::Window,
             _ if let Some(state) = attempt => state,
             Reason::HoldWindow => Return::Window,
             _ if reason.is_offer() && reason != Reason::OfferOverride => {

@@ -27,7 +27,8 @@ impl Rules {
         if is_member {
             emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
         }
-        if is_member || row.trial.is_some() {
+        let has_moved_on = self.has_moved_on(row);
+        if (is_member || row.trial.is_some()) && !has_moved_on {
             self.crash_entries(timing, row, labels, emit);
         }
         let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
@@ -46,7 +47,7 @@ impl Rules {
         } else {
             Scope::Current
         };
-        let by_crashes = row.trial.and_then(|trial| timing.after_crashes(trial));
+        let by_crashes = row.trial.filter(|_| !has_moved_on).and_then(|trial| timing.after_crashes(trial));
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
@@ -55,6 +56,8 @@ impl Rules {
         let crashing_until = by_crashes.and_then(|_| Self::crashing_until(timing, row));
         let mut steps = timeline.into_iter().flatten().peekable();
         while let Some((from, without_crashes)) = steps.next() {
+            let is_excused = has_moved_on && without_crashes.ending_with_strikes().is_some_and(Ending::is_failure);
+            let without_crashes = if is_excused { Standing::Deferred } else { without_crashes };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
             let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));

@@ -1,6 +1,6 @@
 //! The path from a device to the evidence: messages are lost, duplicated and delayed, then ingested as a node does it.
 
-use tidegate_controller::{CheckTiming, Event, EventKind, Sighting};
+use tidegate_controller::{Attribution, CheckTiming, Event, EventKind, Sighting};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 
@@ -26,7 +26,9 @@ pub(crate) fn report_previous(cluster: &mut Cluster, key: &DeviceKey, outcome: O
     let began_at = Timestamp::from_millis(at.as_millis().saturating_sub_unsigned(took.as_millis()));
     for (kind, at) in [(EventKind::Downloading, began_at)].into_iter().chain(outcome.map(|kind| (kind, at))) {
         let event = event(format!("{key}/{}", kind.as_str()), &cluster.product, key, &cluster.previous, kind, at);
-        cluster.health.ingest(cluster.state.catalog(), &event, at);
+        // Its rollout was in progress then, so an attempt without an outcome counts too.
+        let about = Attribution::of(cluster.state.catalog(), &event, at).map(|about| Attribution { stage: Some(0), ..about });
+        cluster.health.record(&event, about.as_ref(), at);
     }
 }
 

@@ -14,5 +14,5 @@ pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Membership, Population, Scope};
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::slots::Slots;
-pub(crate) use self::standing::{Offer, Standing, Timing};
+pub(crate) use self::standing::{End, Offer, Standing, Timing};
 pub(crate) use self::summary::{crashes as crash_finding, findings, summary};

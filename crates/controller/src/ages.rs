@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Span, Timestamp};
 
+use crate::adaptive::End;
 use crate::adaptive::crashes::Counted;
 use crate::bucket::round_down;
 use crate::gate_counts::{StageCounts, Tally};
@@ -22,13 +23,6 @@ pub(crate) struct Ages {
     installed: BTreeMap<Timestamp, i64>,
     failed: BTreeMap<Span, i64>,
     failed_or_crashed: BTreeMap<Span, i64>,
-}
-
-/// How and when a device stopped running the release well.
-#[derive(Clone, Copy)]
-pub(crate) enum End {
-    Failure(Timestamp),
-    Crashes(Timestamp),
 }
 
 impl Ages {

@@ -23,13 +23,15 @@ mod report;
 mod run;
 pub mod slow_targets;
 pub mod targets;
+mod typical;
 
 pub use batch::play_seeds;
 pub use cluster::SimulationError;
 pub use drawing::drawing;
 pub use fleet::{Conditions, Fault, Fleet, Group, Symptom};
-pub use habits::{Habits, Kind, Wait};
+pub use habits::{Habits, Wait};
 pub use mix::{Mix, RARE_MODEL};
 pub use replay::{Replay, Stop, replay};
 pub use report::{Ending, Point, Report};
 pub use run::{Run, play};
+pub use typical::Kind;

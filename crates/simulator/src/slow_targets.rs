@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use tidegate_model::{Policy, Ppm, Span, named_enum};
 
 use crate::fleet::{Fault, Fleet, Symptom};
-use crate::habits::Kind;
 use crate::mix::Mix;
 use crate::report::{Ending, Report};
 use crate::run::Run;
 use crate::targets::{Figure, percentile};
+use crate::typical::Kind;
 
 /// The numbers of active devices at which the targets apply.
 pub const SIZES: [u64; 3] = [5, 300, LARGE];

@@ -5,9 +5,8 @@
 
 use tidegate_model::Stage;
 
-use super::{Census, Population};
+use super::{Census, Population, Timing};
 use crate::failure::Failure;
-use crate::ledger::Rules;
 use crate::limits::{FALSE_ALARMS, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::Weights;
 
@@ -48,11 +47,11 @@ pub(crate) struct Tests {
 
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
-    pub(crate) fn of(stage: &Stage, rules: &Rules) -> Option<Self> {
+    pub(crate) fn of(stage: &Stage, timing: Option<Timing>) -> Option<Self> {
         let test = stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?;
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
-        let failures = Weights::above_usual(test, rules.learned().unwrap_or_default().failure_rate);
-        Some(Self { failures, strikes, stalls, has_roster: stage.exposure.needs_roster(), is_completed: rules.is_completed() })
+        let failures = Weights::above_usual(test, timing?.learned.unwrap_or_default().failure_rate);
+        Some(Self { failures, strikes, stalls, has_roster: stage.exposure.needs_roster(), is_completed: timing?.is_completed })
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {

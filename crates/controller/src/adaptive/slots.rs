@@ -38,7 +38,7 @@ impl<'a> Slots<'a> {
             stage,
             ledger,
             population: &ledger.summary().population,
-            tests: Tests::of(stage, ledger.rules())?,
+            tests: Tests::of(stage, ledger.rules().timing)?,
             now,
         })
     }

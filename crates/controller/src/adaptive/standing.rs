@@ -3,7 +3,6 @@
 use tidegate_model::{Catalog, Span, Timestamp, cadence, waitlist};
 
 use super::Learned;
-use crate::ages::End;
 use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::event::Ending;
@@ -48,6 +47,13 @@ pub(crate) enum Standing {
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
 pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 5];
+
+/// How and when a device stopped running the release well.
+#[derive(Clone, Copy)]
+pub(crate) enum End {
+    Failure(Timestamp),
+    Crashes(Timestamp),
+}
 
 /// What the server knows about the offer to a device.
 #[derive(Clone, Copy)]

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use tidegate_model::{ReleaseId, Span, Timestamp};
 
 use super::facts::SeenFacts;
-use super::seen::Seen;
 
 /// The past of one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,12 +35,5 @@ impl History {
         for (name, value) in old.attributes().filter(|(name, value)| new.attribute(name) != Some(value)).take(room) {
             self.replaced.entry(name.to_owned()).or_insert_with(|| value.to_owned());
         }
-    }
-}
-
-impl Seen {
-    /// Whether it does not run the release that it was offered last.
-    pub(crate) fn has_pending_offer(&self) -> bool {
-        self.offered.is_some() && self.offered != self.runs
     }
 }

@@ -83,6 +83,11 @@ impl Seen {
         }
     }
 
+    /// Whether it does not run the release that it was offered last.
+    pub(crate) fn has_pending_offer(&self) -> bool {
+        self.offered.is_some() && self.offered != self.runs
+    }
+
     /// When it was first offered the release, if that was its last offer.
     pub(crate) fn offer_of(&self, release: &ReleaseId) -> Option<Timestamp> {
         (self.offered.as_ref() == Some(release)).then(|| self.offered_at.unwrap_or(self.at))

@@ -20,8 +20,7 @@ use tidegate_model::{
 
 use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
-use crate::adaptive::{Learned, Timing};
-use crate::ages::End;
+use crate::adaptive::{End, Learned, Timing};
 use crate::bucket::end_of;
 use crate::event::Ending;
 use crate::fleet::{Fleet, Known};
@@ -53,7 +52,7 @@ pub(crate) struct Rules {
     /// When the stage opened, and its [period](Self::period). Only leases and presence depend on this.
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
-    timing: Option<Timing>,
+    pub(crate) timing: Option<Timing>,
     index: u32,
     salt: Option<Salt>,
     active_window: Span,

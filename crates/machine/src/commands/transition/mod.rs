@@ -45,7 +45,7 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
         Verb::Withdraw { revert_to, revert_share, open_barrier } => {
             withdraw::withdraw(edit, &request, revert_to.as_ref(), *revert_share, *open_barrier)
         }
-        Verb::Complete => progress::complete(edit, &request),
+        Verb::Complete => complete(edit, &request),
         Verb::Advance { domain } => advance::advance(edit, &request, domain.as_deref()),
         Verb::Approve { by, device: None } => consent::approve(edit, &request, by.as_ref()),
         Verb::Approve { device: Some(device), .. } => consent::consent(edit, &request, device),
@@ -69,7 +69,7 @@ pub(super) fn auto_publish(edit: &mut Edit, release: &ReleaseId) -> Result<(), C
 /// Completes a rollout that has reached everybody.
 pub(super) fn auto_complete(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
     let request = TransitionRequest::automatic(edit, release)?;
-    progress::complete(edit, &request)
+    complete(edit, &request)
 }
 
 /// The current release and the caller's reason.
@@ -162,5 +162,11 @@ fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Re
         let text = format!("reset any failed attempts of {device}; it had no backoff hold for bundle {}", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }
+    Ok(())
+}
+
+fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
+    progress::complete(edit, request)?;
+    crate::commands::overtaken::end_behind(edit, &request.body().id);
     Ok(())
 }

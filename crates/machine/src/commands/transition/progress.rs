@@ -3,7 +3,7 @@
 use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, RolloutState, StageState};
 
 use super::TransitionRequest;
-use crate::commands::{overtaken, stage_change, waitlist};
+use crate::commands::{stage_change, waitlist};
 use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::rejection::{Cause, Code};
@@ -101,6 +101,5 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     release.rollout.frozen_since = None;
     waitlist::take_over(edit, &release);
     edit.put(release, BumpRevision::Yes);
-    overtaken::end_behind(edit, &request.body().id);
     Ok(())
 }

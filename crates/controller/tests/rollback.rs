@@ -517,3 +517,13 @@ fn a_device_that_has_refused_is_awaited_while_its_window_is_closed() {
     runner.apply(vec![Spec::Hold(HoldSpec { window, ..hold("july", HoldKind::Window, HoldScope::Product) })]);
     assert_eq!(progress(&runner, "r2"), "WINDOW 1");
 }
+
+#[test]
+fn a_device_whose_failure_was_cleared_is_awaited_again() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();
+    checks(runner.at(60), 0, "r2", Some("r1"));
+    runner.reported(0..1, "r1", Failed).at(HOUR).health.clear(&os(), &key("d0"), &bundle("b1").id);
+    checks(&mut runner, 0, "r2", Some("r1"));
+    assert_eq!(progress(&runner, "r2"), "PENDING 1");
+}

@@ -182,8 +182,11 @@ impl Subject {
                 let reports = self.targets.iter().filter_map(|target| health.trial(target, known.key)?.reported_at);
                 let began_at = reports.filter(|at| is_since(*at)).max();
                 let offered_at = seen.offered_at.filter(|at| is_since(*at));
+                // Clearing its failures has emptied its attempt, so it has begun before.
+                let was_cleared =
+                    self.targets.iter().any(|it| health.trial(it, known.key).is_some_and(|trial| trial.began_at.is_none()));
                 match began_at.or(offered_at) {
-                    Some(at) if self.is_overdue(at, now) && began_at.is_none() => Return::NotStarted,
+                    Some(at) if self.is_overdue(at, now) && began_at.is_none() && !was_cleared => Return::NotStarted,
                     at if self.is_overdue(at.unwrap_or(seen.at).max(seen.at), now) => Return::Offline,
                     Some(_) | None => Return::Pending,
                 }

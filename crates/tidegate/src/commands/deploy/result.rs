@@ -4,6 +4,7 @@ use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
+use tidegate_model::continuous::successors;
 use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector, Timestamp};
 use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance};
 use tidegate_planning::{comparison, plural};
@@ -95,6 +96,10 @@ async fn read(
                 release.product
             )
         }
+        None if successors(&catalog, release).any(|later| later.rollout.revert_to.is_some()) => format!(
+            "if only the devices that came back from a later release fail, deploy a fix; to take it back from all: tidegate rollback {} --version {}",
+            release.product, release.id
+        ),
         None => format!("to take it back: tidegate rollback {} --version {}", release.product, release.id),
     };
     let left = count(Absence::Ahead) + targets.stranded;

@@ -109,8 +109,11 @@ fn overtakes(plan: &Plan) -> bool {
 #[test]
 fn an_environment_that_splits_off_gets_no_copy_of_an_overtaken_release() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    [new("2.0.0"), new("3.0.0"), to("4.0.0", "test")].into_iter().for_each(|release| _ = cluster.deploy(release));
-    assert_eq!(cluster.offer("unknown", "test", "1.0.0"), "-");
+    cluster.deploy(new("2.0.0"));
+    cluster.deploy(new("3.0.0"));
+    let documents = cluster.plan(to("4.0.0", "test")).unwrap().documents;
+    let has_copy = |id: &str| documents.iter().any(|it| matches!(&it.spec, Spec::Release(copy) if copy.id.as_str() == id));
+    assert_eq!(["web-1.0.0@test", "web-2.0.0@test"].map(has_copy), [true, false]);
 }
 
 #[test]

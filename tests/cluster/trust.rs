@@ -95,6 +95,9 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
         $ tidegate --token-file a rollback app --no-wait 2> out; echo $?; grep -o 'already in effect.*' out
         6
         already in effect: release app-4.0.0 is withdrawn
+        $ for c in doctor 'rollout list'; do tidegate --token-file a $c 2>&1 | grep -o 'app-4.0.0 is withdrawn.*awaits review'; done
+        app-4.0.0 is withdrawn, and a change to it awaits review
+        app-4.0.0 is withdrawn, and a change to it awaits review
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out | tail -1)
         ...
         approved and executed change [..]

@@ -1,5 +1,6 @@
 //! Commands and single objects: what the operations of all kinds are built on.
 
+use tidegate_machine::WarningCode;
 use tidegate_model::{Catalog, Command, Delete, Object, ObjectRef, ProductId, RequestId, TrustChange};
 use tidegate_planning::publication::Publications;
 use tidegate_proto::types::v1 as types;
@@ -24,7 +25,7 @@ impl Admin {
     }
 
     async fn commit(node: &Backends, write: Write) -> Result<types::Outcome> {
-        node.events.clear_evidence(&write).await?;
+        let clears_failures = node.events.clear_evidence(&write).await?;
         let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let publications = Publications::of(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let result = node.replica.write(write).await;
@@ -33,6 +34,8 @@ impl Admin {
             node.events.forget_products(&deleted).await?;
         }
         let (mut outcome, published) = (result?, node.replica.snapshots.peek());
+        // The state machine knows only the holds.
+        outcome.warnings.retain(|warning| !(clears_failures && warning.code == WarningCode::NothingToClear.as_str()));
         warnings::add(&mut outcome, &publications, published.state.catalog(), &published.state);
         Ok(outcome)
     }

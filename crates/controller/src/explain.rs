@@ -263,7 +263,7 @@ fn waits(
         }
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts);
-            Some(format!("paused, because {cause}: withdraw it, or resume with acknowledge and a reason"))
+            Some(format!("paused, because {cause}: use `rollback`, or `resume --acknowledge`"))
         }
         Cause::Paused => Some("paused: it waits for resume".to_owned()),
         Cause::Scheduled => Some(format!("its trigger fires at {}", condition.until?)),

@@ -441,6 +441,16 @@ fn a_failed_device_gets_time_to_retry_unless_it_is_held() {
 }
 
 #[test]
+fn a_failed_hawkbit_device_is_not_expected_to_retry() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r2", Succeeded), 0, "r2", None);
+    let action = tidegate_controller::health::Register { revision: 1, value: b"action"[..].into() };
+    runner.health.write_register("ddi/os/d0".to_owned(), 0, action);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    assert_eq!(returns(runner.at(60).reported(0..1, "r1", Failed), &["r2"])[&Return::Failed].retry_within, Span::ZERO);
+}
+
+#[test]
 fn it_stays_in_progress_while_any_active_device_is_not_back() {
     let is_incomplete = |runner: &Runner| {
         let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);

@@ -12,26 +12,28 @@ use crate::records::Records;
 
 impl Events {
     /// Removes from the evidence what `write` clears. This must succeed before the write, or the controller would hold the device again.
-    pub async fn clear_evidence(&self, write: &Write) -> Result<()> {
-        let mut clearances = Vec::new();
+    /// Returns whether that includes a failed attempt.
+    pub async fn clear_evidence(&self, write: &Write) -> Result<bool> {
+        let (mut clearances, mut has_failures) = (Vec::new(), false);
         let state = &self.replica.snapshots.load().state;
         for_each_cleared(state.trust().effective(&write.command), state.catalog(), &mut |release, device| {
+            has_failures |= self.evidence().has_failed(&release.product, device, &release.bundle);
             let (product, bundle) = (release.product.to_string(), release.bundle.to_string());
             clearances.push(Clearance { product, device: device.to_string(), bundle });
         });
         if clearances.is_empty() || !self.uses_log() {
-            return Ok(());
+            return Ok(has_failures);
         }
         match self.replica.dry_run(write.clone()).await {
             // The write gets the same rejection, or its remembered result.
-            Err(RequestError::Rejected(_)) => return Ok(()),
-            Ok(run) if run.needs_review => return Ok(()),
+            Err(RequestError::Rejected(_)) => return Ok(false),
+            Ok(run) if run.needs_review => return Ok(false),
             result => result?,
         };
         if self.replica.published_with_requests().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
             self.ingest(Evidence { clearances, ..Evidence::default() }).await?;
         }
-        Ok(())
+        Ok(has_failures)
     }
 }
 

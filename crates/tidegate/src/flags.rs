@@ -38,7 +38,7 @@ const RELEASE_FLAGS: [(&str, &str); 9] = [
 /// Phrases that refer to a flag.
 const PHRASES: [(&str, &str); 5] = [
     ("or supersede", "or publish with --supersede"),
-    ("with acknowledge and a reason", "with --acknowledge and --reason"),
+    ("with acknowledge and a reason", "with --acknowledge"),
     ("with a reason", "with --reason"),
     ("give a reason", "give --reason"),
     ("with insert_unphased", "with --insert-unphased"),
@@ -132,7 +132,7 @@ mod tests {
         for (message, expected) in [
             ("confirm with insert_unphased", "confirm with --insert-unphased"),
             ("complete it, withdraw it, or supersede", "complete it, withdraw it, or publish with --supersede"),
-            ("resume with acknowledge and a reason", "resume with --acknowledge and --reason"),
+            ("resume with acknowledge and a reason", "resume with --acknowledge"),
             ("it is baking: give a reason to skip the bake", "it is baking: give --reason to skip the bake"),
             ("release by-device-to-as has version 2", "release by-device-to-as has version 2"),
         ] {

@@ -44,6 +44,11 @@ impl Health {
         self.tables.registers.get(table, &key.to_owned())
     }
 
+    /// Whether the device uses the hawkBit protocol.
+    pub(crate) fn uses_ddi(&self, product: &ProductId, device: &DeviceKey) -> bool {
+        self.register(&device_register(product, device)).is_some()
+    }
+
     /// The shared registers whose keys have a prefix, in key order.
     pub fn shared_registers<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (String, Register)> + 'a {
         self.tables.registers.range(TableId::SHARED, Some(prefix.to_owned())).take_while(move |(key, _)| key.starts_with(prefix))

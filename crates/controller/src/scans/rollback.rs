@@ -116,7 +116,9 @@ impl Scan for RollbackScan {
             let Some((state, reason)) = standing.flatten() else { return };
             let counted = self.counts.entry(state).or_default();
             counted.devices += 1;
-            if state == Return::Failed && reason.is_offer() {
+            // A failed hawkBit action is repeated only under the product's `retry`.
+            let may_retry = || product.retry.is_some() || !inputs.health.uses_ddi(&product.id, known.key);
+            if state == Return::Failed && reason.is_offer() && may_retry() {
                 let usual = known.seen.and_then(|seen| seen.checks?.cadence.usual());
                 let interval = usual.or(product.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
                 counted.retry_within = counted.retry_within.max(interval.times(ROLLBACK_RETRY_CHECKS).min(self.subject.patience));

@@ -24,6 +24,7 @@ use tokio::time::timeout;
 
 use crate::cli::{Global, Output};
 use crate::commands::rollback::progress::Progress;
+use crate::commands::rollback::review::awaiting_review;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::NodeSettings;
@@ -57,6 +58,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
                 if status.fleet_state_unavailable.is_empty() {
                     findings.extend(client.reboots().await.ok().and_then(|groups| of_reboot_groups(groups.len())));
                 }
+                findings.extend(awaiting_review(client, None).await);
                 findings.extend(guards(client, &tokens.unwrap_or_default()).await.unwrap_or_default());
             }
             true

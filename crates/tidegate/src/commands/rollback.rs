@@ -1,6 +1,7 @@
 //! `rollback`: prints the plan, applies it, and follows the devices until they are back.
 
 pub mod progress;
+pub mod review;
 
 use std::time::{Duration, Instant};
 

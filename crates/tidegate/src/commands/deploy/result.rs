@@ -1,5 +1,7 @@
 //! What has become of the targets of a finished rollout: which do not run it, why, and whether that fails the deployment.
 
+use std::collections::BTreeSet;
+
 use tidegate_client::admin::v1::KnownDevice;
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
@@ -10,6 +12,7 @@ use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance};
 use tidegate_planning::{comparison, plural};
 
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
+use crate::commands::rollback::progress::Progress;
 use crate::commands::rollout::wait::Reached;
 use crate::exit::Outcome;
 use crate::lookup;
@@ -61,8 +64,10 @@ async fn read(
     };
     let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, absence(device, reason))).collect();
     let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
+    let (failing, failing_count) = failing_after_rollback(client, &catalog, release, &running, absent.len(), selector).await;
     let lines = rows.iter().map(|(device, reason, absence)| describe(device, reason, *absence));
-    lines
+    (failing.iter().map(|key| format!("failed: {key} (runs it, and has been failing since it was rolled back to it)")))
+        .chain(lines)
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
         .take(NAMES_MAX)
         .for_each(|line| note(format!("warning: {line}")));
@@ -74,7 +79,10 @@ async fn read(
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
     }
-    let listed = Outcomes { succeeded: running.len() as u64, failed: count(Absence::Failed) };
+    if failing_count > 0 {
+        note(format!("{failing_count} of those that run it have been failing since a rollback"));
+    }
+    let listed = Outcomes { succeeded: running.len() as u64 - failing_count, failed: count(Absence::Failed) + failing_count };
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
     let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
     let targets = Targets {
@@ -121,6 +129,31 @@ async fn read(
         note(format!("warning: {} more do not run it; -o json lists them", absent.len() - NAMES_MAX));
     }
     Ok(Summary { absent, problem })
+}
+
+/// Those of the `running` targets that a rollback has sent back to the release, and that fail on it: the first keys, and their
+/// number. The release's own gate does not count them, because the later release may be the cause.
+async fn failing_after_rollback(
+    client: &Client,
+    catalog: &Catalog,
+    release: &Release,
+    running: &[KnownDevice],
+    absent: usize,
+    selector: &Selector,
+) -> (BTreeSet<String>, u64) {
+    let running: BTreeSet<_> = running.iter().map(|device| &device.key).collect();
+    let (mut keys, mut at_least) = (BTreeSet::new(), 0);
+    for later in successors(catalog, release).filter(|later| later.rollout.revert_to.as_ref() == Some(&release.id)) {
+        let Ok(progress) = client.rollback_progress(&later.id).await.map(Progress) else { continue };
+        let (count, named) = progress.failed();
+        keys.extend(named.filter(|key| running.contains(key)).cloned());
+        // A rollback names only its first devices, and counts those outside the selector too.
+        if *selector == Selector::default() {
+            at_least = at_least.max(count.saturating_sub(absent as u64));
+        }
+    }
+    let count = at_least.clamp(keys.len() as u64, running.len() as u64);
+    (keys, count)
 }
 
 /// The reason code that each device would get if it checked now.

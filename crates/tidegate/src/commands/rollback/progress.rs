@@ -38,6 +38,12 @@ impl Progress {
         Duration::from_millis(self.0.devices.iter().map(|devices| devices.retry_within_ms).max().unwrap_or_default())
     }
 
+    /// The number of devices on which the old version has failed, and the first of their keys.
+    pub fn failed(&self) -> (u64, impl Iterator<Item = &String>) {
+        let failed = self.0.devices.iter().find(|devices| Return::parse(&devices.state) == Some(Return::Failed));
+        (failed.map_or(0, |devices| devices.count), failed.into_iter().flat_map(|devices| devices.reasons.keys()))
+    }
+
     /// Whether all devices that are not back are expected to go back.
     pub fn is_on_track(&self) -> bool {
         self.stuck() + self.count(|state| state == Some(Return::Offline)) == 0
@@ -68,6 +74,9 @@ impl Progress {
             let line = async |(key, reason): (&String, &String)| match state {
                 Some(Return::Failed) => {
                     format!("{key} {why}. {}", failure_advice(client, target, key, reason, is_halted).await)
+                }
+                Some(Return::Blocked) if Reason::parse(reason) == Some(Reason::Withdrawn) => {
+                    format!("{key} {why} while {} is stopped", if is_halted { "the rollback" } else { target })
                 }
                 Some(Return::Blocked) => format!("{key} {why} ({reason})"),
                 _ => format!("{key} {why}"),

@@ -8,6 +8,7 @@ use tidegate_model::{ProductId, RolloutState};
 
 use super::{fetch, render};
 use crate::cli::Output;
+use crate::commands::rollback::review::awaiting_review;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, percentage, print_documents, text};
 use crate::time::instant;
@@ -45,6 +46,9 @@ pub async fn list(client: &Client, output: Output, product: Option<&str>, includ
     }
     if stopped.len() > NOTES_MAX {
         note(format!("{} more do not progress; see `tidegate rollout status RELEASE`", stopped.len() - NOTES_MAX));
+    }
+    for finding in awaiting_review(client, product.as_ref()).await.iter().take(NOTES_MAX) {
+        note(format!("{}; see `{}`", finding.found, finding.advice));
     }
     if rollouts.is_empty() {
         note(if include_all {

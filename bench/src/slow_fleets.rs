@@ -46,9 +46,13 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let fleets = if arguments.fleets.is_empty() { &Kind::ALL[..] } else { &arguments.fleets[..] };
     let releases = if arguments.releases.is_empty() { &Release::ALL[..] } else { &arguments.releases[..] };
     for &devices in &arguments.sizes {
-        let releases: Vec<_> = releases.iter().filter(|release| release.applies_to(devices)).collect();
+        let releases: Vec<_> =
+            releases.iter().filter(|release| fleets.iter().any(|kind| release.applies_to(*kind, devices))).collect();
         let runs = if devices > SMALL_FLEET_MAX { arguments.large_runs } else { arguments.runs };
         let measure = |kind: Kind, release: Release| -> anyhow::Result<String> {
+            if !release.applies_to(kind, devices) {
+                return Ok("-".to_owned());
+            }
             let (name, began) = (format!("{}, {devices} {}", release.as_str(), kind.as_str()), Instant::now());
             let mut run = release.run(&policy, kind, devices, arguments.seed);
             run.fleet.habits.has_history = !arguments.no_history;

@@ -539,3 +539,28 @@ async fn a_failed_gate_rolls_back_if_asked_to_and_a_migration_is_only_paused() {
     }
     assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["PAUSED"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_device_at_a_time_updates_after_completion_and_in_a_rollback() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --max-unavailable 0"), 2).await;
+    site.run(&format!("{DEPLOY} --max-unavailable 1 --metric latency=+20% --no-wait"), 0).await;
+    site.run("rollout complete app-2.0.0 --reason test", 0).await;
+    for (from, to) in [("app-1.0.0", "app-2.0.0"), ("app-2.0.0", "app-1.0.0")] {
+        let mut left = ACTIVE.to_vec();
+        while !left.is_empty() {
+            let next = wait::until("a device has the slot", TIMEOUT, || async {
+                let offers = futures_util::future::join_all(left.iter().map(|device| site.check(device, from))).await;
+                assert!(offers.iter().filter(|is_offered| **is_offered).count() <= 1, "{offers:?}");
+                offers.iter().position(|is_offered| *is_offered)
+            });
+            let next = next.await;
+            let device = left.remove(next);
+            let events = json!([{"event_id": format!("{device}-{to}"), "product": "app", "device": device, "release": to, "kind": "succeeded"}]);
+            site.cluster.device(0).report(&events, TIMEOUT).await.expect("it responds");
+            site.check(device, to).await;
+        }
+        site.run("rollback app --no-wait", 0).await;
+    }
+    assert_has(&site.run("rollback app", 0).await.1, &["5 of 5 devices back"]);
+}

@@ -110,7 +110,12 @@ fn summary(proposal: &Proposal, now: Timestamp) -> types::Proposal {
         expires_at_ms: expires_at.as_millis(),
         state: proposal.state_at(now).as_str().to_owned(),
         note: note.clone(),
-        ..types::Proposal::default()
+        objects: proposal
+            .objects
+            .iter()
+            .filter(|name| matches!(name, tidegate_model::ObjectRef::Release(_)))
+            .map(Into::into)
+            .collect(),
     }
 }
 

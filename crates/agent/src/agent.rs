@@ -374,6 +374,7 @@ impl Agent {
             tags: self.settings.tags.clone(),
             mode: if context.is_interactive { "interactive" } else { "background" },
             pending: context.pending.clone(),
+            metrics: self.metrics().unwrap_or_default(),
         };
         Check { request, token: self.identity.token.clone() }
     }

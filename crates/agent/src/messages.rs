@@ -70,7 +70,7 @@ impl Artifact {
 }
 
 /// A check request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct CheckRequest {
     /// Id of the product.
     pub product: String,
@@ -88,6 +88,9 @@ pub struct CheckRequest {
     /// Release that is on disk and about to be installed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending: Option<String>,
+    /// The numbers of the running service. Older servers ignore them.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub metrics: BTreeMap<&'static str, f64>,
 }
 
 /// The fields of a check response that the agent uses. Unknown fields are ignored.
@@ -198,12 +201,15 @@ mod tests {
             tags: vec!["canary".to_owned()],
             mode: "interactive",
             pending: Some("r2".to_owned()),
+            metrics: [("load", 0.5)].into(),
         };
         let read = tidegate_check::request_from_json(&serde_json::to_vec(&request).unwrap()).unwrap();
         assert_eq!((read.product, read.device, read.tags), (request.product, Some(request.device), request.tags));
         assert_eq!((read.release, read.bundle, read.version), (request.runs.release, request.runs.bundle, request.runs.version));
         assert_eq!((read.mode, read.pending), (tidegate_check::Mode::Interactive, request.pending));
-        assert_eq!(read.attributes, request.attributes.into_iter().collect::<Vec<_>>());
+        assert_eq!(read.attributes[..1], request.attributes.into_iter().collect::<Vec<_>>());
+        let attributes = read.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        assert_eq!(Vec::from_iter(tidegate_model::metrics::read(attributes)), [("load", 500_000)]);
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 mod marks;
 mod record;
+mod usage;
 mod user;
 
 use std::collections::VecDeque;
@@ -27,6 +28,7 @@ use tokio::time::Instant;
 pub use self::marks::Owner;
 use self::marks::{Mark, Process};
 pub use self::record::Slot;
+pub use self::usage::Usage;
 pub use self::user::User;
 use crate::limits::OUTPUT_TAIL_BYTES;
 use crate::machine::{Exit, ExitStatus};
@@ -125,6 +127,7 @@ pub struct Running {
     detached_at: Option<Instant>,
     output: Arc<Mutex<VecDeque<u8>>>,
     readers: Vec<JoinHandle<()>>,
+    meter: Mutex<usage::Meter>,
 }
 
 impl Running {
@@ -185,7 +188,18 @@ impl Running {
 
     fn new(mark: Mark, scope: Scope, group: Option<i32>, record: Option<(Slot, String)>) -> Self {
         let (group, output) = (group.and_then(Pid::from_raw), Arc::default());
-        Self { child: None, record, group, mark, scope, daemons: Vec::new(), detached_at: None, output, readers: Vec::new() }
+        Self {
+            child: None,
+            record,
+            group,
+            mark,
+            scope,
+            daemons: Vec::new(),
+            detached_at: None,
+            output,
+            readers: Vec::new(),
+            meter: Mutex::default(),
+        }
     }
 
     fn forward(&mut self, pipe: Option<impl AsyncRead + Unpin + Send + 'static>, is_quiet: bool) {
@@ -207,6 +221,11 @@ impl Running {
     /// Sends a signal to its main process.
     pub fn signal(&self, signal: Signal) {
         let _was_there = self.pid().and_then(Pid::from_raw).is_some_and(|pid| kill_process(pid, signal).is_ok());
+    }
+
+    /// The resources that it and its descendants use.
+    pub fn usage(&self, now: i64) -> Option<Usage> {
+        self.meter.lock().unwrap_or_else(PoisonError::into_inner).measure(|| self.processes(), now)
     }
 
     /// Its process id, or that of its daemon.

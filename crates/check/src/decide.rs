@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use tidegate_eligibility::{Decision, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
-use tidegate_model::{Artifact, ReleaseId, Span, Timestamp, TrustTable, VersionText};
+use tidegate_model::{Artifact, CohortId, ReleaseId, Span, Timestamp, TrustTable, VersionText};
 
 use crate::files;
 use crate::limits::RETRY_SOON_MS;
@@ -70,6 +70,7 @@ pub struct Decided<'s> {
     trace: Vec<TraceLine>,
     /// The release that the device would have got with a recent proof of monitoring.
     pub withheld: Option<&'s ReleaseId>,
+    queued_in: Option<&'s CohortId>,
     /// Identifies the snapshot.
     pub stamp: Stamp,
     /// The decision time.
@@ -89,6 +90,8 @@ pub struct Verdict<'s> {
     pub offer: Option<Offer<'s>>,
     /// When the device should check again, without jitter.
     pub retry_after: Span,
+    /// See [`Decided::queued_in`].
+    pub queued_in: Option<&'s CohortId>,
 }
 
 /// Decides one check at `now`.
@@ -119,12 +122,13 @@ pub fn decide_query<'s>(
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
     Verdict {
         reason: decision.reason,
+        queued_in: decided.queued_in(),
         offer: Offer::of(&decision, decided.artifacts, guard.snapshot().catalog()),
         retry_after: decision.retry_after,
     }
 }
 
-/// Withholds an unmonitored rollout, applies the stop list, and then reads the snapshot's age.
+/// Withholds an unmonitored rollout, applies the stop list and the update slots, and then reads the snapshot's age.
 #[inline]
 fn conclude<'s>(
     guard: &'s (impl SnapshotGuard + ?Sized),
@@ -142,12 +146,35 @@ fn conclude<'s>(
             trace.extend(TraceLine::withheld(release, decision.reason));
         }
     }
-    let decision = apply_stops(guard, decision);
+    let (decision, queued_in) = apply_update_slots(guard.snapshot(), request, query, apply_stops(guard, decision));
+    if let Some(cohort) = queued_in.filter(|_| trace.pop().is_some()) {
+        trace.extend(TraceLine::queued(cohort, decision.reason));
+    }
     let artifacts = files::fitting(&decision, guard.snapshot(), request);
     let max_staleness = staleness_bound(guard, request.product);
     // Must come last: the clock is read after the decision.
     let staleness = guard.staleness();
-    Decided { decision, artifacts, trace, withheld, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+    Decided { decision, artifacts, trace, withheld, queued_in, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+}
+
+/// Withholds the offer from a device that lacks an update slot, and then also returns its cohort. Overrides need no slot, nor do feature
+/// flags and notices, which install nothing.
+#[inline]
+#[must_use]
+pub fn apply_update_slots<'s>(
+    snapshot: &'s Snapshot,
+    request: &Request<'_>,
+    query: Query<'_>,
+    decision: Decision<'s>,
+) -> (Decision<'s>, Option<&'s CohortId>) {
+    let installs =
+        |_: &&ReleaseId| decision.is_offer() && decision.reason != Reason::OfferInfo && !matches!(query, Query::Release(_));
+    match decision.target.and_then(|target| snapshot.awaited_slot(request, target.release.filter(installs)?)) {
+        Some(cohort) => {
+            (denied(decision, if request.device.is_some() { Reason::NotInPhase } else { Reason::NoDeviceKey }), Some(cohort))
+        }
+        None => (decision, None),
+    }
 }
 
 /// Whether gated rollouts must be withheld. Hypothetical checks assume monitoring.
@@ -190,6 +217,12 @@ impl<'s> Decided<'s> {
     #[must_use]
     pub fn is_stale(&self) -> bool {
         exceeds(self.staleness, self.max_staleness)
+    }
+
+    /// The cohort in which the device waits for an update slot, if that is all that it lacks.
+    #[must_use]
+    pub fn queued_in(&self) -> Option<&'s CohortId> {
+        self.queued_in.filter(|_| !self.is_stale())
     }
 
     /// What replaces the decision if the snapshot was too old.

@@ -4,7 +4,9 @@ use std::cell::RefCell;
 use std::fmt;
 
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use tidegate_model::gate::is_metric_name;
 
+use crate::limits::CHECK_ATTRIBUTES_MAX;
 use crate::names::{Field, FieldName, SeenFields};
 use crate::request::{BadRequest, CheckRequest, check_size};
 use crate::value::Scalar;
@@ -64,7 +66,7 @@ impl<'de> Visitor<'de> for Body<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         let (request, error_slot) = (self.request, self.error_slot);
-        let mut seen = SeenFields::default();
+        let (mut seen, mut metrics) = (SeenFields::default(), serde_json::Value::Null);
         while let Some(key) = map.next_key_seed(Seed(Name { seen: &mut seen, error_slot }))? {
             // Serde itself rejects a value of the wrong shape, so set the error in advance.
             let type_error = |field: Field| *error_slot.borrow_mut() = Some(BadRequest::of(field.name(), field.rule()));
@@ -72,6 +74,7 @@ impl<'de> Visitor<'de> for Body<'_> {
                 Key::Unknown => {
                     map.next_value::<Skipped>()?;
                 }
+                Key::Metrics => metrics = map.next_value()?,
                 Key::Attribute(name) => request.attributes.push(attribute(error_slot, name, || map.next_value())?),
                 Key::Field(Field::Attributes) => {
                     type_error(Field::Attributes);
@@ -89,7 +92,19 @@ impl<'de> Visitor<'de> for Body<'_> {
             }
             error_slot.replace(None);
         }
+        add_metrics(request, &metrics);
         Ok(())
+    }
+}
+
+/// Adds metrics as attributes. A bad one must not refuse the check, which may be what brings the fix: the gateway counts it instead.
+fn add_metrics(request: &mut CheckRequest, metrics: &serde_json::Value) {
+    for (name, value) in metrics.as_object().into_iter().flatten() {
+        let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok()).unwrap_or(f64::NAN);
+        let attribute = format!("{}{}", tidegate_model::metrics::PREFIX, if is_metric_name(name) { name } else { "-" });
+        if request.attributes.len() < CHECK_ATTRIBUTES_MAX && request.attributes.iter().all(|(name, _)| *name != attribute) {
+            request.attributes.push((attribute, format!("{number:e}")));
+        }
     }
 }
 
@@ -110,6 +125,7 @@ fn attribute<E: serde::de::Error>(
 enum Key {
     Field(Field),
     Attribute(String),
+    Metrics,
     Unknown,
 }
 
@@ -128,6 +144,7 @@ impl Visitor<'_> for Name<'_> {
 
     fn visit_str<E: serde::de::Error>(self, name: &str) -> Result<Key, E> {
         match FieldName::parse(name) {
+            None if name.trim().eq_ignore_ascii_case("metrics") => Ok(Key::Metrics),
             None => Ok(Key::Unknown),
             Some(FieldName::Attribute(attribute)) => Ok(Key::Attribute(attribute.to_owned())),
             Some(FieldName::Field(field)) => {

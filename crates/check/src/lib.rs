@@ -26,7 +26,9 @@ mod value;
 #[cfg(test)]
 mod tests;
 
-pub use decide::{Decided, NoDecision, SnapshotGuard, Stop, Verdict, ceil_ms, decide, decide_query, public_decision};
+pub use decide::{
+    Decided, NoDecision, SnapshotGuard, Stop, Verdict, apply_update_slots, ceil_ms, decide, decide_query, public_decision,
+};
 pub use feed::{Feed, FeedEntry};
 pub use files::{absolute_urls, named_urls, path_segment};
 pub use json_request::request_from_json;

@@ -399,3 +399,19 @@ const PIECES: &[&str] = &[
     " ",
     "\u{0}",
 ];
+
+#[test]
+fn bad_metrics_are_ignored_and_never_refuse_a_check() {
+    let metrics = |json: &str| {
+        let request = crate::request_from_json(format!(r#"{{"product": "os", "metrics": {json}}}"#).as_bytes()).unwrap();
+        let attributes = request.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        Vec::from_iter(tidegate_model::metrics::read(attributes).map(|(name, value)| format!("{name} {value}")))
+    };
+    assert_eq!(
+        metrics(r#"{"a": -1.5, "b": "NaN", "c": 1e13, "d": " 2e3", "e f": 1, "": 1, "g": [1]}"#),
+        ["a -1500000", "d 2000000000"]
+    );
+    assert!(["null", "[1]", "\"a\""].into_iter().all(|json| metrics(json).is_empty()));
+    let many = Vec::from_iter((0..100).map(|number| format!("\"m{number}\": 1")));
+    assert_eq!(metrics(&format!("{{{}}}", many.join(","))).len(), 8);
+}

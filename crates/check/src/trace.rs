@@ -60,6 +60,13 @@ impl TraceLine {
         };
         [withheld, Self::from(&Entry::Decided { reason })]
     }
+
+    /// The same for a device that lacks an update slot.
+    pub(crate) fn queued(cohort: &tidegate_model::CohortId, reason: Reason) -> [Self; 2] {
+        let detail = format!("the device waits for an update slot: cohort {cohort} is under max_unavailable");
+        let queued = Self { step: "queued", subject: cohort.to_string(), release: None, code: reason.as_str(), detail };
+        [queued, Self::from(&Entry::Decided { reason })]
+    }
 }
 
 impl From<&Entry<'_>> for TraceLine {

@@ -86,6 +86,6 @@ impl Health {
             let (offered_at, last_at) = (seen.offered_at?, last_at.max(seen.offered_at)?);
             Some(last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2)))
         });
-        signs_of_life.chain(proof).chain(waiting).min()
+        signs_of_life.chain(proof).chain(waiting).chain(self.awaits_metrics(catalog, device, seen)).min()
     }
 }

@@ -16,6 +16,7 @@ use crate::queries::{DueQuery, Queries, Series};
 use crate::rollbacks::Rollbacks;
 use crate::rollout_view::RolloutView;
 use crate::status::Counters;
+use crate::update_slots::UpdateSlots;
 use crate::{limits, quota};
 
 /// Computes the commands that are due.
@@ -30,6 +31,7 @@ pub struct Controller {
     backoffs: Backoffs,
     rollbacks: Rollbacks,
     queries: Queries,
+    update_slots: UpdateSlots,
     /// Whether the event log refuses all reports for lack of disk space.
     pub is_log_full: bool,
     /// The latest time in which the cluster took no reports. After it, gated rollouts wait for devices to resend them.
@@ -88,6 +90,8 @@ impl Controller {
         commands.extend(self.rollbacks.due(state.catalog(), health, heard_since, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
+        // Without reports, no slot can be known to be free.
+        commands.extend(heard_since.into_iter().flat_map(|_| self.update_slots.due(state.catalog(), health, &self.ledgers, now)));
         // Stopping a bad release must not wait for the steps of other rollouts.
         commands.sort_by_key(|command| !is_gate_failure(command));
         commands.truncate(limits::COMMANDS_MAX);
@@ -99,12 +103,12 @@ impl Controller {
     pub fn next_due(&mut self, state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
         // The next slice is left to `due`, which can act on it.
         let scan_rows_max = if self.scan_rows_max.is_some() { 0 } else { u64::MAX };
-        let silence_at = self.rollbacks.next_due(now);
+        let others = self.rollbacks.next_due(now).into_iter().chain(self.update_slots.next_due(now));
         let (reports, idle) = self.update(state, health, now, scan_rows_max);
         if reports.ledgers.incomplete().next().is_some() {
             return Some(now.plus(Span::from_millis(1)));
         }
-        next_due_by(state, &reports, idle, now).into_iter().chain(silence_at).min()
+        next_due_by(state, &reports, idle, now).into_iter().chain(others).min()
     }
 
     /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout. It ignores

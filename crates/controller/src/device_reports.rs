@@ -43,7 +43,7 @@ impl DeviceReports<'_> {
             return StageCounts::default();
         };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
-        counted.stage.is_silent = false;
+        (counted.stage.is_silent, counted.stage.metrics) = Default::default();
         if let Some(tests) = Tests::of(stage, ledger.rules().timing) {
             let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
             let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
@@ -104,6 +104,7 @@ impl DeviceReports<'_> {
         let mut lines =
             Tests::of(stage, rules.timing).map(|tests| adaptive::findings(&tests, &summary.population)).unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
+        lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines
     }
 

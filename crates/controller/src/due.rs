@@ -16,6 +16,7 @@ use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
 use crate::judge::GATE_FAILED;
 use crate::ledgers::Coverage;
+use crate::metrics::MetricVerdict;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
 use crate::{after, domains, held, isolation, judge, late};
@@ -179,9 +180,11 @@ impl<'a> Round<'a> {
         failure.or_else(|| has_waitlist.then(|| self.roster_step(view, &counted)).flatten())
     }
 
-    /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query does not hold.
+    /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
     fn roster_step(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
-        self.reports.roster_step(view).filter(|step| matches!(step, StepAction::Dismiss(_)) || !counted.stage.awaits_query())
+        let is_in_doubt = counted.stage.awaits_query() || counted.stage.metrics != MetricVerdict::Fine;
+        // Ending the waitlist admits its devices.
+        self.reports.roster_step(view).filter(|step| matches!(step, StepAction::Dismiss(_)) || !is_in_doubt)
     }
 
     /// Whether the rollout may only fail: during a freeze, or a grace period.

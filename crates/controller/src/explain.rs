@@ -126,6 +126,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         progress.waits.extend(reports.findings(&view));
         progress.waits.extend(reports.queries.describe(&view));
     }
+    progress.waits.extend(crate::update_slots::describe(catalog, health, view.release(), now));
     progress.waits.extend(
         isolation::held(catalog, release)
             .into_iter()
@@ -222,6 +223,7 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
         Some(ReasonCode::MoreCrashes) => "its devices crash or restart more than similar devices".to_owned(),
         Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices".to_owned(),
         Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds".to_owned(),
+        Some(ReasonCode::MetricFailed) => "a metric of its devices is beyond its limit".to_owned(),
         Some(ReasonCode::NewProblem) => {
             let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
             let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
@@ -384,6 +386,7 @@ impl fmt::Display for Verdict {
         f.write_str(match self {
             Self::Fail(Failure::NewProblem) => "a failure code that is new to the product",
             Self::Fail(Failure::Query) => "the Prometheus query is out of bounds",
+            Self::Fail(Failure::Metric) => "a device metric is beyond its limit",
             Self::Fail(Failure::Share) => "failure rate above max_failure_percent",
             Self::Fail(Failure::Number) => "max_failures reached",
             Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",

@@ -7,6 +7,8 @@ pub enum Failure {
     NewProblem,
     /// The Prometheus query is out of bounds.
     Query,
+    /// A device metric has changed by more than its limit.
+    Metric,
     /// The failure rate exceeds `max_failure_percent`.
     Share,
     /// The failures reached `max_failures`.

@@ -5,6 +5,7 @@ use tidegate_model::{Gate, Lack};
 use crate::failure::Failure;
 use crate::gate_counts::{Counts, GateCounts};
 use crate::limits::FALSE_ALARMS;
+use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::sequential::Weights;
 
@@ -43,6 +44,7 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
         BakeState::Open => Verdict::Unsettled,
         BakeState::Baking => Verdict::Baking,
         BakeState::Baked if gate.prometheus.is_some() && counts.query != Some(QueryState::Holds) => Verdict::Baking,
+        BakeState::Baked if counts.metrics == MetricVerdict::InDoubt => Verdict::Baking,
         // Devices that installed late are still baking.
         BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
             Verdict::Baking
@@ -59,6 +61,9 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     }
     if gate.prometheus.is_some() && counts.query == Some(QueryState::Failed) {
         return Some(Failure::Query);
+    }
+    if counts.metrics == MetricVerdict::Failed {
+        return Some(Failure::Metric);
     }
     if gate.sequential_test.is_some() && counts.is_worse {
         return Some(Failure::Crashes);

@@ -6,6 +6,7 @@ use tidegate_model::{Evidence, Outcomes};
 
 use crate::adaptive::Assessment;
 use crate::event::Ending;
+use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 
 /// Outcome counts.
@@ -53,6 +54,8 @@ pub(crate) struct GateCounts {
     pub(crate) adaptive: Assessment,
     /// What the gate's Prometheus query says, if it has one.
     pub(crate) query: Option<QueryState>,
+    /// The worst verdict on a device metric.
+    pub(crate) metrics: MetricVerdict,
 }
 
 impl GateCounts {
@@ -111,7 +114,11 @@ impl StageCounts {
     pub(crate) fn of(&self, domain: Option<&str>) -> GateCounts {
         match domain {
             None => self.stage,
-            Some(domain) => GateCounts { query: self.stage.query, ..self.cells.get(domain).copied().unwrap_or_default() },
+            Some(domain) => GateCounts {
+                query: self.stage.query,
+                metrics: self.stage.metrics,
+                ..self.cells.get(domain).copied().unwrap_or_default()
+            },
         }
     }
 

@@ -15,6 +15,7 @@ pub(crate) mod index;
 mod inference;
 mod layered;
 mod lookup;
+mod metrics;
 mod register_row;
 mod registers;
 mod removal;
@@ -43,6 +44,7 @@ pub use self::attribution::Attribution;
 pub use self::checks::Checks;
 pub use self::crashes::CrashStats;
 pub use self::history::History;
+pub use self::metrics::{MetricSeries, Metrics, Sample};
 pub use self::register_row::Register;
 pub use self::registers::{Written, register_owner};
 pub use self::removal::Finished;
@@ -144,6 +146,12 @@ impl Health {
             seen.facts = facts;
         }
         self.record_running(product, &mut seen, runs.as_ref(), at);
+        let is_pending = |release: &ReleaseId| seen.has_pending_offer() && seen.offered.as_ref() == Some(release);
+        // During an installation, the numbers may be of either release.
+        if !seen.open_attempts.iter().any(|open| open.phase == tables::Phase::Installing && is_pending(&open.release)) {
+            let attributes = sighting.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            seen.history.metrics.record(tidegate_model::metrics::read(attributes), at);
+        }
         if offered.is_some() && *offered != seen.offered {
             seen.history.has_skipped_offer = seen.has_pending_offer();
             seen.history.replaced.clear();
@@ -277,12 +285,17 @@ impl Health {
         self.products.get(product).map(|rows| rows.table)
     }
 
-    /// The devices that were offered a release and have not tried it.
+    /// The devices of a cohort whose last logged check lacked only an update slot, in key order.
+    pub(crate) fn queued(&self, product: &ProductId, cohort: &str) -> Option<&OrdSet<DeviceKey>> {
+        self.products.get(product)?.queued.get(cohort)
+    }
+
     /// The usual check intervals of a product's devices.
     pub(crate) fn check_intervals(&self, product: &ProductId) -> Option<&Spans> {
         self.products.get(product).map(|rows| &rows.intervals)
     }
 
+    /// The devices that were offered a release and have not tried it.
     pub(crate) fn offers(&self, product: &ProductId, release: &ReleaseId) -> Option<&Tally> {
         self.products.get(product)?.offers.get(release)
     }

@@ -10,6 +10,7 @@ use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
 use crate::ledger::Ledger;
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
+use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -27,6 +28,13 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
         let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
         return Some(Held { cause: HeldCause::NoReports, message });
+    }
+    if counted.stage.metrics == MetricVerdict::InDoubt && view.is_stage_open() {
+        let findings = &reports.ledgers.get(view.release())?.summary().metrics;
+        let finding = findings.iter().find(|finding| finding.comparison.verdict == MetricVerdict::InDoubt)?;
+        let is_quiet = automatic_targets(view).iter().any(|it| held_at(reports, view, it).is_some_and(|at| at <= now));
+        let message = format!("stage {} waits for more samples of {finding}", view.stage()?.name);
+        return is_quiet.then_some(Held { cause: HeldCause::TooFewSuccesses, message });
     }
     let is_held = |target: &&GateTarget<'_>| {
         let counts = counted.of(target.domain);

@@ -159,6 +159,7 @@ fn fail(domain: Option<String>, failure: Failure) -> StepAction {
     let reason = match failure {
         Failure::NewProblem => ReasonCode::NewProblem,
         Failure::Query => ReasonCode::QueryFailed,
+        Failure::Metric => ReasonCode::MetricFailed,
         Failure::Crashes => ReasonCode::MoreCrashes,
         Failure::Silence => ReasonCode::MoreSilent,
         Failure::Share
@@ -225,7 +226,10 @@ fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCoun
         // These failures cannot be attributed to a cell.
         of_cells.or(of_stage.filter(|failure| {
             counted.stage.adaptive.failure == Some(*failure)
-                || matches!(failure, Failure::NewProblem | Failure::Query | Failure::Age | Failure::Crashes | Failure::Silence)
+                || matches!(
+                    failure,
+                    Failure::NewProblem | Failure::Query | Failure::Metric | Failure::Age | Failure::Crashes | Failure::Silence
+                )
         }))
     } else {
         of_stage

@@ -7,6 +7,7 @@ use crate::ages;
 use crate::failure::Failure;
 use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::LATE_FALSE_ALARMS;
+use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -34,7 +35,9 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
         ..Outcomes::default()
     };
     // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
-    let has_failed = counted.stage.adaptive.failure.is_some() || counted.stage.query == Some(QueryState::Failed);
+    let has_failed = counted.stage.adaptive.failure.is_some()
+        || counted.stage.query == Some(QueryState::Failed)
+        || counted.stage.metrics == MetricVerdict::Failed;
     let is_over = view.rollout().stage_state == StageState::Passed || view.rollout().was_completed;
     let of_adaptive = (has_failed && is_over).then(|| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;

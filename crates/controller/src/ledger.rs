@@ -24,6 +24,7 @@ use crate::adaptive::crashes::{Comparison, Counted};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
+use crate::metrics::{Finding, Sums};
 
 /// Whether a row is added or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +44,7 @@ pub(crate) struct Ledger {
     present: Candidates,
     leases: Leases,
     ages: Ages,
+    metrics: Sums,
     /// The blocked targets at the last update, and when most of them were last freed.
     blocked: (u64, Option<Timestamp>),
     /// `None` after a change, until the next [`Ledger::advance`].
@@ -61,7 +63,9 @@ pub(crate) struct Summary {
     pub(crate) crashes: Comparison,
     /// Which of its own count as failures.
     pub(crate) counted_crashes: Counted,
-    /// The releases on which the control group has crashed, and whether each was stopped and so is left out.
+    /// The comparisons of device metrics.
+    pub(crate) metrics: Vec<Finding>,
+    /// The releases on which the control group has crashed or reported metrics, and whether each was stopped and so is left out.
     baseline: BTreeMap<String, bool>,
     /// The outcomes of the population, by the stage in which each began.
     pub(crate) by_stage: BTreeMap<u32, Counts>,
@@ -126,6 +130,7 @@ impl Ledger {
             present: Candidates::default(),
             leases: Leases::new(now),
             ages: Ages::default(),
+            metrics: Sums::default(),
             blocked: (0, None),
             summary: None,
         }
@@ -179,6 +184,9 @@ impl Ledger {
             self.ages.add_installed(installed_at, delta);
             failed_at.into_iter().for_each(|end| self.ages.add_failed(installed_at, end, delta));
         }
+        if let Some((device, timing)) = self.rules.contribution(row, &mut self.labels).zip(self.rules.timing) {
+            self.metrics.apply(&self.rules.metrics, self.rules.lease_terms, timing.soak, &device, delta);
+        }
         self.summary = None;
     }
 
@@ -193,7 +201,8 @@ impl Ledger {
                 .current
                 .iter()
                 .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
-            self.summary = Some(summary::of(catalog, &self.rules, &self.labels, current));
+            self.summary =
+                Some(summary::of(catalog, &self.rules, &self.labels, current).with_metrics(catalog, &self.rules, &self.metrics));
             let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
             // The time of a freeze is taken out of the stage's age instead.
             self.blocked = (

@@ -37,6 +37,7 @@ mod late;
 mod ledger;
 mod ledgers;
 pub mod limits;
+mod metrics;
 mod missing_files;
 mod proven;
 mod queries;
@@ -52,6 +53,7 @@ mod sequential;
 mod silence;
 mod stale;
 pub mod status;
+mod update_slots;
 
 pub use controller::{Controller, Lookup, has_counters, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
@@ -65,6 +67,7 @@ pub use health::{Attribution, Checks, CrashStats, Finished, Health, VersionChang
 pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
+pub use metrics::{MetricComparison, MetricVerdict, format_metric};
 pub use missing_files::{FilePresence, missing_file_holds};
 pub use queries::{DueQuery, Series, has_query};
 pub use quota::{Shedding, quota_percent};

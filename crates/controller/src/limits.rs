@@ -129,7 +129,7 @@ pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
 /// If installations are slow, a roster is limited for this many deadlines.
-pub const EARLY_DEADLINES: u64 = 2;
+pub const EARLY_DEADLINES: u64 = 4;
 /// It then has at most this multiple of its first slots.
 pub const EARLY_FACTOR: usize = 10;
 /// A shorter time until a rollout finishes is not worth an estimate.
@@ -205,3 +205,21 @@ pub const QUERY_TIMEOUT: Span = Span::from_secs(10);
 pub const QUERY_FRESH_INTERVALS: u64 = 2;
 /// This many results out of bounds fail a gate, and this many without data hold it.
 pub const QUERY_MISSES_MAX: u32 = 3;
+
+/// A device's metrics are logged whenever the age of its release has doubled, up to 2 to this power of soaks.
+pub const METRIC_AGES: u32 = 5;
+/// Beyond this many attempts at a release, only for the devices on its roster.
+pub const METRIC_DEVICES_MAX: u64 = 10_000;
+/// About how many of the other devices have their metrics logged once per soak.
+pub const METRIC_CONTROL_DEVICES: u64 = 500;
+/// A metric fails a gate if it is this many standard errors beyond its limit.
+pub const METRIC_FAIL_ERRORS: f64 = 4.0;
+/// The same for growth, which mostly only delays a rollout.
+pub const METRIC_DOUBT_ERRORS: f64 = 2.5;
+/// The assumed deviation between devices: of the change since the update, and of that between two samples.
+pub const METRIC_PRIORS: (f64, f64) = (0.25, 0.05);
+/// Growth is harmless if it would not reach the limit within this many soaks.
+pub const METRIC_HORIZON_SOAKS: f64 = 96.0;
+
+/// A freed update slot stays empty for this long if its device may still have got an offer from a node or edge that lags.
+pub const UPDATE_SLOT_COOLDOWN: Span = Span::from_secs(10);

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, Withdrawal};
+use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::Contact;
-use crate::health::index::min_key;
+use crate::health::index::{Term, min_key};
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{
@@ -100,7 +100,8 @@ pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release
     let is_installing = || bad.next.is_none() && health.outcomes(&bad.id).values().any(|outcomes| outcomes.running > 0);
     let had_it = |device: &DeviceKey| bad.next.is_none() || health.trial(&bad.id, device).is_some();
     let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
-    rollback.running() > 0 || is_installing() || has_failed()
+    let was_involved = |device: &DeviceKey| health.trial(&bad.id, device).is_some();
+    rollback.running() > 0 || is_installing() || has_failed() || rollback.unhealthy().any(|device| was_involved(&device))
 }
 
 /// A rollback is urgent, so it tolerates as many failures as a gate does strikes.
@@ -158,6 +159,20 @@ impl<'a> InProgress<'a> {
         let crashing = health.trials(target).into_iter().flat_map(|trials| &trials.crashing).take(ROLLBACK_SAMPLE_MAX);
         let crashing: Vec<_> = crashing.filter(|device| !failed.contains(device)).collect();
         failed.into_iter().chain(crashing)
+    }
+
+    /// Some of the devices that name the target as unhealthy, however they came to run it.
+    fn unhealthy(&self) -> impl Iterator<Item = DeviceKey> + 'a {
+        let Self { health, bad, target, .. } = *self;
+        let indexed =
+            health.devices_with(&bad.product, std::iter::once(Term::attribute(UNHEALTHY_ATTRIBUTE, target.as_str())), None);
+        // The index lacks a value that many devices have had.
+        let crashing = health.trials(target).into_iter().flat_map(|trials| &trials.crashing).cloned();
+        indexed.into_iter().flatten().chain(crashing).take(ROLLBACK_SAMPLE_MAX).filter(move |key| {
+            health
+                .device(&bad.product, key)
+                .is_some_and(|seen| seen.facts.attribute(UNHEALTHY_ATTRIBUTE) == Some(target.as_str()))
+        })
     }
 
     /// Tests the reported failures. Devices without an outcome count as healthy.

@@ -4,6 +4,7 @@
 mod adaptive;
 mod contact;
 mod continuous;
+mod device_metrics;
 mod domains;
 mod evidence;
 mod fixed_point;
@@ -27,5 +28,6 @@ mod scans;
 mod status;
 mod support;
 mod targets;
+mod update_slots;
 mod verdicts;
 mod waitlist;

@@ -537,3 +537,25 @@ fn a_device_whose_failure_was_cleared_is_awaited_again() {
     checks(&mut runner, 0, "r2", Some("r1"));
     assert_eq!(progress(&runner, "r2"), "PENDING 1");
 }
+
+#[test]
+fn a_device_that_fell_back_by_itself_and_is_unhealthy_keeps_the_rollback_in_progress() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r2", RolledBackLocally), 0, "r1", None);
+    roll_back(&mut runner, "r2", None, false).unwrap();
+    let is_incomplete = |runner: &Runner| {
+        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        statuses.of(runner.release("r2"), None).has(Cause::RollbackIncomplete)
+    };
+    assert!(!is_incomplete(&runner));
+    runner.sees(0..1, &[("tidegate.unhealthy", "r1")]);
+    assert_eq!((progress(&runner, "r2").as_str(), is_incomplete(&runner)), ("FAILED 1", true));
+}
+
+#[test]
+fn a_device_that_is_held_from_the_target_has_failed_even_if_that_was_earlier() {
+    let mut runner = completed();
+    checks(runner.reported(0..1, "r1", RolledBackLocally).reported(0..1, "r2", Succeeded), 0, "r2", None);
+    roll_back(runner.at(60), "r2", None, false).unwrap();
+    assert_eq!(progress(&runner, "r2"), "FAILED 1");
+}

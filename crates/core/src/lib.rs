@@ -6,6 +6,7 @@
 pub mod cadence;
 pub mod command;
 mod from_released;
+pub mod metrics;
 mod proposal;
 mod rollback;
 

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, Digest, Product};
+use tidegate_model::{Catalog, CohortId, Digest, Product, ReleaseId, update_slots, withdrawal};
 
 use crate::compiled::ProductView;
+use crate::request::Request;
 use crate::spelling::trimmed;
 use crate::table::Table;
 
@@ -79,6 +80,18 @@ impl Snapshot {
     #[must_use]
     pub fn product(&self, id: &str) -> Option<&Product> {
         self.view(id).map(|(_, product)| product)
+    }
+
+    /// The cohort of an offered release, if the device lacks one of its [update slots](update_slots). Decisions ignore the slots: a
+    /// node or edge withholds the offer. An unhealthy device needs none, because it is unavailable already.
+    #[must_use]
+    pub fn awaited_slot(&self, request: &Request<'_>, offered: &ReleaseId) -> Option<&CohortId> {
+        let limits = Some(&self.view(request.product)?.0.names.limits).filter(|limits| !limits.is_empty())?;
+        let of_offer = &self.catalog().releases().get(offered)?.body.cohort;
+        let (cohort, hold) = limits.values().find(|(cohort, _)| cohort == of_offer)?;
+        let has_slot =
+            request.device.zip(update_slots::holders(self.catalog(), hold)).is_some_and(|(key, all)| all.contains(key));
+        (!has_slot && request.attribute(withdrawal::UNHEALTHY_ATTRIBUTE).is_none()).then_some(cohort)
     }
 
     /// Selectors of unlimited holds and of overrides of this product that no index serves; see

@@ -111,7 +111,7 @@ impl Events {
                 Ok(_) if sighting.encoded_len() > SIGHTING_BYTES_MAX || DeviceKey::new(&sighting.device).is_err() => invalid += 1,
                 Ok(cause) => {
                     unproven.extend(cause.map(|cause| (sighting.product.clone(), sighting.device.clone(), cause)));
-                    admitted.push(without_token(sighting));
+                    admitted.push(without_token(sighting, self.replica.cluster_version()));
                 }
                 Err(reason) => discarded.push((sighting, reason)),
             }
@@ -134,7 +134,11 @@ impl Events {
     pub async fn record_operator_sighting(&self, sighting: Sighting) -> Result<()> {
         let verdict =
             admit(rules(&*self.replica.published()?, self.replica.now()), &sighting.product, &sighting.device, Sender::Operator);
-        if verdict.is_err() { Ok(()) } else { self.replicate_sightings(vec![without_token(sighting)]).await }
+        if verdict.is_err() {
+            Ok(())
+        } else {
+            self.replicate_sightings(vec![without_token(sighting, self.replica.cluster_version())]).await
+        }
     }
 
     /// Records this node's queued sightings at shutdown. Call it after the last check, while the event log still runs.
@@ -176,9 +180,13 @@ async fn admit_sightings(rules: Rules<'_>, sightings: &[Sighting]) -> Vec<Result
     verdicts
 }
 
-fn without_token(sighting: Sighting) -> wire::Sighting {
+fn without_token(sighting: Sighting, cluster_version: u32) -> wire::Sighting {
     let Sighting { product, device, mut attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
         sighting;
     let check_interval_ms = attributes.remove(tidegate_model::cadence::INTERVAL_ATTRIBUTE).and_then(|ms| ms.parse().ok());
+    if cluster_version < tidegate_machine::settings::EXPOSURE_RULES {
+        // Older nodes would store them as attributes, and log every change.
+        attributes.retain(|name, _| !tidegate_model::metrics::is_metric(name));
+    }
     wire::Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms, check_interval_ms }
 }

@@ -12,12 +12,12 @@ use crate::records::Records;
 
 impl Events {
     /// Removes from the evidence what `write` clears. This must succeed before the write, or the controller would hold the device again.
-    /// Returns whether that includes a failed attempt.
+    /// Returns whether that includes a failure or a crash.
     pub async fn clear_evidence(&self, write: &Write) -> Result<bool> {
         let (mut clearances, mut has_failures) = (Vec::new(), false);
         let state = &self.replica.snapshots.load().state;
         for_each_cleared(state.trust().effective(&write.command), state.catalog(), &mut |release, device| {
-            has_failures |= self.evidence().has_failed(&release.product, device, &release.bundle);
+            has_failures |= self.evidence().can_clear(&release.product, device, &release.bundle);
             let (product, bundle) = (release.product.to_string(), release.bundle.to_string());
             clearances.push(Clearance { product, device: device.to_string(), bundle });
         });

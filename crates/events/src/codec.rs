@@ -5,9 +5,9 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_controller::health::History;
 use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
+use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
 use tidegate_controller::{
     Attribution, CheckTiming, Checks, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange,
 };
@@ -162,6 +162,8 @@ pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
     stored.crashed_before_ms = history.crashed_before.map(Span::as_millis);
     (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
     (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
+    stored.metrics_since_ms = history.metrics.since.map(Timestamp::as_millis);
+    stored.metrics = history.metrics.series.iter().map(series_out).collect();
     (*history != History::default()).then_some(stored)
 }
 
@@ -174,7 +176,24 @@ pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
         previous: ReleaseId::new(&stored.previous).ok(),
         has_refused: stored.has_refused,
         replaced: stored.replaced,
+        metrics: Metrics {
+            since: stored.metrics_since_ms.map(Timestamp::from_millis),
+            series: stored.metrics.into_iter().map(series_in).collect(),
+        },
     }
+}
+
+fn series_out(series: &MetricSeries) -> storage::DeviceMetric {
+    let mut stored = storage::DeviceMetric::default();
+    (stored.name, stored.before) = (series.name.clone(), series.before);
+    (stored.at_ms, stored.values) = series.earlier.iter().chain(&series.latest).map(|it| (it.at.as_millis(), it.value)).unzip();
+    stored
+}
+
+fn series_in(stored: storage::DeviceMetric) -> MetricSeries {
+    let sample = |(at, value)| Sample { at: Timestamp::from_millis(at), value };
+    let mut samples = stored.at_ms.into_iter().zip(stored.values).map(sample).rev();
+    MetricSeries { name: stored.name, before: stored.before, latest: samples.next(), earlier: samples.next() }
 }
 
 fn sighting_out(sighting: Sighting) -> storage::SeenDevice {

@@ -5,6 +5,7 @@ use std::sync::{Arc, PoisonError};
 
 use tidegate_consensus::Target;
 use tidegate_controller::status::{AwaitedTargets, Counters, Statuses, Waits};
+use tidegate_controller::{MetricComparison, MetricVerdict};
 use tidegate_controller::{RolloutView, has_counters};
 use tidegate_machine::State;
 use tidegate_model::{ReleaseId, RolloutState, Timestamp};
@@ -98,10 +99,22 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         awaits_blocked: counters.waits.targets.is_some(),
         awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
         awaits_query: counters.waits.query,
+        awaits_metric: counters.waits.metric,
+        metrics: counters.metrics.iter().map(encode_metric).collect(),
         awaits_waitlist: counters.waits.waitlist,
         held: counters.held.as_ref().map(Into::into),
         resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
     }
+}
+
+fn encode_metric(metric: &MetricComparison) -> wire::MetricComparison {
+    let MetricComparison { name, verdict, devices, updated, before, control } = metric.clone();
+    wire::MetricComparison { name, verdict: verdict.as_str().to_owned(), devices, updated, before, control }
+}
+
+fn decode_metric(metric: &wire::MetricComparison) -> Option<MetricComparison> {
+    let wire::MetricComparison { name, verdict, devices, updated, before, control } = metric.clone();
+    Some(MetricComparison { name, verdict: MetricVerdict::parse(&verdict)?, devices, updated, before, control })
 }
 
 fn decode(counters: &wire::RolloutCounters) -> Counters {
@@ -113,10 +126,12 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
         online: counters.online,
         remaining: counters.remaining_ms.map(tidegate_model::Span::from_millis),
         held: counters.held.as_ref().and_then(|held| held.to_model()),
+        metrics: counters.metrics.iter().filter_map(decode_metric).collect(),
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),
             resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
             query: counters.awaits_query,
+            metric: counters.awaits_metric,
             waitlist: counters.awaits_waitlist,
         },
     }

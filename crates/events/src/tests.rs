@@ -395,21 +395,29 @@ fn removals_and_erasures_of_the_second_format_are_read() {
 
 #[test]
 fn the_history_of_a_device_is_read_from_a_snapshot() {
-    let history = tidegate_controller::health::History {
+    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
+    let history = History {
         last_crash_at: Some(at(3)),
         crashed_before: Some(Span::from_secs(2)),
         has_skipped_offer: true,
         has_refused: true,
         previous: ReleaseId::new("r1").ok(),
         replaced: [("kernel".to_owned(), "5".to_owned())].into(),
+        metrics: Metrics::default(),
     };
-    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
-    let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
-    let seen = SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
-    let mut state = LogState::default();
-    state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
-    for stored in [frozen("event-state-history-v1.bin", || records_of(state.clone())), records_of(state.clone())] {
-        assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
+    let [earlier, latest] = [2, 3].map(|value| Some(Sample { at: at(2), value }));
+    let series = vec![MetricSeries { name: "load".to_owned(), before: Some(-1), earlier, latest }];
+    let with_metrics = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
+    for (name, history) in [("event-state-history-v1.bin", history), ("event-state-metrics-v1.bin", with_metrics)] {
+        let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
+        let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
+        let seen =
+            SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
+        let mut state = LogState::default();
+        state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
+        for stored in [frozen(name, || records_of(state.clone())), records_of(state.clone())] {
+            assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
+        }
     }
 }
 

@@ -132,7 +132,8 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&response);
-        let outcome = CheckOutcome::of(response.reason, response.target_release.filter(|_| response.eligible));
+        let outcome =
+            CheckOutcome::of(response.reason, response.target_release.filter(|_| response.eligible), decided.queued_in());
         self.source.record_sighting(catalog, borrowed, outcome, token, decided.now);
         Ok(written)
     }

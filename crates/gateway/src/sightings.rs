@@ -13,7 +13,8 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Reason, Request, Snapshot};
 use tidegate_model::cadence::INTERVAL_ATTRIBUTE;
-use tidegate_model::{Catalog, Span, Timestamp, TrustTable};
+use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
+use tidegate_model::{Catalog, CohortId, Span, Timestamp, TrustTable, metrics};
 use tidegate_proto::edge::v1::Sighting;
 use tokio::time::MissedTickBehavior;
 
@@ -45,13 +46,24 @@ pub enum CheckOutcome<'a> {
     Idle,
     /// It may be a script that polls only until it gets a release.
     Waiting,
+    /// It lacks only an update slot of this cohort.
+    Queued(&'a str),
 }
 
 impl<'a> CheckOutcome<'a> {
-    pub(crate) fn of(reason: Reason, offered: Option<&'a str>) -> Self {
+    pub(crate) fn of(reason: Reason, offered: Option<&'a str>, queued_in: Option<&'a CohortId>) -> Self {
         use Reason::{DeadEnd, NoReleases, Recalled, UpToDate, UpToDateOverride, Withdrawn};
         let is_idle = matches!(reason, UpToDate | UpToDateOverride | NoReleases | DeadEnd | Withdrawn | Recalled);
-        offered.map_or(if is_idle { Self::Idle } else { Self::Waiting }, Self::Offered)
+        let queued = queued_in.map(|cohort| Self::Queued(cohort.as_str()));
+        offered.map(Self::Offered).or(queued).unwrap_or(if is_idle { Self::Idle } else { Self::Waiting })
+    }
+
+    fn offered(self) -> Option<&'a str> {
+        if let Self::Offered(release) = self { Some(release) } else { None }
+    }
+
+    fn queued_in(self) -> Option<&'a str> {
+        if let Self::Queued(cohort) = self { Some(cohort) } else { None }
     }
 }
 
@@ -66,10 +78,12 @@ pub enum DropReason {
     Backlog,
     /// The sighting was malformed.
     Invalid,
+    /// The check was recorded without some of its metrics.
+    InvalidMetric,
 }
 
 impl DropReason {
-    const ALL: [Self; 4] = [Self::UnknownDevice, Self::QueueFull, Self::Backlog, Self::Invalid];
+    const ALL: [Self; 5] = [Self::UnknownDevice, Self::QueueFull, Self::Backlog, Self::Invalid, Self::InvalidMetric];
 
     const fn label(self) -> &'static str {
         match self {
@@ -77,6 +91,7 @@ impl DropReason {
             Self::QueueFull => "queue_full",
             Self::Backlog => "backlog",
             Self::Invalid => "invalid",
+            Self::InvalidMetric => "invalid_metric",
         }
     }
 }
@@ -119,14 +134,15 @@ impl Sightings {
         token: &DeviceToken,
         at: Timestamp,
     ) {
-        let offered = if let CheckOutcome::Offered(release) = outcome { Some(release) } else { None };
+        let (offered, queued_in) = (outcome.offered(), outcome.queued_in());
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let suppression = self.intervals.load().suppression(request);
         let mut hasher = DefaultHasher::new();
         // With the token, so that an unauthenticated check cannot suppress the device's own.
         (request.product, device, token).hash(&mut hasher);
         let sender = hasher.finish();
-        (request.attributes, request.tags, request.release, request.bundle, request.version, offered, suppression.context)
+        request.attributes.iter().filter(|(name, _)| !metrics::is_metric(name)).for_each(|pair| pair.hash(&mut hasher));
+        (request.tags, request.release, request.bundle, request.version, offered, queued_in, suppression.context)
             .hash(&mut hasher);
         let recent = self.recent.load();
         let lookup = recent.lookup(sender, hasher.finish(), at);
@@ -156,8 +172,13 @@ impl Sightings {
         };
         match (self.queue.has_room(priority), priority) {
             (true, _) => {
-                let interval = measured.map(|it| it.interval).or((outcome == CheckOutcome::Waiting).then_some(Span::ZERO));
-                self.queue.push(&sighting(request, offered, token, at, interval));
+                let is_waiting = matches!(outcome, CheckOutcome::Waiting | CheckOutcome::Queued(_));
+                let interval = measured.map(|it| it.interval).or(is_waiting.then_some(Span::ZERO));
+                self.queue.push(&sighting(request, outcome, token, at, interval));
+                let reported = request.attributes.iter().filter(|(name, _)| metrics::is_metric(name));
+                if reported.clone().count() > metrics::read(reported.copied()).count() {
+                    self.count_dropped(DropReason::InvalidMetric, 1);
+                }
                 lookup.store(confirmations);
             }
             (false, Priority::High) => self.count_dropped(DropReason::QueueFull, 1),
@@ -257,22 +278,23 @@ fn ticks() -> tokio::time::Interval {
 
 fn sighting(
     request: &Request<'_>,
-    offered: Option<&str>,
+    outcome: CheckOutcome<'_>,
     token: &DeviceToken,
     at: Timestamp,
     interval: Option<Span>,
 ) -> Sighting {
-    let reported = request.attributes.iter().rev().filter(|(name, _)| *name != INTERVAL_ATTRIBUTE);
+    let reported = request.attributes.iter().rev().filter(|(name, _)| ![INTERVAL_ATTRIBUTE, QUEUED_ATTRIBUTE].contains(name));
+    let reported = reported.copied().chain(outcome.queued_in().map(|cohort| (QUEUED_ATTRIBUTE, cohort)));
     let measured = interval.map(|interval| (INTERVAL_ATTRIBUTE.to_owned(), interval.as_millis().to_string()));
     Sighting {
         product: request.product.to_owned(),
         device: request.device.unwrap_or_default().to_owned(),
-        attributes: reported.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).chain(measured).collect(),
+        attributes: reported.map(|(name, value)| (name.to_owned(), value.to_owned())).chain(measured).collect(),
         tags: request.tags.iter().map(|tag| (*tag).to_owned()).collect(),
         release: request.release.unwrap_or_default().to_owned(),
         bundle: request.bundle.unwrap_or_default().to_owned(),
         version: request.version.unwrap_or_default().to_owned(),
-        offered: offered.unwrap_or_default().to_owned(),
+        offered: outcome.offered().unwrap_or_default().to_owned(),
         authorization: token.expose().to_owned(),
         checked_at_ms: Some(at.as_millis()),
     }

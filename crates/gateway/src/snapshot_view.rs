@@ -83,14 +83,14 @@ impl<'a> SnapshotView<'a> {
         let request = BorrowedRequest::from(request);
         let verdict = tidegate_check::decide_query(&*self.guard, &request.as_request(), query, self.now);
         if !self.admits(request.as_request().product, request.as_request().device) {
-            return Verdict { offer: None, reason: Reason::UnknownDevice, ..verdict };
+            return Verdict { offer: None, reason: Reason::UnknownDevice, queued_in: None, ..verdict };
         }
         Verdict { offer: verdict.offer.map(|offer| offer.with_base_url(|| self.origin.base_url())), ..verdict }
     }
 
     /// Records the device as seen, and counts the check in the metrics.
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
-        let outcome = CheckOutcome::of(verdict.reason, verdict.offer.as_ref().and_then(Offer::release));
+        let outcome = CheckOutcome::of(verdict.reason, verdict.offer.as_ref().and_then(Offer::release), verdict.queued_in);
         let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
         self.checks.source().record_sighting(self.catalog(), &request.as_request(), outcome, &token, self.now);
         self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));

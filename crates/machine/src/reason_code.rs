@@ -16,6 +16,8 @@ named_enum! {
         MoreSilent = "MORE_SILENT",
         /// The Prometheus query of its gate is out of bounds.
         QueryFailed = "QUERY_FAILED",
+        /// A metric of its devices has changed by more than its limit.
+        MetricFailed = "METRIC_FAILED",
         /// Devices of a passed stage are failing.
         LateTrouble = "LATE_TROUBLE",
         /// Its stage, or one of its cells, has no known device.
@@ -36,6 +38,7 @@ impl ReasonCode {
             | Self::MoreCrashes
             | Self::MoreSilent
             | Self::QueryFailed
+            | Self::MetricFailed
             | Self::LateTrouble => rollout.gate_failed,
             Self::EmptyStage => matches!(rollout.state, RolloutState::Active | RolloutState::Paused),
             Self::Superseded => rollout.state == RolloutState::RolledBack && release.next.is_some(),

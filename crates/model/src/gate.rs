@@ -2,9 +2,15 @@
 
 #[doc(hidden)]
 pub mod field;
+mod metric;
 mod query;
+mod unavailable;
 
+use std::collections::BTreeMap;
+
+pub use self::metric::{METRICS_MAX, MetricLimit, is_metric_name};
 pub use self::query::{PrometheusQuery, Threshold};
+pub use self::unavailable::MaxUnavailable;
 use crate::canonical::{Canonical, bitmap, encode_fields};
 use crate::invalid::Invalid;
 use crate::limits;
@@ -55,6 +61,10 @@ pub struct Gate {
     pub learn: bool,
     /// An adaptive gate stays on after the rollout has completed.
     pub continuous: bool,
+    /// The limits of an adaptive gate on the numbers that devices report, by name.
+    pub metrics: BTreeMap<String, MetricLimit>,
+    /// How many devices of the cohort may update at a time, from this stage on and for as long as the release is its latest.
+    pub max_unavailable: Option<MaxUnavailable>,
 }
 
 field::gate_fields! {
@@ -77,6 +87,8 @@ field::gate_fields! {
     prometheus: Query, "prometheus", 8;
     learn: Flag, "learn", 8;
     continuous: Flag, "continuous", 8;
+    metrics: Metrics, "metrics", 8;
+    max_unavailable: Devices, "max_unavailable", 8;
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
@@ -130,6 +142,11 @@ impl Gate {
         errors.rule(!self.adaptive || has_test, "adaptive", "true", "needs tolerate_percent, stop_percent and deadline");
         errors.rule(self.adaptive || !self.learn, "learn", "true", "needs adaptive");
         errors.rule(self.adaptive || !self.continuous, "continuous", "true", "needs adaptive");
+        errors.count("metrics", self.metrics.len(), 0, METRICS_MAX);
+        for name in self.metrics.keys() {
+            errors.rule(is_metric_name(name), "metrics", name, "must be named with 1 to 64 letters, digits and underscores");
+            errors.rule(self.adaptive, "metrics", name, "needs adaptive");
+        }
         errors.into_vec()
     }
 

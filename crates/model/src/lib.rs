@@ -53,6 +53,7 @@ pub mod selector;
 pub mod share;
 pub mod time;
 mod trust;
+pub mod update_slots;
 pub mod validate;
 pub mod version;
 #[doc(hidden)]
@@ -74,7 +75,7 @@ pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};
 pub use exposure::{Basis, Exposure, Proven, Ramp, RampStep};
 pub use fleet_limits::{FleetLimitOverrides, FleetLimits, FleetLimitsChange, Retention};
-pub use gate::{Gate, PrometheusQuery, SequentialTest, Threshold};
+pub use gate::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest, Threshold};
 pub use held::{Held, HeldCause};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{

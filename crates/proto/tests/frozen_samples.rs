@@ -205,6 +205,15 @@ fn the_gate_fields_of_cluster_version_8_are_read() {
 }
 
 #[test]
+fn the_limits_of_a_gate_are_read() {
+    use tidegate_model::{MaxUnavailable, MetricLimit};
+    let metrics = MetricLimit::parse_all(&["a=+20%", "b=-10%", "c=ignore"].map(str::to_owned)).unwrap();
+    let gate = Gate { metrics, max_unavailable: MaxUnavailable::parse("25%").ok(), ..Gate::default() };
+    let messages = frozen("gate-limits-v8", || vec![wire::Gate::from(&gate).encode_to_vec()]);
+    assert_eq!(Gate::try_from(wire::Gate::decode(messages[0].as_slice()).unwrap()), Ok(gate));
+}
+
+#[test]
 fn a_cascading_deletion_is_an_operation_of_its_own() {
     let command = Command::from(CascadeDelete { product: ProductId::new("os").unwrap(), expected_version: Some(3) });
     let messages = frozen("cascade-delete-v1", || vec![wire::Command::from(&command).encode_to_vec()]);

@@ -72,6 +72,7 @@ fn scenario(source: &Source, files: &ReadFile<'_>, context: &mut Context<'_>, no
     let name = fields.required("name", values::verbatim);
     let start = fields.required("start", values::instant);
     let seed = fields.optional("seed", values::verbatim);
+    let live_checks = fields.optional("live_checks", values::flag).unwrap_or_default();
     let manifests = fields.optional("objects", manifests(files)).unwrap_or_default();
     let objects = documents(fields.context, &source.name, &manifests);
     let clock = Clock { start: start.unwrap_or_default() };
@@ -83,6 +84,7 @@ fn scenario(source: &Source, files: &ReadFile<'_>, context: &mut Context<'_>, no
         source_name: source.name.clone(),
         start: start?,
         seed: seed.unwrap_or_default(),
+        live_checks,
         objects,
         manifests,
         steps: steps?,

@@ -17,6 +17,8 @@ pub struct Scenario {
     pub source_name: String,
     pub(crate) start: Timestamp,
     pub(crate) seed: String,
+    /// Whether checks are evidence, as on a cluster.
+    pub(crate) live_checks: bool,
     pub(crate) objects: Vec<Document>,
     /// The source of `objects`, for error locations.
     pub(crate) manifests: Manifests,

@@ -5,7 +5,7 @@
 
 use thiserror::Error;
 use tidegate_controller::status::{Counters, Statuses};
-use tidegate_controller::{Controller, Event, Health, Sighting};
+use tidegate_controller::{Controller, Event, Health, ReportedRelease, Sighting};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
@@ -33,6 +33,8 @@ pub(crate) struct World {
     snapshot: Snapshot,
     now: Timestamp,
     seed: String,
+    /// Whether checks are evidence, and need update slots.
+    pub(crate) has_live_checks: bool,
     /// Entries proposed so far.
     entries: u64,
     /// Event ids generated so far.
@@ -52,6 +54,7 @@ impl World {
             snapshot: Snapshot::empty(),
             now: start,
             seed: seed.to_owned(),
+            has_live_checks: false,
             entries: 0,
             event_ids: 0,
             health: Health::default(),
@@ -84,6 +87,14 @@ impl World {
 
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
         self.health.record_sighting(sighting, self.now);
+    }
+
+    /// Records a check with the outcome that it implies.
+    pub(crate) fn sight_live(&mut self, mut sighting: Sighting, reported: ReportedRelease<'_>) {
+        sighting.runs = reported.matches(self.state.catalog(), &sighting.product).of(&sighting);
+        let inferred = self.health.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
+        self.sight(&sighting);
+        inferred.iter().for_each(|event| self.ingest(event));
     }
 
     /// Duplicate and unattributed events are not test failures.

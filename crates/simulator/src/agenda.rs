@@ -38,7 +38,7 @@ pub(crate) enum Message {
     /// An install event, dated by the device's clock.
     Event { id: u64, kind: EventKind, at: Timestamp },
     /// A check, dated by the node that answered it.
-    Sighting { is_updated: bool, is_offered: bool, at: Timestamp },
+    Sighting { is_updated: bool, is_offered: bool, at: Timestamp, memory: Option<u64> },
 }
 
 /// Actions in order of time, then of scheduling.

@@ -7,7 +7,7 @@ use tidegate_model::{DeviceKey, Ppm, Span, Timestamp};
 use crate::agenda::{Action, Agenda, Message, Random, percent_of};
 use crate::cluster::Cluster;
 use crate::fleet::{Fleet, Symptom};
-use crate::habits::Wait;
+use crate::habits::{CUT_REGION, Wait};
 use crate::limits::{ATTEMPTS_MAX, CRASHES_MAX, HISTORY_DEVICES_MAX, QUIET_CHECKS_MAX, SIGHTING_REFRESH};
 use crate::network::{self, Inbox};
 use crate::offers::{self, Offer};
@@ -59,6 +59,7 @@ struct Device {
     first_check: Timestamp,
     /// The scheduled check; any other in the agenda is obsolete.
     next_check: Option<(Timestamp, Action)>,
+    updated_at: Timestamp,
     quiet_checks: u8,
     attempts: u8,
     is_admitted: bool,
@@ -141,6 +142,13 @@ impl<'a> Devices<'a> {
     pub(crate) fn advance(&mut self, cluster: &mut Cluster, until: Timestamp) {
         while let Some((now, index, action)) = self.agenda.pop(until) {
             match action {
+                Action::Arrive(message) => self.arrive(cluster, index, message, now),
+                Action::Check | Action::Refresh if let Some(end) = self.power_cut_end(cluster, index, now) => {
+                    if self.devices[index].next_check.take_if(|(at, _)| *at == now).is_some() {
+                        self.schedule_check(index, end, Action::Check);
+                    }
+                }
+                _ if let Some(end) = self.power_cut_end(cluster, index, now) => self.agenda.push(end, index, action),
                 Action::Check | Action::Refresh => self.check(cluster, index, now),
                 Action::Progress(kind) => self.report(cluster, index, kind, now),
                 Action::Resume => self.install(index, now),
@@ -148,9 +156,16 @@ impl<'a> Devices<'a> {
                 Action::Boot => self.boot(cluster, index, now),
                 Action::Break => self.show_fault(cluster, index, now),
                 Action::Crash(left) => self.crash(cluster, index, left, now),
-                Action::Arrive(message) => self.arrive(cluster, index, message, now),
             }
         }
+    }
+
+    /// When the device gets its power back, if it has none.
+    fn power_cut_end(&self, cluster: &Cluster, index: usize, now: Timestamp) -> Option<Timestamp> {
+        let (after, length) = self.fleet.habits.power_cut?;
+        let start = cluster.rollout().rollout().activated_at?.plus(after);
+        let region = self.fleet.groups[self.devices[index].member.group].attributes.get(CUT_REGION.0)?;
+        Some(start.plus(length)).filter(|end| region == CUT_REGION.1 && (start..*end).contains(&now))
     }
 
     /// Counts the admitted devices that have not checked yet as reached. After completion, nothing keeps the release from them.
@@ -203,6 +218,7 @@ impl<'a> Devices<'a> {
             clock,
             first_check,
             next_check: None,
+            updated_at: now,
             quiet_checks: QUIET_CHECKS_MAX,
             attempts: 0,
             is_admitted: false,
@@ -240,7 +256,9 @@ impl<'a> Devices<'a> {
         let (is_updated, has_attempts_left) = (device.state == State::Updated, device.attempts < ATTEMPTS_MAX);
         device.quiet_checks = device.quiet_checks.saturating_add(1);
         let is_quiet = device.quiet_checks >= QUIET_CHECKS_MAX;
-        self.send(cluster, index, Message::Sighting { is_updated, is_offered, at: now }, now);
+        let age = is_updated.then(|| now.since(device.updated_at));
+        let memory = self.fleet.habits.memory.map(|memory| memory.sample(index, age, &mut self.random));
+        self.send(cluster, index, Message::Sighting { is_updated, is_offered, at: now, memory }, now);
         if is_offered && has_attempts_left {
             self.attempt(cluster, index, now);
         } else if !is_quiet {
@@ -322,6 +340,7 @@ impl<'a> Devices<'a> {
             let Some(delay) = delay else { return self.show_fault(cluster, index, now) };
             self.agenda.push(now.plus(delay), index, Action::Break);
         }
+        self.devices[index].updated_at = now;
         self.totals.updated += self.devices[index].member.weight;
         self.settle(cluster, index, State::Updated, Some(EventKind::Succeeded), now);
     }

@@ -29,7 +29,7 @@ pub use batch::play_seeds;
 pub use cluster::SimulationError;
 pub use drawing::drawing;
 pub use fleet::{Conditions, Fault, Fleet, Group, Symptom};
-pub use habits::{Habits, Wait};
+pub use habits::{Habits, Memory, Wait};
 pub use mix::{Mix, RARE_MODEL};
 pub use replay::{Replay, Stop, replay};
 pub use report::{Ending, Point, Report};

@@ -2,7 +2,7 @@
 
 use tidegate_controller::{Attribution, CheckTiming, Event, EventKind, Sighting};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{DeviceKey, ProductId, ReleaseId, Span, Timestamp};
+use tidegate_model::{DeviceKey, ProductId, ReleaseId, Span, Timestamp, metrics};
 
 use crate::agenda::{Message, Random};
 use crate::cluster::Cluster;
@@ -82,6 +82,7 @@ impl Inbox {
     /// Records a check of a device that the cluster does not know yet.
     pub(crate) fn introduce(&mut self, cluster: &mut Cluster, key: &DeviceKey, group: usize, at: Timestamp) {
         let sighting = &mut self.sightings[group];
+        sighting.attributes.retain(|name, _| !metrics::is_metric(name));
         (sighting.device, sighting.runs, sighting.offered) = (key.clone(), Some(cluster.previous.clone()), None);
         sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
         cluster.health.record_sighting(sighting, at);
@@ -102,8 +103,9 @@ impl Inbox {
                 health.ingest(catalog, &event, now);
                 Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
             }
-            Message::Sighting { is_updated, is_offered, at } => {
+            Message::Sighting { is_updated, is_offered, at, memory } => {
                 let sighting = &mut self.sightings[group];
+                sighting.attributes.extend(memory.map(|bytes| ([metrics::PREFIX, metrics::MEMORY].concat(), bytes.to_string())));
                 sighting.device = key.clone();
                 sighting.runs = Some(if is_updated { &cluster.release } else { &cluster.previous }.clone());
                 sighting.offered = is_offered.then(|| cluster.release.clone());

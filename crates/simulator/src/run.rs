@@ -135,6 +135,9 @@ impl<'a> Simulation<'a> {
         let progressed = self.points.last().map_or(Span::ZERO, |point| point.after);
         let period = fleet.period.max(fleet.check_interval).max(fleet.update_max());
         let timers = view.stage().map_or(Span::ZERO, timers).plus(fleet.fault.after.unwrap_or(Span::ZERO));
+        let timers = timers.plus(fleet.habits.power_cut.map(|(_, length)| length).unwrap_or_default());
+        // The gate waits this long for growing memory to level off.
+        let timers = timers.times(if fleet.habits.memory.is_some() { 1 << tidegate_controller::limits::METRIC_AGES } else { 1 });
         // Roster slots are reassigned more slowly as a stage ages, so the wait grows with it.
         START.plus(progressed.times(2)).plus(period.times(IDLE_PERIODS_MAX)).plus(timers.times(2))
     }

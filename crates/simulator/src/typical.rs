@@ -51,7 +51,7 @@ impl Kind {
 }
 
 impl Fleet {
-    /// The fleet of one seed: a typical one has all its times scaled by a factor between 1/√3 and √3.
+    /// The fleet of one seed: a typical one has all its times scaled by a factor between 1/√3 and √3, and its power cut begins at a random time up to the given one.
     pub(crate) fn of_seed(&self, seed: u64) -> Self {
         if !self.habits.is_typical {
             return self.clone();
@@ -59,8 +59,10 @@ impl Fleet {
         let percent = (100.0 * 3_f64.powf(Random::new(!seed).below(1_001) as f64 / 1_000.0 - 0.5)) as u64;
         let scaled = |span| percent_of(span, percent);
         let wait = if let Wait::Restart(max) = self.habits.wait { Wait::Restart(scaled(max)) } else { self.habits.wait };
+        let power_cut =
+            self.habits.power_cut.map(|(latest, length)| (Random::new(seed ^ 1).between(Span::ZERO, latest), scaled(length)));
         let (check_interval, install_in) = (scaled(self.check_interval), (scaled(self.install_in.0), scaled(self.install_in.1)));
-        Self { check_interval, install_in, habits: Habits { wait, ..self.habits }, ..self.clone() }
+        Self { check_interval, install_in, habits: Habits { wait, power_cut, ..self.habits }, ..self.clone() }
     }
 
     /// The longest usual time from an offer to the end of the installation.

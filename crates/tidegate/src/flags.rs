@@ -23,7 +23,9 @@ const FLAGS: [(&str, &str); 13] = [
     ("keep_version", "--keep-version"),
 ];
 /// Fields of a new release, each with its nested fields, and their flags.
-const RELEASE_FLAGS: [(&str, &str); 9] = [
+const RELEASE_FLAGS: [(&str, &str); 11] = [
+    ("max_unavailable", "--max-unavailable"),
+    ("metrics", "--metric"),
     ("version", "VERSION"),
     ("artifacts[0].sha256", "--sha256"),
     ("artifacts[0].url", "--url"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_controller::{CheckTiming, Controller, Event, EventKind, Health, Outage, ReportedRelease, Series, Sighting};
-use tidegate_eligibility::{Reason, Request, Snapshot, Stamp, compile};
+use tidegate_eligibility::{Decision, Reason, Request, Snapshot, Stamp, compile};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
 use tidegate_model::presence::Tracking;
@@ -48,6 +48,8 @@ struct Server<'a> {
     snapshot: &'a Snapshot,
     staleness: Duration,
     monitoring_age: Duration,
+    /// Whether it answers as if the device had an update slot.
+    ignores_slots: bool,
 }
 
 pub fn time_of(tick: Tick) -> Timestamp {
@@ -157,15 +159,16 @@ impl Cluster {
             snapshot: edge.map_or(&self.snapshot, |(snapshot, _)| snapshot),
             staleness: age(edge.map(|(_, since)| *since), Fault::EdgeNeverExpires),
             monitoring_age: age(self.refusing_since, Fault::OffersWhileBlind),
+            ignores_slots: self.fault == Some(Fault::NoUpdateSlots),
         };
         let (response, is_recorded) = (server.respond(device, self.now), edge.is_none() && self.refusing_since.is_none());
-        if is_recorded && (response.offer().is_some() || !self.is_suppressed(device)) {
+        if is_recorded && (response.offer().is_some() || !self.is_suppressed(device) || matches!(response, Response::Queued(_))) {
             self.record_sighting(device, &response);
         }
         response
     }
 
-    /// What a healthy node would answer. Nothing is recorded.
+    /// What a healthy node would answer once it is the device's turn. Nothing is recorded.
     pub fn probe(&self, device: &Device) -> Response {
         let response = Server::healthy(&self.snapshot).respond(device, self.now);
         let is_copy = |release: &Option<String>| release.as_ref().is_some_and(|id| id.contains('@'));
@@ -212,6 +215,10 @@ impl Cluster {
             timing: (self.fault != Some(Fault::TimeProves))
                 .then_some(CheckTiming { at: now, interval: Some(Span::from_secs(TICK_SECS)) }),
         };
+        if let Response::Queued(cohort) = response {
+            sighting.attributes.insert(tidegate_model::update_slots::QUEUED_ATTRIBUTE.to_owned(), cohort.clone());
+        }
+        sighting.attributes.retain(|name, _| self.fault != Some(Fault::MetricsAreLost) || !name.contains("metric"));
         let bundle = device.names_bundle.then(|| bundle_of(device.runs));
         let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
         sighting.runs = reported.matches(catalog, &sighting.product).of(&sighting);
@@ -309,7 +316,7 @@ impl Cluster {
 
 impl<'a> Server<'a> {
     fn healthy(snapshot: &'a Snapshot) -> Self {
-        Self { snapshot, staleness: Duration::ZERO, monitoring_age: Duration::ZERO }
+        Self { snapshot, staleness: Duration::ZERO, monitoring_age: Duration::ZERO, ignores_slots: true }
     }
 
     fn respond(&self, device: &Device, now: Timestamp) -> Response {
@@ -323,6 +330,15 @@ impl<'a> Server<'a> {
             ..Request::default()
         };
         let decided = tidegate_check::decide(self, &request, now, false);
+        if let Some(cohort) = decided.queued_in() {
+            let Decision { target, reason, .. } = tidegate_eligibility::decide(self.snapshot, &request, now);
+            let offer = target.filter(|_| self.ignores_slots).map(|target| Offer {
+                version: Version::parse(target.version.expect("all releases have a version").as_str()),
+                release: target.release.map(ToString::to_string),
+                is_revert: reason == Reason::OfferRevert,
+            });
+            return offer.map_or_else(|| Response::Queued(cohort.to_string()), Response::Offer);
+        }
         let response = decided.response("node", None, |_| TICK_SECS).expect("the product exists");
         match response.version.filter(|_| response.eligible) {
             Some(version) => Response::Offer(Offer {

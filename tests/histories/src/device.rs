@@ -33,6 +33,10 @@ pub struct Device {
     /// The release that broke its service, and its version.
     pub unhealthy: Option<(String, Version)>,
     pub life: Life,
+    /// The memory that its checks report, if any.
+    pub memory: Option<String>,
+    /// The version that it ran before.
+    pub previous: Version,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +52,8 @@ pub enum Life {
 pub enum Response {
     Offer(Offer),
     NoUpdate,
+    /// It lacks only an update slot of this cohort.
+    Queued(String),
     /// The server could not vouch for its answer.
     Stale,
 }
@@ -81,6 +87,8 @@ pub fn fleet(history: &History) -> Vec<Device> {
             runs_since: 0,
             installed_from: None,
             unhealthy: None,
+            memory: history.has(Feature::Metrics).then(|| "1".to_owned()),
+            previous: Version::default(),
             life: if history.has(Feature::Latecomers) && index >= shipped { Life::NotShipped } else { Life::Idle },
         }
     };
@@ -96,7 +104,8 @@ impl Device {
     /// The attributes of its checks.
     pub fn reported(&self) -> Vec<(&str, &str)> {
         let unhealthy = self.unhealthy.iter().map(|(release, _)| ("tidegate.unhealthy", release.as_str()));
-        self.attributes().into_iter().chain(unhealthy).collect()
+        let memory = self.memory.iter().map(|bytes| ("tidegate.metric.memory_bytes", bytes.as_str()));
+        self.attributes().into_iter().chain(unhealthy).chain(memory).collect()
     }
 
     pub fn is_in(&self, group: Group) -> bool {

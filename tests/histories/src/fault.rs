@@ -20,6 +20,10 @@ pub enum Fault {
     RollbackSkipsBroken,
     /// The controller takes every Prometheus query to hold
     QueriesAlwaysHold,
+    /// Checks ignore max_unavailable
+    NoUpdateSlots,
+    /// Sightings lack the metrics of their checks
+    MetricsAreLost,
     /// The controller never reassigns the slot of an absent device
     SlotsNeverExpire,
     /// The controller puts no device on a waitlist

@@ -7,6 +7,21 @@ use rand_chacha::ChaCha8Rng;
 use crate::history::{Action, Build, Env, Feature, Group, History, Quality, Ring, Scope, Step, Which};
 
 pub fn history(seed: u64) -> History {
+    let (mut history, mut dice) = (without_limits(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 3)));
+    history.features.extend([Feature::Limits, Feature::Metrics].into_iter().filter(|_| dice.percent(50)));
+    let has_metrics = history.has(Feature::Metrics);
+    for step in history.steps.iter_mut().filter(|_| has_metrics) {
+        if let Step::Deploy { ring: Ring::Stable | Ring::Beta, build, .. } = step
+            && build.quality != Quality::Good
+            && dice.percent(30)
+        {
+            build.quality = Quality::Bloats;
+        }
+    }
+    history
+}
+
+fn without_limits(seed: u64) -> History {
     let (mut history, mut dice) = (without_queries(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 2)));
     if dice.percent(50) {
         history.features.insert(Feature::Queries);

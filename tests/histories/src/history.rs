@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 pub type Tick = u32;
 pub const TICK_SECS: u64 = 5 * 60;
 pub const BAKE_TICKS: Tick = 2;
+pub const MAX_UNAVAILABLE: usize = 6;
 
 #[derive(Clone, Debug)]
 pub struct History {
@@ -46,10 +47,14 @@ pub enum Feature {
     Rollbacks,
     /// The gates of the stable cohort have a Prometheus query, and some releases leak memory.
     Queries,
+    /// Deployments have `max_unavailable`.
+    Limits,
+    /// Devices report their memory, and some releases multiply it.
+    Metrics,
 }
 
 impl Feature {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::Environments,
         Self::Promotion,
         Self::Followers,
@@ -64,6 +69,8 @@ impl Feature {
         Self::Outages,
         Self::Rollbacks,
         Self::Queries,
+        Self::Limits,
+        Self::Metrics,
     ];
 }
 
@@ -156,6 +163,8 @@ pub enum Quality {
     BreaksService,
     /// Devices succeed and keep checking. Only Prometheus sees the fault.
     LeaksMemory,
+    /// It works, but devices report several times as much memory.
+    Bloats,
     /// It bricks every device but the first.
     WorksOnBench,
 }

@@ -24,6 +24,8 @@ pub enum Property {
     Reverts,
     /// A rollback offers the announced version to all devices that installed the release or were broken by it, also during a freeze.
     Rollbacks,
+    /// No more healthy devices update at a time than `max_unavailable` allows, and each gets its turn.
+    Capacity,
     /// A good release reaches every active, compatible target, or its status names what it waits for.
     Progress,
     /// Previews and status agree with what devices are offered.
@@ -293,7 +295,7 @@ impl Oracle {
             let agrees = match response {
                 Response::Offer(offer) => status.is_offered || offer.is_revert || offer.release.as_ref() != Some(id),
                 Response::NoUpdate => !status.is_open_to_all || self.owed_to(device).is_none_or(|owed| owed.id != *id),
-                Response::Stale => true,
+                Response::Stale | Response::Queued(_) => true,
             };
             Property::Agreement.require(agrees, || format!("{id} has the status {text}, but {} gets {response:?}", device.key))
         })

@@ -48,6 +48,8 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (Fault::RevertMissesSplit, Property::Rollbacks),
         (Fault::RollbackSkipsBroken, Property::Rollbacks),
         (Fault::QueriesAlwaysHold, Property::Pacing),
+        (Fault::NoUpdateSlots, Property::Capacity),
+        (Fault::MetricsAreLost, Property::Pacing),
         (Fault::SlotsNeverExpire, Property::Progress),
         (Fault::NoWaitlist, Property::Pacing),
         (Fault::StatusIgnoresDisable, Property::Agreement),

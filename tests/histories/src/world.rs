@@ -7,6 +7,7 @@ use tidegate_controller::{EventKind, Health};
 use tidegate_machine::State;
 use tidegate_model::Timestamp;
 
+use crate::capacity::Capacity;
 use crate::cluster::{Cluster, time_of};
 use crate::device::{self, Device, Life, Offer, Response, Version};
 use crate::fault::Fault;
@@ -24,6 +25,7 @@ pub struct World<'h> {
     pub cluster: Cluster,
     pub fleet: Vec<Device>,
     pub oracle: Oracle,
+    pub capacity: Capacity,
     pub now: Tick,
     /// Every version that was built. A restore does not forget them.
     pub builds: BTreeMap<Version, Quality>,
@@ -50,6 +52,7 @@ pub fn play(history: &History, fault: Option<Fault>) -> (Record, Verdict) {
         cluster: Cluster::new(history.seed, fault),
         fleet: device::fleet(history),
         oracle: Oracle::default(),
+        capacity: Capacity::default(),
         now: 0,
         builds: BTreeMap::from([(Version::default(), Quality::Good)]),
         record: Record::default(),
@@ -144,12 +147,18 @@ impl World<'_> {
             self.run_controller()?;
             self.cluster.set_edge_cut(self.now < self.edge_cut_until);
             self.cluster.set_refusing_reports(self.now < self.refusing_until);
-            let is_healthy = |device: &&Device| device.is_online() && self.builds[&device.runs] != Quality::LeaksMemory;
+            // Only the first version is sure to be a baseline for the memory.
+            let is_healthy = |device: &&Device| match self.builds[&device.runs] {
+                Quality::LeaksMemory => false,
+                quality => device.is_online() && (quality != Quality::Bloats || device.previous != Version::default()),
+            };
             self.fleet.iter().filter(is_healthy).for_each(|device| self.oracle.note_running(device, self.now));
             let mut responses = Vec::new();
             let verdict = (0..self.fleet.len()).try_for_each(|index| self.wake(index, &mut responses));
             self.log_offers(&responses);
             verdict?;
+            let checked: Vec<_> = responses.iter().map(|(index, response)| (&self.fleet[*index], response)).collect();
+            self.capacity.judge_tick(&self.oracle.journal, &checked, self.now)?;
             // Most ticks repeat the previous one.
             if self.now <= self.last_step_at + 1 || self.now.is_multiple_of(4) {
                 self.judge_statuses(&responses)?;
@@ -197,8 +206,10 @@ impl World<'_> {
         let device = &mut self.fleet[index];
         device.life = Life::Idle;
         match (self.builds[&offer.version], index) {
-            (quality @ (Quality::Good | Quality::LeaksMemory), _) | (quality @ Quality::WorksOnBench, 0) => {
+            (quality @ (Quality::Good | Quality::LeaksMemory | Quality::Bloats), _) | (quality @ Quality::WorksOnBench, 0) => {
                 self.cluster.memory_growth.insert(offer.version.to_string(), f64::from(quality == Quality::LeaksMemory));
+                let memory = if quality == Quality::Bloats { 10_u64.pow(offer.version.minor.min(12)) } else { 1 };
+                (device.previous, device.memory) = (device.runs, device.memory.as_ref().map(|_| memory.to_string()));
                 (device.runs, device.runs_since, device.installed_from) = (offer.version, self.now, offer.release.clone());
                 device.unhealthy = None;
                 self.cluster.report(device, offer, EventKind::Succeeded);
@@ -224,6 +235,10 @@ impl World<'_> {
     }
 
     fn judge_progress(&mut self) -> Verdict {
+        if self.capacity.is_stuck(&self.oracle.journal, &self.fleet) {
+            return Ok(());
+        }
+        self.capacity.judge_queue()?;
         let owed: BTreeMap<_, _> =
             self.fleet.iter().filter_map(|device| self.oracle.owed_to(device)).map(|it| (&it.id, it)).collect();
         owed.into_values().try_for_each(|release| self.oracle.judge_wait(release, &self.cluster.status(&release.id), &self.fleet))

@@ -1,11 +1,13 @@
 //! The event loop's child processes: payloads, the install command and health probes.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::future::pending;
 
 use futures_util::future::select_all;
 use futures_util::{FutureExt as _, StreamExt as _};
 use rustix::process::Signal;
+use tidegate_model::metrics;
 use tokio::time::Instant;
 
 use super::adoption::payload_scope;
@@ -123,6 +125,14 @@ impl Agent {
         ];
         environment.extend(self.payload(sha256).and_then(Running::pid).map(|pid| ("TIDEGATE_PID", pid.to_string().into())));
         environment.into_iter().map(|(name, value)| (name.to_owned(), value)).chain(self.settings.environment.clone()).collect()
+    }
+
+    /// The numbers of the confirmed release, which is the one that checks name, while its service runs.
+    pub(super) fn metrics(&self) -> Option<BTreeMap<&'static str, f64>> {
+        let installed = self.machine.state().installed.as_ref().filter(|_| matches!(self.settings.job, Job::Service { .. }))?;
+        let usage = self.payload(installed.sha256.as_ref()?)?.usage(self.host.platform.clock.wall_ms())?;
+        let always = [(metrics::MEMORY, usage.memory_bytes as f64), (metrics::RESTARTS, installed.run.crashes.into())];
+        Some(always.into_iter().chain(usage.cpu_percent.map(|percent| (metrics::CPU, percent))).collect())
     }
 
     fn payload(&self, sha256: &str) -> Option<&Running> {

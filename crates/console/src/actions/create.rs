@@ -1,6 +1,6 @@
 //! A new release from uploaded files.
 
-use tidegate_model::{Artifact, CohortId, ObjectRef, ProductId};
+use tidegate_model::{Artifact, CohortId, MaxUnavailable, MetricLimit, ObjectRef, ProductId};
 use tidegate_planning::Size;
 use tidegate_planning::deployment::{NewRelease, Notice};
 use tidegate_planning::staging::DEFAULT_BAKE;
@@ -36,6 +36,10 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         "",
         "How long the devices of each stage must stay healthy, and how long an installation may take. The default is 15m.",
     );
+    let max_unavailable =
+        form.text("max_unavailable", "Max unavailable", "", "How many devices may update at a time, such as 2 or 25%.");
+    let metrics =
+        form.text("metrics", "Metric limits", "", "Changes that stop the rollout, such as latency_ms=+20%, uptime=-10%.");
     let publishes =
         form.select("then", "After creating it", &[("publish", "Publish it"), ("draft", "Keep it as a draft")]) == "publish";
     if !dialog.is_submitted {
@@ -45,7 +49,11 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         return Err(RequestError::field("file", "", error));
     }
     let id = ProductId::new(&product).map_err(invalid("product"))?;
+    let max_unavailable = Some(max_unavailable.as_str()).filter(|text| !text.is_empty()).map(MaxUnavailable::parse);
+    let metrics: Vec<_> = metrics.split(',').filter(|item| !item.trim().is_empty()).map(str::to_owned).collect();
     let wanted = NewRelease {
+        max_unavailable: max_unavailable.transpose().map_err(invalid("max_unavailable"))?,
+        metrics: MetricLimit::parse_all(&metrics).map_err(invalid("metrics"))?,
         cohort: named_cohort(cx, &id, &cohort)?,
         stages: Some(stages).filter(|stages| !stages.is_empty()),
         bake: duration("bake", &bake)?,
@@ -77,6 +85,8 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         artifacts.iter().map(file).collect(),
         flag("stages", wanted.stages.as_deref().unwrap_or_default()),
         flag("bake", &bake),
+        wanted.max_unavailable.iter().map(|limit| flag("max-unavailable", &limit.to_string())).collect(),
+        MetricLimit::print_all(&wanted.metrics).iter().map(|limit| flag("metric", limit)).collect(),
     ]
     .concat();
     let switches = [switch("new-product", is_new), switch("publish", publishes), switch("supersede", supersede)].concat();

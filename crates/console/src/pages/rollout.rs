@@ -1,6 +1,7 @@
 //! One rollout: its state, stages, gates and failures.
 
 mod failures;
+mod metrics;
 mod rollback;
 mod stages;
 
@@ -39,6 +40,7 @@ struct RolloutPage<'a> {
     chart: Option<TimelineChart>,
     freshness: Freshness,
     failures: Vec<(&'static str, Table)>,
+    metrics: Vec<(String, Table)>,
     files: Table,
     more: Vec<Button>,
 }
@@ -77,6 +79,7 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         chart: TimelineChart::of(&timeline, &policy.stages, until, now),
         freshness: scanned.map(|scanned| Freshness::of(&scanned, now)).unwrap_or_default(),
         failures: failures::tables(release, &timeline),
+        metrics: counters.iter().flat_map(|counters| &counters.metrics).map(metrics::chart).collect(),
         files: files(cx, release),
         more,
     };

@@ -92,7 +92,13 @@ impl Learned {
 /// The reported attributes with the fewest values, if they have several and each is shared by many devices.
 fn sliced_attributes(health: &Health, product: &Product) -> [Option<Name>; SLICED_ATTRIBUTES_MAX] {
     let values_max = usize::try_from(health.usage(&product.id).devices / SLICE_DEVICES_MIN).unwrap_or(usize::MAX);
-    let excluded = [MODEL_ATTRIBUTE, "cohort", tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE].map(Name::of);
+    let excluded = [
+        MODEL_ATTRIBUTE,
+        "cohort",
+        tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE,
+        tidegate_model::update_slots::QUEUED_ATTRIBUTE,
+    ]
+    .map(Name::of);
     let is_sliced =
         |(name, values): &(Name, usize)| (2..=values_max.min(SLICE_VALUES_MAX)).contains(values) && !excluded.contains(name);
     let mut names: Vec<_> = health.attribute_names(&product.id).filter(is_sliced).collect();

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, pacing};
+use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
 use super::assessment::Outlook;
 use super::{Census, Membership, Population, Tests};
@@ -97,7 +97,10 @@ impl<'a> Slots<'a> {
         let generations = 1 + slots.take_while(|slots| *slots < targets).count() as u64;
         let stages = self.view.policy.stages.iter().skip(self.view.rollout().stage_index as usize);
         let bakes = stages.filter_map(|stage| stage.gate.as_ref()).fold(Span::ZERO, |sum, gate| sum.plus(gate.bake));
-        let remaining = self.ledger.rules().generation()?.times(generations).plus(bakes);
+        let left = targets.saturating_sub(self.population.admitted.started());
+        let serial =
+            self.max_unavailable().and_then(|limit| Some(self.ledger.rules().serial_update()?.times(left.div_ceil(limit))));
+        let remaining = self.ledger.rules().generation()?.times(generations).max(serial.unwrap_or_default()).plus(bakes);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
     }
 
@@ -212,7 +215,8 @@ impl<'a> Slots<'a> {
         let first = (own / FIRST_KNOWN_PART).clamp(1, first_max);
         // The few canaries of a small fleet may all have users who never agree.
         let has_spare = self.ledger.rules().learned().is_some() && admitted.deferred >= first;
-        let first = if has_spare { own.div_ceil(SPARE_KNOWN_PART).clamp(first, first_max) } else { first };
+        let first =
+            if has_spare { own.div_ceil(SPARE_KNOWN_PART).max(own.div_ceil(3).min(2)).clamp(first, first_max) } else { first };
         Some(earned(first, proven.factor, admitted.proven - inherited.proven) + inherited.total())
     }
 
@@ -308,6 +312,12 @@ impl<'a> Slots<'a> {
         if free == 0 || is_braked || (free < batch && self.candidates().nth(free).is_some()) {
             return BTreeSet::new();
         }
+        // The lease of a slot would run out while its device waits for an update slot.
+        let updating = admitted.waiting + admitted.in_progress + admitted.retrying;
+        free = self.max_unavailable().map_or(free, |limit| free.min(limit.saturating_sub(updating) as usize));
+        if free == 0 {
+            return BTreeSet::new();
+        }
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
         let mut free_windowed = self.free_in(Some(&self.population.windowed));
         let mut free_carried = self.free_in(Some(&self.population.carried));
@@ -333,6 +343,11 @@ impl<'a> Slots<'a> {
             }
         }
         joining
+    }
+
+    fn max_unavailable(&self) -> Option<u64> {
+        let latest = continuous::successors(self.catalog, self.view.release()).last().unwrap_or(self.view.release());
+        Some(update_slots::limit(self.catalog, latest)?.of(self.ledger.summary().counts.stage.known))
     }
 
     /// Devices that are on the roster or were dismissed from it.

@@ -4,6 +4,9 @@
 
 use std::sync::Arc;
 
+use tidegate_model::metrics;
+use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
+
 use crate::event::Sighting;
 use crate::limits::SIGHTED_FACTS_MAX;
 
@@ -26,8 +29,15 @@ impl SeenFacts {
     }
 
     pub(crate) fn of(sighting: &Sighting) -> Self {
-        let attributes = sighting.attributes.iter().take(SIGHTED_FACTS_MAX).map(|(name, value)| (name.as_str(), value.as_str()));
-        Self::new(attributes, sighting.tags.iter().take(SIGHTED_FACTS_MAX).map(String::as_str))
+        let attributes = sighting.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        // The gateway's own attribute comes on top of those that a check may have.
+        let mut reported = 0;
+        let is_kept = |(name, _): &(&str, &str)| {
+            reported += usize::from(*name != QUEUED_ATTRIBUTE);
+            *name == QUEUED_ATTRIBUTE || reported <= SIGHTED_FACTS_MAX
+        };
+        let attributes: Vec<_> = attributes.filter(|(name, _)| !metrics::is_metric(name)).filter(is_kept).collect();
+        Self::new(attributes.into_iter(), sighting.tags.iter().take(SIGHTED_FACTS_MAX).map(String::as_str))
     }
 
     /// The inverse of [`Self::as_bytes`]. Other bytes yield arbitrary facts.

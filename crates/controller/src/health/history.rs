@@ -21,12 +21,15 @@ pub struct History {
     pub has_refused: bool,
     /// The values that it reported at its last offer, for the attributes that have changed since.
     pub replaced: BTreeMap<String, String>,
+    /// The numbers that it has reported.
+    pub metrics: super::metrics::Metrics,
 }
 
 impl History {
     /// The device runs another release from `at` on.
     pub(super) fn record_update(&mut self, previous: Option<ReleaseId>, at: Timestamp) {
         self.previous = previous;
+        self.metrics.record_update(at);
         self.crashed_before = self.last_crash_at.take().map(|crashed_at| at.since(crashed_at));
     }
 

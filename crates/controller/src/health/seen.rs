@@ -88,6 +88,11 @@ impl Seen {
         self.offered.is_some() && self.offered != self.runs
     }
 
+    /// The cohort in which its last logged check lacked only an update slot.
+    pub(crate) fn queued_in(&self) -> Option<&str> {
+        self.facts.attribute(tidegate_model::update_slots::QUEUED_ATTRIBUTE)
+    }
+
     /// When it was first offered the release, if that was its last offer.
     pub(crate) fn offer_of(&self, release: &ReleaseId) -> Option<Timestamp> {
         (self.offered.as_ref() == Some(release)).then(|| self.offered_at.unwrap_or(self.at))

@@ -41,7 +41,7 @@ pub(crate) struct Sum {
 impl Sum {
     pub(super) fn of_device(product: &ProductId, key: &DeviceKey, seen: Option<&Seen>) -> Self {
         seen.map_or_else(Self::default, |seen| {
-            let bytes = device_bytes(key, &seen.facts);
+            let bytes = device_bytes(key, &seen.facts) + seen.history.metrics.bytes() as u64;
             Self { devices: 1, attempts: 0, bytes, digest: digest::of_device(product, key, seen) }
         })
     }

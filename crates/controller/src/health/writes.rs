@@ -25,6 +25,8 @@ pub(super) struct ProductRows {
     pub(super) intervals: Spans,
     /// The devices that were offered a release and have not tried it.
     pub(super) offers: OrdMap<ReleaseId, Tally>,
+    /// The devices that wait for an update slot, by cohort.
+    pub(super) queued: OrdMap<String, imbl::OrdSet<DeviceKey>>,
 }
 
 impl Health {
@@ -51,6 +53,13 @@ impl Health {
         let facts = new.as_ref().map(|new| &new.facts);
         rows.frequencies.update(&mut self.tables.index, (table, key), old.map(|old| &old.facts), facts);
         for (seen, is_present) in [(old, false), (new.as_ref(), true)] {
+            if let Some(cohort) = seen.and_then(Seen::queued_in) {
+                let queue = rows.queued.entry(cohort.to_owned()).or_default();
+                drop(if is_present { queue.insert(key.clone()) } else { queue.remove(key) });
+                if queue.is_empty() {
+                    rows.queued.remove(cohort);
+                }
+            }
             let Some((release, group)) = seen.and_then(Seen::offer_group) else { continue };
             let offers = rows.offers.entry(release.clone()).or_default();
             offers.count(group, is_present);

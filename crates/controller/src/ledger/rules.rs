@@ -53,6 +53,8 @@ pub(crate) struct Rules {
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
     pub(crate) timing: Option<Timing>,
+    /// Its limits on device metrics.
+    pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
     salt: Option<Salt>,
     active_window: Span,
@@ -134,6 +136,7 @@ impl Rules {
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), period),
             timing,
+            metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),
             cohort: release.cohort.clone(),
             stage: stage.clone(),
@@ -168,6 +171,12 @@ impl Rules {
         let (timing, learned) = (self.timing?, self.learned()?);
         let interval = learned.check_interval.unwrap_or_default();
         Some(interval.plus(learned.install.unwrap_or(interval)).plus(timing.soak.max(interval)))
+    }
+
+    /// The usual time from a slot to a success under `max_unavailable`, which costs one more check.
+    pub(crate) fn serial_update(&self) -> Option<Span> {
+        let interval = self.learned()?.check_interval.unwrap_or_default();
+        Some(interval.times(2).plus(self.learned()?.install.unwrap_or(interval)))
     }
 
     /// See [`Timing::slow_install`].

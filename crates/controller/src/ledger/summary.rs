@@ -100,6 +100,15 @@ pub(super) fn of(
     summary
 }
 
+impl Summary {
+    pub(super) fn with_metrics(mut self, catalog: &Catalog, rules: &Rules, sums: &crate::metrics::Sums) -> Self {
+        let is_baseline = |id: &str| !*self.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id));
+        self.metrics = sums.findings(&rules.metrics, rules.timing.map(|timing| timing.soak).unwrap_or_default(), is_baseline);
+        self.counts.stage.metrics = self.metrics.iter().map(|finding| finding.comparison.verdict).max().unwrap_or_default();
+        self
+    }
+}
+
 /// Whether a release was stopped for a fault, or may have been.
 pub(super) fn is_stopped(catalog: &Catalog, release: &str) -> bool {
     catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {

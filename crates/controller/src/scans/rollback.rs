@@ -25,6 +25,10 @@ named_enum! {
         Pending = "PENDING",
         /// It waits for its maintenance window.
         Window = "WINDOW",
+        /// It waits for an update slot.
+        Queued = "QUEUED",
+        /// It waits for one, but devices that are down hold them all.
+        NoSlot = "NO_SLOT",
         /// It has stopped checking.
         Offline = "OFFLINE",
         /// It began to install the release or the old version, and has reported no outcome. It may be broken.
@@ -74,14 +78,17 @@ impl Return {
     /// Whether the device is expected to go back without help.
     #[must_use]
     pub fn is_awaited(self) -> bool {
-        matches!(self, Self::Pending | Self::Window)
+        matches!(self, Self::Pending | Self::Window | Self::Queued)
     }
 
     /// Why a device is not expected to go back, as the rest of a sentence about it.
     #[must_use]
     pub fn obstacle<'a>(self) -> Option<&'a str> {
         match self {
-            Self::Back | Self::Pending | Self::Window => None,
+            Self::Back | Self::Pending | Self::Window | Self::Queued => None,
+            Self::NoSlot => {
+                Some("gets no update slot, because devices that are down hold them all; `rollout status` names those")
+            }
             Self::Offline => Some("is offline"),
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
             Self::Failed => Some("refused the old version, or that failed on it"),
@@ -110,10 +117,13 @@ impl Scan for RollbackScan {
     type Output = BTreeMap<Return, Returns>;
 
     fn step(&mut self, inputs: Inputs<'_>) -> Option<u64> {
+        let mut releases = self.subject.releases.iter().filter_map(|id| inputs.catalog.releases().get(id));
+        let is_stuck = releases.any(|it| crate::update_slots::is_stuck(inputs.catalog, inputs.health, &it.body, inputs.now));
         self.cursor.advance(inputs, &DeviceFilter::default(), |product, known, cohort| {
             let is_active = known.seen.is_some_and(|seen| inputs.now <= seen.at.plus(product.active_window));
             let standing = is_active.then(|| self.subject.standing(inputs, product.id.as_str(), known, cohort));
             let Some((state, reason)) = standing.flatten() else { return };
+            let state = if state == Return::Queued && is_stuck { Return::NoSlot } else { state };
             let counted = self.counts.entry(state).or_default();
             counted.devices += 1;
             // A failed hawkBit action is repeated only under the product's `retry`.
@@ -188,11 +198,13 @@ impl Subject {
                 let was_cleared =
                     self.targets.iter().any(|it| health.trial(it, known.key).is_some_and(|trial| trial.began_at.is_none()));
                 match began_at.or(offered_at) {
+                    _ if seen.queued_in().is_some() && !self.is_overdue(seen.at, now) => Return::Queued,
                     Some(at) if self.is_overdue(at, now) && began_at.is_none() && !was_cleared => Return::NotStarted,
                     at if self.is_overdue(at.unwrap_or(seen.at).max(seen.at), now) => Return::Offline,
                     Some(_) | None => Return::Pending,
                 }
             }
+            _ if self.is_backed_off(known.key, now) => Return::Failed,
             _ if self.lowers_epoch(bad, known) => Return::Epoch,
             _ => Return::Blocked, // Its reason code says by what.
         };
@@ -231,6 +243,14 @@ impl Subject {
             .filter_map(|target| health.trial(target, device))
             .filter(|it| it.is_downloading || it.is_installing());
         open.filter_map(|trial| trial.reported_at).any(|at| Some(at) >= self.since && !self.is_overdue(at, now))
+    }
+
+    /// Whether a target is held from the device because it has failed there, perhaps before the rollback began or was acknowledged.
+    fn is_backed_off(&self, device: &DeviceKey, now: Timestamp) -> bool {
+        let catalog = self.snapshot.catalog();
+        let targets = self.targets.iter().filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);
+        let mut holds = targets.filter_map(|it| catalog.holds().get(&tidegate_model::memory_id(&it.product, device, &it.bundle)));
+        holds.any(|hold| hold.body.is_in_force(now))
     }
 
     fn lowers_epoch(&self, bad: &ReleaseId, known: &Known<'_>) -> bool {

@@ -102,6 +102,7 @@ impl Status<'_> {
             Cause::ReportsRefused | Cause::ReportsUnavailable => Some(Action::CheckCluster),
             Cause::Suspended | Cause::TargetsBlocked => Some(Action::CheckHolds),
             Cause::QueryUnavailable => Some(Action::CheckQuery),
+            Cause::MetricInDoubt => None,
             Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
             Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
                 Some(Action::CheckOutcomes)

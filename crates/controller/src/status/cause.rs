@@ -76,6 +76,8 @@ named_enum! {
         Suspended = "SUSPENDED",
         /// The Prometheus query of its gate returns no data, or cannot be run.
         QueryUnavailable = "QUERY_UNAVAILABLE",
+        /// A device metric looks worse or keeps growing, so it waits for more samples.
+        MetricInDoubt = "METRIC_IN_DOUBT",
         /// No known device matches its stage.
         NoDevices = "NO_DEVICES",
         /// No admitted device has been offered it.
@@ -202,6 +204,7 @@ impl Cause {
             | Self::AwaitingAdvance
             | Self::AwaitingCompletion
             | Self::TargetsStranded
+            | Self::MetricInDoubt
             | Self::Inconclusive => State::Waiting,
             Self::ReportsRefused
             | Self::Suspended

@@ -6,6 +6,7 @@ use crate::adaptive::Slots;
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
 use crate::held;
+use crate::metrics::{MetricComparison, MetricVerdict};
 use crate::rollout_view::RolloutView;
 
 /// The controller's current counts for the stage of one rollout.
@@ -23,6 +24,8 @@ pub struct Counters {
     pub remaining: Option<Span>,
     /// Why it cannot progress.
     pub held: Option<Held>,
+    /// The device metrics that its gate compares.
+    pub metrics: Vec<MetricComparison>,
     /// What it waits for.
     pub waits: Waits,
 }
@@ -36,6 +39,8 @@ pub struct Waits {
     pub resends_until: Option<Timestamp>,
     /// Whether its Prometheus query has no usable result.
     pub query: bool,
+    /// Whether a device metric is in doubt.
+    pub metric: bool,
     /// Whether devices on its waitlist have checked since the last stage opened.
     pub waitlist: bool,
 }
@@ -64,7 +69,9 @@ impl Counters {
             online: ledger.map_or(0, |ledger| ledger.summary().present),
             remaining: ledger.and_then(|ledger| Slots::of(round.catalog, view, ledger, round.now)?.remaining()),
             held: held::held(round.reports, view, counted, round.is_suspended(view)),
+            metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
             waits: Waits {
+                metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
                 waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),

@@ -81,6 +81,9 @@ impl Status<'_> {
             Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::QueryUnavailable => held("its Prometheus query returns no data, or cannot be run"),
+            Cause::MetricInDoubt => {
+                format!("Waiting in {place} for more samples, because a device metric looks worse or keeps growing.")
+            }
             Cause::NoDevices => held("no known device matches it"),
             Cause::NoOffers => held("no admitted device has been offered the release"),
             Cause::NoReports => held("admitted devices report no outcome, or have stopped checking"),
@@ -212,6 +215,7 @@ impl Status<'_> {
             Some(ReasonCode::MoreCrashes) => "its devices crash more than similar devices",
             Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices",
             Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds",
+            Some(ReasonCode::MetricFailed) => "a metric of its devices is beyond its limit",
             Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing",
             Some(ReasonCode::EmptyStage) => "its stage has no devices",
             Some(ReasonCode::Superseded) => "a newer release superseded it",

@@ -16,6 +16,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
     let flags = [
         (Cause::Critical, release.urgency != Urgency::Normal && !is_unconstrained(release, &status.policy, status.as_of)),
         (Cause::QueryUnavailable, waits.query && !has_passed),
+        (Cause::MetricInDoubt, waits.metric && !has_passed),
         (Cause::Suspended, release.rollout.frozen_since.is_some()),
         (Cause::UnauthenticatedReports, has_open_gate && inputs.trust.distrusts_gates(&release.product)),
     ];
@@ -26,7 +27,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
         AwaitedTargets::Stranded => stranded(inputs, release).unwrap_or(Cause::TargetsBlocked.into()),
     }));
     // Only a hold stops offers. The recorded cause outlasts it by one controller round.
-    let held = status.held.iter().filter(|_| !waits.query).map(|held| Cause::from(held.cause));
+    let held = status.held.iter().filter(|_| !waits.query && !waits.metric).map(|held| Cause::from(held.cause));
     conditions.extend(held.filter(|cause| !cause.stops_offers()).map(Condition::from));
     conditions
         .extend(waits.resends_until.filter(|until| status.as_of < *until).map(|until| Cause::AwaitingResends.until(Some(until))));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
     AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, HoldId, HoldScope, OverrideId, Policy, Principal, Product,
-    ProductId, Release, ReleaseId, Stored, environment,
+    ProductId, Release, ReleaseId, Stored, environment, update_slots,
 };
 
 use crate::compile::copies::{self, Paused};
@@ -26,6 +26,7 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
         update_bundle(view, product, &bundle, catalog);
         touched.releases.extend(view.names.of_bundle.get(&bundle).into_iter().flatten().cloned());
     }
+    touched.releases.iter().for_each(|release| update_limit(view, product, release, catalog));
     let graphs = update_releases(view, product, &mut touched, (before, catalog));
     update_rules(view, product, &touched.cohorts, catalog);
     for (cohort, releases) in &graphs {
@@ -57,6 +58,14 @@ fn update_product(view: &mut ProductView, id: &ProductId, touched: &mut Touched,
     if view.stored.as_ref().map(|stored| judged_by(&stored.body)) != old {
         touched.bundles.extend(view.names.bundles.iter().cloned());
         touched.releases.extend(view.names.of_cohort.values().flatten().cloned());
+    }
+}
+
+fn update_limit(view: &mut ProductView, product: &ProductId, id: &ReleaseId, catalog: &Catalog) {
+    let release = catalog.releases().get(id).map(|stored| &stored.body);
+    match release.filter(|release| release.product == *product && update_slots::limit(catalog, release).is_some()) {
+        Some(it) => drop(view.names.limits.insert(id.clone(), (it.cohort.clone(), update_slots::hold_id(product, &it.cohort)))),
+        None => drop(view.names.limits.remove(id)),
     }
 }
 

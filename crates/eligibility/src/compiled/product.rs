@@ -48,6 +48,8 @@ pub(crate) struct Names {
     pub(crate) holds_on: OrdMap<ReleaseId, OrdSet<HoldId>>,
     pub(crate) holds: OrdMap<HoldId, Arc<HoldView>>,
     pub(crate) overrides: OrdMap<OverrideId, Arc<OverrideView>>,
+    /// The releases that limit how many devices update at a time, each with its cohort and the hold that has the slots.
+    pub(crate) limits: OrdMap<ReleaseId, (CohortId, HoldId)>,
 }
 
 impl ProductView {

@@ -3,8 +3,8 @@
 use tidegate_eligibility::spelling::Tidy as _;
 use tidegate_model::gate::field::{Field, Slot};
 use tidegate_model::{
-    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, OnGateFail, Policy, PrometheusQuery, ReleaseId, SequentialTest, Stage,
-    Threshold, Trigger,
+    DefaultPolicy, DomainOrder, Domains, Exposure, Gate, MaxUnavailable, MetricLimit, OnGateFail, Policy, PrometheusQuery,
+    ReleaseId, SequentialTest, Stage, Threshold, Trigger,
 };
 
 use super::{Manifest, exposure, selector};
@@ -12,7 +12,7 @@ use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::{reject_empty, reject_empty_with_hint};
 use crate::decode::values::{
-    checked, checked_verbatim, flag, instant, list, nested, percent, small_number, span, text, word, word_or,
+    checked, checked_verbatim, flag, instant, list, map, nested, percent, small_number, span, text, word, word_or,
 };
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
@@ -122,6 +122,8 @@ fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
             Slot::Names(value) => *value = fields.optional(name, list(text)).unwrap_or_default(),
             Slot::Test(value) => *value = read_sequential_test(fields),
             Slot::Query(value) => *value = fields.optional(name, nested(read_query)),
+            Slot::Metrics(value) => *value = fields.optional(name, map(checked_verbatim(MetricLimit::parse))).unwrap_or_default(),
+            Slot::Devices(value) => *value = fields.optional(name, checked_verbatim(MaxUnavailable::parse)),
         }
     }
     Some(gate.tidied())
@@ -179,6 +181,10 @@ fn print_gate(gate: &Gate) -> Value {
             .optional(name, test.map(|test| exposure::print_percent(test.tolerate)))
             .optional("stop_percent", test.map(|test| exposure::print_percent(test.stop))),
         Slot::Query(query) => map.optional(name, query.as_ref().map(print_query)),
+        Slot::Metrics(limits) => {
+            map.some_map(name, limits.iter().fold(Map::default(), |all, (name, limit)| all.text(name, limit)))
+        }
+        Slot::Devices(value) => map.optional_text(name, *value),
     };
     gate.clone().fields().filter(|field| field.slot.is_set()).fold(Map::default(), print).into_value()
 }

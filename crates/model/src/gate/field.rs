@@ -1,6 +1,8 @@
 //! A gate as a list of fields, so that code which treats all fields alike need not name them.
 
-use super::{Gate, PrometheusQuery, SequentialTest};
+use std::collections::BTreeMap;
+
+use super::{Gate, MaxUnavailable, MetricLimit, PrometheusQuery, SequentialTest};
 use crate::canonical::Canonical;
 use crate::position::Ppm;
 use crate::time::Span;
@@ -65,6 +67,10 @@ slots! {
     Test(Option<SequentialTest>),
     /// A query with its bounds.
     Query(Option<PrometheusQuery>),
+    /// Limits by the name of a metric.
+    Metrics(BTreeMap<String, MetricLimit>),
+    /// An optional number or percentage of devices.
+    Devices(Option<MaxUnavailable>),
 }
 
 /// Implements `Gate::fields` from rows of `field: Slot, "name", since;`. Omitting a field is a compile error.

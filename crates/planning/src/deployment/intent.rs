@@ -1,8 +1,10 @@
 //! What an operator asks for.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Artifact, CohortId, Invalid, Ppm, ProductId, Protocol, ReleaseId, Selector, Span, Transition};
+use tidegate_model::{
+    Artifact, CohortId, Invalid, MaxUnavailable, MetricLimit, Ppm, ProductId, Protocol, ReleaseId, Selector, Span, Transition,
+};
 
 /// The input of the release operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,6 +58,10 @@ pub struct NewRelease {
     pub trust_anonymous_reports: bool,
     /// Why devices cannot go back from this version.
     pub no_rollback: Option<String>,
+    /// How many devices may update at a time.
+    pub max_unavailable: Option<MaxUnavailable>,
+    /// The changes of device metrics that stop the rollout.
+    pub metrics: BTreeMap<String, MetricLimit>,
 }
 
 impl NewRelease {
@@ -82,12 +88,15 @@ impl NewRelease {
             auto_rollback: false,
             trust_anonymous_reports: false,
             no_rollback: None,
+            max_unavailable: None,
+            metrics: BTreeMap::new(),
         }
     }
 
     /// Refuses fields that contradict each other. Ignoring one of them could reach more devices than intended.
     pub(super) fn validate(&self) -> Result<(), Invalid> {
-        let sets_gates = self.stages.is_some() || self.max_failure_share.is_some() || self.min_sample.is_some();
+        let has_limits = self.max_unavailable.is_some() || !self.metrics.is_empty();
+        let sets_gates = has_limits || self.stages.is_some() || self.max_failure_share.is_some() || self.min_sample.is_some();
         let limits_rollout = sets_gates || self.bake.is_some() || !self.selector.is_everybody();
         let (field, rule) = if self.insert_unphased && (limits_rollout || self.supersede) {
             ("insert_unphased", "must not be combined with a selector, stages, gate settings or supersede")

@@ -10,12 +10,27 @@ use crate::time_based;
 /// The policy; `None` for all devices at once.
 pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {
     let mut policy = stages(request, notices)?;
-    if request.wanted.auto_rollback {
-        let mut gates =
-            policy.iter_mut().flat_map(|policy| &mut policy.stages).filter_map(|stage| stage.gate.as_mut()).peekable();
-        gates.peek().ok_or_else(|| Invalid::new("auto_rollback", "true", "needs a policy with a gate"))?;
-        gates
-            .for_each(|gate| (gate.auto_rollback, gate.trust_anonymous_reports) = (true, request.wanted.trust_anonymous_reports));
+    let wanted = &request.wanted;
+    let mut gates: Vec<_> = policy.iter_mut().flat_map(|policy| &mut policy.stages).flat_map(|stage| &mut stage.gate).collect();
+    let needs_gate = [
+        wanted.auto_rollback.then(|| ("auto_rollback", "true".to_owned())),
+        wanted.max_unavailable.map(|limit| ("max_unavailable", limit.to_string())),
+        wanted.metrics.keys().next().map(|name| ("metrics", name.clone())),
+    ];
+    if let Some((field, value)) = needs_gate.into_iter().flatten().next().filter(|_| gates.is_empty()) {
+        return Err(Invalid::new(field, value, "needs a policy with a gate"));
+    }
+    for gate in &mut gates {
+        if wanted.auto_rollback {
+            (gate.auto_rollback, gate.trust_anonymous_reports) = (true, wanted.trust_anonymous_reports);
+        }
+        gate.max_unavailable = wanted.max_unavailable.or(gate.max_unavailable);
+        gate.metrics.extend(wanted.metrics.clone());
+        gate.validate().into_iter().find(|invalid| invalid.field == "metrics").map_or(Ok(()), Err)?;
+    }
+    let first_has_none = policy.as_ref().and_then(|policy| policy.stages.first()).is_some_and(|stage| stage.gate.is_none());
+    if let Some(limit) = wanted.max_unavailable.filter(|_| first_has_none) {
+        return Err(Invalid::new("max_unavailable", limit.to_string(), "needs a gate in the first stage"));
     }
     Ok(policy)
 }

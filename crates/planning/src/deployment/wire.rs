@@ -1,6 +1,9 @@
 //! Converts intents and plans to and from the messages of `DeployService`.
 
-use tidegate_model::{Catalog, CohortId, Invalid, ObjectRef, Ppm, ProductId, Protocol, ReleaseId, Selector, Span, Transition};
+use tidegate_model::{
+    Catalog, CohortId, Invalid, MaxUnavailable, MetricLimit, ObjectRef, Ppm, ProductId, Protocol, ReleaseId, Selector, Span,
+    Transition,
+};
 use tidegate_proto::Malformed;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
@@ -103,6 +106,8 @@ fn release_out(release: &NewRelease) -> admin::NewRelease {
         auto_rollback: release.auto_rollback,
         trust_anonymous_reports: release.trust_anonymous_reports,
         no_rollback: release.no_rollback.clone(),
+        max_unavailable: release.max_unavailable.map(|limit| limit.to_string()),
+        metrics: MetricLimit::print_all(&release.metrics),
     })
 }
 
@@ -131,6 +136,13 @@ fn release_in(message: admin::NewRelease) -> Result<NewRelease, Invalid> {
         auto_rollback: message.auto_rollback,
         trust_anonymous_reports: message.trust_anonymous_reports,
         no_rollback: message.no_rollback,
+        max_unavailable: message
+            .max_unavailable
+            .as_deref()
+            .map(MaxUnavailable::parse)
+            .transpose()
+            .map_err(at("max_unavailable"))?,
+        metrics: MetricLimit::parse_all(&message.metrics).map_err(at("metrics"))?,
     })
 }
 

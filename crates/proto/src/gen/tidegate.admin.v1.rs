@@ -4798,6 +4798,12 @@ pub struct NewRelease {
     /// Why devices cannot go back from this version. The mark is permanent.
     #[prost(string, optional, tag = "20")]
     pub no_rollback: ::core::option::Option<::prost::alloc::string::String>,
+    /// How many devices may update at a time: "3" or "25%".
+    #[prost(string, optional, tag = "21")]
+    pub max_unavailable: ::core::option::Option<::prost::alloc::string::String>,
+    /// The changes of device metrics that stop the rollout, such as "latency_ms=+20%".
+    #[prost(string, repeated, tag = "22")]
+    pub metrics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -12355,7 +12361,7 @@ pub struct RollbackProgress {
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollbackDevices {
-    /// BACK, PENDING, WINDOW, OFFLINE, SILENT, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
+    /// BACK, PENDING, WINDOW, QUEUED, NO_SLOT, OFFLINE, SILENT, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
     #[prost(string, tag = "1")]
     pub state: ::prost::alloc::string::String,
     #[prost(uint64, tag = "2")]

@@ -270,7 +270,7 @@ pub struct CountersAnswer {
     >,
 }
 /// The controller's counts for the current stage of a rollout.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RolloutCounters {
     #[prost(message, optional, tag = "1")]
     pub stage: ::core::option::Option<super::super::admin::v1::RolloutCounts>,
@@ -297,6 +297,30 @@ pub struct RolloutCounters {
     pub online: u64,
     #[prost(uint64, optional, tag = "11")]
     pub remaining_ms: ::core::option::Option<u64>,
+    #[prost(message, repeated, tag = "12")]
+    pub metrics: ::prost::alloc::vec::Vec<MetricComparison>,
+    /// A metric looks worse, and the gate waits for more samples.
+    #[prost(bool, tag = "13")]
+    pub awaits_metric: bool,
+}
+/// The mean of a device metric, in millionths.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MetricComparison {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// FINE, IN_DOUBT or FAILED.
+    #[prost(string, tag = "2")]
+    pub verdict: ::prost::alloc::string::String,
+    /// The devices that run the release, and their mean.
+    #[prost(uint64, tag = "3")]
+    pub devices: u64,
+    #[prost(sint64, tag = "4")]
+    pub updated: i64,
+    /// Their mean before the update, and that of the devices that are not updated yet.
+    #[prost(sint64, optional, tag = "5")]
+    pub before: ::core::option::Option<i64>,
+    #[prost(sint64, optional, tag = "6")]
+    pub control: ::core::option::Option<i64>,
 }
 /// A peer's response.
 #[derive(Clone, PartialEq, ::prost::Message)]

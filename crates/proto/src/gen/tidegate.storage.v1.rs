@@ -957,6 +957,26 @@ pub struct DeviceHistory {
     /// The release that it ran before its current one.
     #[prost(string, tag = "6")]
     pub previous: ::prost::alloc::string::String,
+    /// Since when it is known to run its release, if it reports metrics.
+    #[prost(int64, optional, tag = "7")]
+    pub metrics_since_ms: ::core::option::Option<i64>,
+    #[prost(message, repeated, tag = "8")]
+    pub metrics: ::prost::alloc::vec::Vec<DeviceMetric>,
+}
+/// A number that a device reports. Values are in millionths.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeviceMetric {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Its last value on the previous release.
+    #[prost(sint64, optional, tag = "2")]
+    pub before: ::core::option::Option<i64>,
+    /// Up to two samples on the current release, oldest first.
+    #[prost(int64, repeated, tag = "3")]
+    pub at_ms: ::prost::alloc::vec::Vec<i64>,
+    #[prost(sint64, repeated, tag = "4")]
+    pub values: ::prost::alloc::vec::Vec<i64>,
 }
 /// When a device checked, and how often it does.
 #[non_exhaustive]

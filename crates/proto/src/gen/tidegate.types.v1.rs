@@ -273,6 +273,12 @@ pub struct Gate {
     /// An adaptive gate stays on after the rollout has completed. Needs cluster version 8.
     #[prost(bool, tag = "20")]
     pub continuous: bool,
+    /// The changes of device metrics that fail an adaptive gate: "latency_ms=+20%", "uptime=-10%" or "restarts=ignore". Needs cluster version 8.
+    #[prost(string, repeated, tag = "21")]
+    pub metrics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// How many devices of the cohort may update at a time: "3" or "25%". Needs cluster version 8.
+    #[prost(string, optional, tag = "22")]
+    pub max_unavailable: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// A query whose values must stay within bounds. Without data, the stage neither grows nor passes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2339,7 +2345,7 @@ pub struct Proposal {
     pub role: ::prost::alloc::string::String,
     #[prost(string, repeated, tag = "7")]
     pub products: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// It lapses when one of these is edited.
+    /// It lapses when one of these is edited. Responses have only the releases.
     #[prost(message, repeated, tag = "8")]
     pub objects: ::prost::alloc::vec::Vec<ObjectRef>,
     /// The token that each person used.

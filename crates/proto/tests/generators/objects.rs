@@ -158,6 +158,15 @@ pub fn gate() -> BoxedStrategy<Gate> {
                     Slot::Name(value) => *value = names.pop(),
                     Slot::Names(value) => *value = names,
                     Slot::Test(value) => *value = is_set.then_some(SequentialTest { tolerate: share, stop }),
+                    Slot::Devices(value) => {
+                        *value =
+                            tidegate_model::MaxUnavailable::parse(&format!("{}{}", number % 99, if is_set { "%" } else { "" }))
+                                .ok();
+                    }
+                    Slot::Metrics(value) => {
+                        let limit = tidegate_model::MetricLimit::parse(&format!("-{}%", number % 99));
+                        value.extend(limit.map(|limit| (format!("m{number}"), limit)));
+                    }
                     Slot::Query(value) => {
                         let threshold = tidegate_model::Threshold::parse(&format!("-{number}e-3")).ok();
                         let query = names.pop().map(|name| tidegate_model::PrometheusQuery::new(name, names.concat()));

@@ -7,13 +7,14 @@ use tidegate_manifest::tree::{Data, Node, ScalarType};
 use crate::script::CheckFields;
 
 /// All fields of a check request.
-const FIELDS: [&str; 14] = [
+const FIELDS: [&str; 15] = [
     "product",
     "device",
     "release",
     "bundle",
     "version",
     "attributes",
+    "metrics",
     "tags",
     "mode",
     "group",

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, request_from_json};
-use tidegate_controller::Sighting;
+use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, Query, apply_update_slots, request_from_json};
+use tidegate_controller::{CheckTiming, ReportedRelease, Sighting};
 use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Snapshot, Urgency, decide, decide_traced};
-use tidegate_model::{DeviceKey, ProductId, Span, Timestamp};
+use tidegate_model::{CohortId, DeviceKey, ProductId, Span, Timestamp, update_slots};
 
 use crate::report::Mismatch;
 use crate::response::{Expectation, Response, trace_has};
@@ -53,9 +53,15 @@ impl<'r> PreparedCheck<'r> {
         Request { device, ..self.borrowed.as_request() }
     }
 
-    pub(super) fn decide<'s>(&'s self, snapshot: &'s Snapshot, device: Option<&str>, now: Timestamp) -> Response<'s> {
-        let decision = decide(snapshot, &self.borrowed(device), now).public();
-        Response { decision, now, nonce: self.request.nonce.as_deref() }
+    pub(super) fn decide<'s>(&'s self, world: &'s World, device: Option<&str>) -> Response<'s> {
+        Response { decision: self.decision(world, device).0.public(), now: world.now(), nonce: self.request.nonce.as_deref() }
+    }
+
+    /// With the cohort whose update slot the device lacks.
+    fn decision<'s>(&self, world: &'s World, device: Option<&str>) -> (Decision<'s>, Option<&'s CohortId>) {
+        let (snapshot, request) = (world.snapshot(), self.borrowed(device));
+        let decision = decide(snapshot, &request, world.now());
+        if world.has_live_checks { apply_update_slots(snapshot, &request, Query::Update, decision) } else { (decision, None) }
     }
 
     /// The decision trace.
@@ -70,7 +76,7 @@ impl<'r> PreparedCheck<'r> {
         let sighted = device.and_then(|key| DeviceKey::new(key).ok()).zip(ProductId::new(&self.request.product).ok());
         let Some((device, product)) = sighted else { return };
         let attributes: BTreeMap<_, _> = self.request.attributes.iter().cloned().collect();
-        let sighting = Sighting {
+        let mut sighting = Sighting {
             product,
             device,
             attributes,
@@ -79,7 +85,16 @@ impl<'r> PreparedCheck<'r> {
             offered: None,
             timing: None,
         };
-        world.sight(&sighting);
+        if !world.has_live_checks {
+            return world.sight(&sighting);
+        }
+        let (decision, queued_in) = self.decision(world, Some(sighting.device.as_str()));
+        sighting.offered = decision.target.filter(|_| decision.is_offer()).and_then(|target| target.release.cloned());
+        sighting.attributes.extend(queued_in.map(|cohort| (update_slots::QUEUED_ATTRIBUTE.to_owned(), cohort.to_string())));
+        sighting.timing = Some(CheckTiming { at: world.now(), interval: None });
+        let CheckRequest { release, bundle, version, .. } = self.request;
+        let [release, bundle, version] = [release, bundle, version].map(|name| name.as_deref().unwrap_or_default());
+        world.sight_live(sighting, ReportedRelease { release, bundle, version });
     }
 }
 
@@ -97,7 +112,7 @@ pub(super) fn check(world: &mut World, fields: &CheckFields, expected: &Expected
     let device = request.device.as_deref();
     let actual = {
         let (snapshot, now) = (world.snapshot(), world.now());
-        let response = prepared.decide(snapshot, device, now);
+        let response = prepared.decide(world, device);
         if is_error(response.decision.reason) {
             let detail = format!("product {:?}", request.product);
             return verify_error(expected, response.decision.reason, &detail, now);

@@ -132,7 +132,7 @@ impl FleetResult {
     ) -> Result<(), Mismatch> {
         let (snapshot, now) = (world.snapshot(), world.now());
         let key = (!device.is_empty()).then_some(device);
-        let response = prepared.decide(snapshot, key, now);
+        let response = prepared.decide(world, key);
         let reason = response.decision.reason;
         if check::is_error(reason) {
             return Err(Mismatch::new("a response", format!("error {} for device {device:?}", reason.as_str())));

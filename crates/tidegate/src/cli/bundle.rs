@@ -147,6 +147,8 @@ pub struct Deploy {
     #[command(flatten)]
     pub rollback: super::rollback::RollbackTerms,
     #[command(flatten)]
+    pub limits: super::release::Limits,
+    #[command(flatten)]
     pub insert: InsertUnphased,
     /// Exit with 5 if the rollout has not finished after this time, e.g. 2h; by default there is no timeout
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]

@@ -120,6 +120,8 @@ pub struct ReleaseCreate {
     #[command(flatten)]
     pub rollback: super::rollback::RollbackTerms,
     #[command(flatten)]
+    pub limits: Limits,
+    #[command(flatten)]
     pub insert: InsertUnphased,
     #[command(flatten)]
     pub yes: Yes,
@@ -128,4 +130,15 @@ pub struct ReleaseCreate {
     pub dry_run: bool,
     #[command(flatten)]
     pub request: RequestId,
+}
+
+/// The limits of a new release that outlast its stages.
+#[derive(Clone, Debug, Args)]
+pub struct Limits {
+    /// Update at most this many devices at a time, such as 2 or 25%; also after completion, and in a rollback
+    #[arg(long, value_name = "N")]
+    pub max_unavailable: Option<String>,
+    /// Stop if a device metric changes by more, such as latency_ms=+20%, uptime=-10% or cpu_percent=ignore; repeatable
+    #[arg(long, value_name = "NAME=LIMIT")]
+    pub metric: Vec<String>,
 }

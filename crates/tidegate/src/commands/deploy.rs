@@ -41,6 +41,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         publish: true,
         supersede: arguments.supersede,
         rollback: arguments.rollback.clone(),
+        limits: arguments.limits.clone(),
         insert: arguments.insert,
         yes: arguments.yes.clone(),
         dry_run: arguments.dry_run,

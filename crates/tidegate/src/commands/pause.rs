@@ -25,6 +25,15 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
     let (on, repeat) = (resolve(client, which).await?.0, IfNeeded { if_needed: true });
+    let name = ObjectRef::Release(ReleaseId::new(&on.release).map_err(Failure::usage)?);
+    let stored = client.get(&name, Consistency::Linearizable).await?.value;
+    if lookup::downcast::<tidegate_model::Release>(&stored)?.body.rollout.state == RolloutState::RolledBack {
+        let (release, product) = (&on.release, which.product());
+        return Err(Failure::Refused(format!(
+            "ILLEGAL_TRANSITION: {release} is withdrawn, which is permanent. Deploy a new version, resume another with --version, \
+             or follow its rollback with `tidegate rollback {product}`"
+        )));
+    }
     rollout(client, output, &Rollout::Resume { on, yes: yes.clone(), acknowledge: *acknowledge, repeat }).await
 }
 

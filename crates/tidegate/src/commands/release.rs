@@ -11,7 +11,8 @@ use tidegate_client::admin::v1::DeployAction;
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Bundle, BundleId, CohortId, Document, ObjectKind, ObjectRef, Product, ProductId, Protocol, ReleaseId, Selector, Spec,
+    Bundle, BundleId, CohortId, Document, MaxUnavailable, MetricLimit, ObjectKind, ObjectRef, Product, ProductId, Protocol,
+    ReleaseId, Selector, Spec,
 };
 use tidegate_planning::deployment::NewRelease;
 use tidegate_planning::release::{Target, version};
@@ -127,6 +128,7 @@ impl Created {
 /// The request that the flags stand for.
 fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: &Contents) -> Outcome<NewRelease> {
     let percent = |text: &str| flags::percent("--max-failure-percent", text.trim_end_matches(['%', ' ']));
+    let max_unavailable = arguments.limits.max_unavailable.as_deref().map(MaxUnavailable::parse).transpose();
     Ok(NewRelease {
         cohort: arguments.cohort.is_some().then(|| target.cohort.clone()),
         selector: targets::selector(&arguments.targets, &target.product)?,
@@ -144,6 +146,8 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         auto_rollback: arguments.rollback.auto_rollback,
         trust_anonymous_reports: arguments.rollback.trust_anonymous_reports,
         no_rollback: arguments.rollback.no_rollback.clone(),
+        max_unavailable: max_unavailable.map_err(Failure::flag("--max-unavailable"))?,
+        metrics: MetricLimit::parse_all(&arguments.limits.metric).map_err(Failure::flag("--metric"))?,
         ..NewRelease::new(target.product.clone(), &arguments.number, contents.artifacts.clone())
     })
 }

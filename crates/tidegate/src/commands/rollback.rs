@@ -52,7 +52,10 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     request.acknowledge = false;
     let proposal = match done {
         Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
-            return Err(Failure::Refused(format!("NO_ROLLBACK: {release} is stopped, but its devices keep it: {refusal}")));
+            report_refused(client, output, &plan).await;
+            return Err(Failure::Refused(format!(
+                "NO_ROLLBACK: {release} is stopped, but no device is sent back now: {refusal}"
+            )));
         }
         Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => Some((id, message)),
         done => done.map(|_| None)?,
@@ -178,6 +181,18 @@ async fn follow(
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Prints how far an earlier rollback of the release has come, if there is one.
+async fn report_refused(client: &Client, output: Output, plan: &RollbackResponse) {
+    let Ok(release) = tidegate_model::ReleaseId::new(&plan.release) else { return };
+    let progress = client.rollback_progress(&release).await.ok().filter(|it| !it.devices.is_empty()).map(Progress);
+    if let Some(progress) = &progress {
+        note(format!("{progress}; `tidegate rollout status {release}` names them"));
+    }
+    if output != Output::Table {
+        report(output, plan, progress.as_ref());
     }
 }
 

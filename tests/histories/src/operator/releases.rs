@@ -1,12 +1,12 @@
 //! The requests that publish a release.
 
-use tidegate_model::{Artifact, CohortId, Command, Transition, Verb};
+use tidegate_model::{Artifact, CohortId, Command, MaxUnavailable, Transition, Verb};
 use tidegate_planning::deployment::{Intent, NewRelease, Notice, Plan};
 use tidegate_planning::staging::parse_selector;
 
 use crate::cluster::{product, release_id};
 use crate::device::Version;
-use crate::history::{Build, Env, Feature, Ring, Which};
+use crate::history::{Build, Env, Feature, MAX_UNAVAILABLE, Ring, Which};
 use crate::journal::Released;
 use crate::oracle::Verdict;
 use crate::setup::BAKE;
@@ -72,6 +72,9 @@ impl World<'_> {
             selector: parse_selector(&to).expect("a valid selector"),
             bake: Some(BAKE),
             supersede,
+            max_unavailable: MaxUnavailable::parse(&MAX_UNAVAILABLE.to_string())
+                .ok()
+                .filter(|_| self.history.has(Feature::Limits)),
             ..NewRelease::new(product(), &version.to_string(), self.files(build))
         }));
         let Some(plan) = self.plan(name, &intent) else { return Ok(()) };
@@ -80,6 +83,9 @@ impl World<'_> {
         let details = format!("{} to {} ({:?})", plan.release, to.first().map_or("all", String::as_str), build.quality);
         if !self.request(name, &details, command)? {
             return Ok(());
+        }
+        if self.history.has(Feature::Limits) && self.oracle.journal.release(plan.release.as_str()).is_none() {
+            self.capacity.note_limit(plan.release.as_str(), self.now);
         }
         self.note_release(plan.release.as_str(), plan.cohort.as_str(), deployment);
         for release in &mut self.oracle.journal.releases {

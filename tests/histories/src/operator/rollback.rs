@@ -40,6 +40,7 @@ impl World<'_> {
         if !is_done {
             return Ok(());
         }
+        self.capacity.note_rollback(&bad.id, self.now);
         self.oracle.judge_target(bad, to, &releases.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         let mut devices = self.fleet.iter().filter(|device| !device.has_window);
         devices.try_for_each(|device| self.oracle.judge_rollback(bad, to, device, &self.cluster.probe(device)))

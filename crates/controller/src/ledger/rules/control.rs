@@ -1,4 +1,4 @@
-//! The slices of a device, and how it counts in the comparison of crashes.
+//! The slices of a device, and how it counts in the comparisons of crashes and metrics.
 
 use tidegate_model::{DeviceFacts as _, ReleaseId, Span, Timestamp};
 
@@ -8,6 +8,7 @@ use crate::bucket::{end_of, round_up};
 use crate::health::index::Name;
 use crate::ledger::entry::{Entry, Label, Labels, Period, Traits};
 use crate::limits::{MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+use crate::metrics::Contribution;
 
 /// The name of the slices by previous release.
 const PREVIOUS: &str = "previous release";
@@ -68,6 +69,25 @@ impl Rules {
                 emit(Entry::NotUpdated { crashed_on: has_crashed.then(|| previous(labels)).flatten() }, period);
             }
         }
+    }
+
+    /// `None` unless the device's metrics count. An acknowledgement covers the devices that were updated before it.
+    pub(in crate::ledger) fn contribution<'a>(&self, row: &DeviceRow<'a>, labels: &mut Labels) -> Option<Contribution<'a>> {
+        let seen = row.known.seen.filter(|_| !self.metrics.is_empty())?;
+        let (metrics, since) = (&seen.history.metrics, seen.history.metrics.since?);
+        if self.has_moved_on(row) || self.is_isolated(&row.known) {
+            return None;
+        }
+        if seen.runs.as_ref() != Some(&self.release) {
+            let baseline = seen.runs.as_ref().filter(|_| self.is_member(row))?.as_str();
+            return Some(Contribution { metrics, slices: None, baseline });
+        }
+        self.acknowledged.is_none_or(|(at, _)| at < since).then(|| {
+            let model = row.known.attribute(MODEL_ATTRIBUTE).map(|model| labels.intern_pair(MODEL_ATTRIBUTE, model));
+            let slices = self.traits_of(row, labels).into_iter().chain([model]).flatten();
+            let slices = Some(slices.map(|slice| labels.text(slice).to_owned()).collect());
+            Contribution { metrics, slices, baseline: seen.history.previous.as_ref().map_or("", ReleaseId::as_str) }
+        })
     }
 
     /// The release that the device ran before this one, or still runs.

@@ -30,6 +30,9 @@ pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> R
         // The release had the implicit policy.
         _ => Policy::implicit(release.id.clone()),
     };
+    if before != *wanted && without_limits(&before) == without_limits(wanted) {
+        return Ok(());
+    }
     let state = release.rollout.state;
     let is_legal = step_of(&release.rollout, Action::EditPolicy) != Step::No;
     let has_fired = trigger_has_fired(edit, release);
@@ -52,6 +55,15 @@ pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> R
         reschedule(edit, release, &before, wanted)
     }
     Ok(())
+}
+
+/// The policy without the limits that outlast its stages. An operator must be able to change those in any state.
+fn without_limits(policy: &Policy) -> Policy {
+    let mut policy = policy.clone();
+    for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
+        (gate.max_unavailable, gate.metrics) = Default::default();
+    }
+    policy
 }
 
 /// Reschedules a rollout whose trigger has not fired.

@@ -50,6 +50,12 @@ field! {
 }
 
 field! { Threshold: String => |threshold| threshold.to_string(), |field, value| text(field, &value, Self::parse) }
+field! { tidegate_model::MaxUnavailable: String => |limit| limit.to_string(), |field, value| text(field, &value, Self::parse) }
+field! {
+    std::collections::BTreeMap<String, tidegate_model::MetricLimit>: Vec<String> =>
+    |limits| tidegate_model::MetricLimit::print_all(limits),
+    |field, items| text(field, "", |_| tidegate_model::MetricLimit::parse_all(&items))
+}
 field! {
     PrometheusQuery: wire::PrometheusQuery =>
     |it| wire::PrometheusQuery { endpoint: it.endpoint.clone(), query: it.query.clone(), min: it.min.write(), max: it.max.write() },
@@ -84,7 +90,7 @@ gate! {
     min_success_share as min_success_ppm, approvals as approvals, allow_empty as allow_empty,
     fail_on_new_problem as fail_on_new_problem, deadline as deadline_ms, isolate as isolate, site as site, adaptive as adaptive,
     manual as manual, auto_rollback as auto_rollback, trust_anonymous_reports as trust_anonymous_reports,
-    prometheus as prometheus, learn as learn, continuous as continuous,
+    prometheus as prometheus, learn as learn, continuous as continuous, metrics as metrics, max_unavailable as max_unavailable,
 }
 
 fn sequential_test(tolerate: Option<u32>, stop: Option<u32>) -> Result<Option<SequentialTest>, Malformed> {

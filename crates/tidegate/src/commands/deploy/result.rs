@@ -80,7 +80,7 @@ async fn read(
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
     }
     if failing_count > 0 {
-        note(format!("{failing_count} of those that run it have been failing since a rollback"));
+        note(format!("{failing_count} of them have been failing since a rollback, and count as failed"));
     }
     let listed = Outcomes { succeeded: running.len() as u64 - failing_count, failed: count(Absence::Failed) + failing_count };
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
@@ -119,6 +119,13 @@ async fn read(
         Some(_) => (!is_inserted && exceeds_tolerance(policy, left, left + running))
             .then(|| {
                 let (Release { product, cohort, id, .. }, active) = (release, left + running);
+                let is_coming_back = |later: &&Release| later.next.is_none() && later.rollout.revert_to.as_ref() == Some(id);
+                if let Some(later) = successors(&catalog, release).find(is_coming_back) {
+                    return format!(
+                        "{left} of {active} active targets are not back on it yet\n  see `tidegate rollout status {}`",
+                        later.id
+                    );
+                }
                 let command = format!("tidegate rollback {product} --cohort {cohort} --to {id}");
                 format!("{left} of {active} active targets have left it for a later version\n  to send them back: {command}")
             })

@@ -63,7 +63,9 @@ impl Progress {
 
     /// The devices that need help.
     fn stuck(&self) -> u64 {
-        self.count(|state| !matches!(state, Some(Return::Back | Return::Pending | Return::Window | Return::Offline)))
+        self.count(|state| {
+            !matches!(state, Some(Return::Back | Return::Pending | Return::Window | Return::Queued | Return::Offline))
+        })
     }
 
     /// Prints those that are not expected to go back to `target`, and why.
@@ -75,9 +77,12 @@ impl Progress {
                 Some(Return::Failed) => {
                     format!("{key} {why}. {}", failure_advice(client, target, key, reason, is_halted).await)
                 }
-                Some(Return::Blocked) if Reason::parse(reason) == Some(Reason::Withdrawn) => {
-                    format!("{key} {why} while {} is stopped", if is_halted { "the rollback" } else { target })
-                }
+                Some(Return::Blocked) if Reason::parse(reason) == Some(Reason::Withdrawn) => match is_halted {
+                    true => format!("{key} {why} while the rollback is stopped"),
+                    false => {
+                        format!("{key} {why}: {target} is stopped or held, or does not suit it; see `tidegate check --explain`")
+                    }
+                },
                 Some(Return::Blocked) => format!("{key} {why} ({reason})"),
                 _ => format!("{key} {why}"),
             };
@@ -105,7 +110,9 @@ impl Progress {
 
 /// The last failure of a device if that is found quickly, and what makes it try again. `reason` is that of its next check.
 async fn failure_advice(client: &Client, target: &str, device: &str, reason: &str, is_halted: bool) -> String {
-    let failure = wait::failures(client, target, Some(device), InstallEventKind::Failed, 1).await.pop().map(|(_, what)| what);
+    let last = async |kind| wait::failures(client, target, Some(device), kind, 1).await.pop().map(|(_, what)| what);
+    let kinds = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally, InstallEventKind::Crashed];
+    let failure = join_all(kinds.map(&last)).await.into_iter().flatten().find(|what| !what.is_empty());
     let clear = format!("run `tidegate rollout clear {target} --device {device}`, or deploy a fix");
     let remedy = match Reason::parse(reason).is_some_and(Reason::is_offer) {
         _ if is_halted => "The rollback has stopped".to_owned(),
@@ -113,7 +120,7 @@ async fn failure_advice(client: &Client, target: &str, device: &str, reason: &st
             "It goes back at its first check after the signature allows that".to_owned()
         }
         true => format!("If it does not retry by itself, {clear}"),
-        false => format!("It is held; {clear}"),
+        false => format!("Repair it and {clear}"),
     };
     format!("{}{remedy}", failure.map(|what| format!("Its last report: {}. ", what.trim_end_matches('.'))).unwrap_or_default())
 }
@@ -127,6 +134,7 @@ impl fmt::Display for Progress {
         {
             match Return::parse(state) {
                 Some(Return::Window) => write!(f, ", {count} waiting for a window")?,
+                Some(Return::NoSlot) => write!(f, ", {count} without an update slot")?,
                 Some(Return::Epoch) => write!(f, ", {count} on a higher security epoch")?,
                 _ => write!(f, ", {count} {}", state.to_lowercase().replace('_', " "))?, // The code reads well.
             }

@@ -1,0 +1,74 @@
+//! The numbers that one device has reported: enough to compare its release with the previous one, and to see a trend.
+
+use tidegate_model::gate::METRICS_MAX;
+use tidegate_model::{Span, Timestamp};
+
+/// The metrics of one device.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Metrics {
+    /// Since when it is known to run its release; `None` until it reports a metric.
+    pub since: Option<Timestamp>,
+    /// One for each name in its last report.
+    pub series: Vec<MetricSeries>,
+}
+
+/// One metric of one device. Values are in millionths.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MetricSeries {
+    /// Its name.
+    pub name: String,
+    /// Its last value on the previous release.
+    pub before: Option<i64>,
+    /// A sample from when the release was at most two thirds as old as at `latest`.
+    pub earlier: Option<Sample>,
+    /// Its last sample on the current release.
+    pub latest: Option<Sample>,
+}
+
+/// A value and when it was logged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sample {
+    /// The time.
+    pub at: Timestamp,
+    /// The value.
+    pub value: i64,
+}
+
+impl Metrics {
+    /// The device runs another release from `at` on.
+    pub(super) fn record_update(&mut self, at: Timestamp) {
+        self.since = self.since.map(|_| at);
+        for series in &mut self.series {
+            (series.before, series.earlier) = (series.latest.take().map(|sample| sample.value), None);
+        }
+    }
+
+    pub(super) fn record<'a>(&mut self, values: impl Iterator<Item = (&'a str, i64)>, at: Timestamp) {
+        for (name, value) in values {
+            let since = *self.since.get_or_insert(at);
+            let index = self.series.iter().position(|series| series.name == name);
+            let new = || MetricSeries { name: name.to_owned(), ..MetricSeries::default() };
+            let mut series = index.map_or_else(new, |index| self.series.remove(index));
+            let is_spaced = |latest: &Sample| at.since(since).times(2) >= latest.at.since(since).times(3);
+            series.earlier = series.latest.replace(Sample { at, value }).filter(is_spaced).or(series.earlier);
+            // The metric that was reported longest ago makes room.
+            self.series.drain(..(self.series.len() + 1).saturating_sub(METRICS_MAX));
+            self.series.push(series);
+        }
+    }
+
+    /// For how long the device had run its release at a sample.
+    pub(crate) fn age(&self, sample: Sample) -> Span {
+        sample.at.since(self.since.unwrap_or(sample.at))
+    }
+
+    /// Its last sample of any metric on its release.
+    pub(crate) fn latest(&self) -> Option<Sample> {
+        self.series.last()?.latest
+    }
+
+    /// For the quota.
+    pub(super) fn bytes(&self) -> usize {
+        self.series.iter().map(|series| series.name.len() + 5 * size_of::<i64>()).sum()
+    }
+}

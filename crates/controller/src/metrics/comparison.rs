@@ -1,0 +1,190 @@
+//! The verdict on each metric.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use tidegate_model::metrics::UNIT;
+use tidegate_model::{Span, named_enum};
+
+use super::Limit;
+use super::sums::{Moments, Part, Sums};
+use crate::limits::{METRIC_AGES, METRIC_DOUBT_ERRORS, METRIC_FAIL_ERRORS, METRIC_HORIZON_SOAKS, METRIC_PRIORS};
+
+named_enum! {
+    /// What a gate concludes from a metric.
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum MetricVerdict {
+        /// Nothing speaks against the release.
+        #[default]
+        Fine = "FINE",
+        /// It looks worse or keeps growing, so the rollout waits for more samples.
+        InDoubt = "IN_DOUBT",
+        /// It is clearly over its limit.
+        Failed = "FAILED",
+    }
+}
+
+/// The means of one metric, in millionths.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MetricComparison {
+    /// Its name.
+    pub name: String,
+    /// The verdict.
+    pub verdict: MetricVerdict,
+    /// The devices that have reported it after the soak.
+    pub devices: u64,
+    /// Their mean.
+    pub updated: i64,
+    /// Their mean before the update.
+    pub before: Option<i64>,
+    /// The mean of the devices that are not updated yet.
+    pub control: Option<i64>,
+}
+
+/// A comparison with its reason.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Finding {
+    pub(crate) comparison: MetricComparison,
+    limit_percent: i32,
+    reason: Option<Reason>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Reason {
+    Level { slice: Option<String> },
+    Growth { per_hour: f64 },
+}
+
+/// The sums of one metric, without the releases that are no baseline.
+#[derive(Default)]
+struct Evidence<'a> {
+    updated: Moments,
+    levels: BTreeMap<Option<&'a str>, Moments>,
+    confirmed: BTreeMap<(Option<&'a str>, u64), Moments>,
+    trends: BTreeMap<u32, Moments>,
+    control: BTreeMap<u64, Moments>,
+}
+
+impl Sums {
+    /// A finding for each metric that updated devices report.
+    pub(crate) fn findings(&self, limits: &[Limit], soak: Span, mut is_baseline: impl FnMut(&str) -> bool) -> Vec<Finding> {
+        let mut all: BTreeMap<usize, Evidence<'_>> = BTreeMap::new();
+        for ((index, part), moments) in &self.0 {
+            let evidence = all.entry(*index).or_default();
+            let sum = match part {
+                Part::Level { baseline, .. } | Part::Confirmed { baseline, .. } | Part::Control { baseline, .. }
+                    if !is_baseline(baseline) =>
+                {
+                    continue;
+                }
+                Part::Updated => &mut evidence.updated,
+                Part::Level { slice, .. } => evidence.levels.entry(slice.as_deref()).or_default(),
+                Part::Confirmed { slice, period, .. } => evidence.confirmed.entry((slice.as_deref(), *period)).or_default(),
+                Part::Trend { age } => evidence.trends.entry(*age).or_default(),
+                Part::Control { period, .. } => evidence.control.entry(*period).or_default(),
+            };
+            sum.add(*moments, 1);
+        }
+        all.into_iter().filter_map(|(index, evidence)| evidence.finding(&limits[index], soak)).collect()
+    }
+}
+
+impl Evidence<'_> {
+    fn finding(&self, limit: &Limit, soak: Span) -> Option<Finding> {
+        let (updated, before) = (self.updated.mean_value()?, self.levels.get(&None).and_then(|all| all.mean_value()));
+        let mut recent = Moments::default();
+        self.control.values().rev().take(2).for_each(|period| recent.add(*period, 1));
+        let control = recent.mean_value();
+        // What has happened to the other devices too, such as more load, is not due to the release.
+        let drift = before.zip(control).map_or(0.0, |(before, control)| limit.change(before as f64, control as f64).max(0.0));
+        let excess = |moments: &Moments, errors: f64| {
+            let (mean, error) = moments.estimate(METRIC_PRIORS.0);
+            mean - drift - errors * error
+        };
+        let overall = |errors| self.levels.get(&None).map(|all| excess(all, errors));
+        // A burst of load may have ended since an older sample, and the control group no longer shows it.
+        let (current, mut confirmed) = (self.control.keys().last().copied().unwrap_or_default(), BTreeMap::new());
+        for ((slice, _), moments) in self.confirmed.iter().filter(|((_, period), _)| *period >= current) {
+            Moments::add(confirmed.entry(*slice).or_default(), *moments, 1);
+        }
+        let clearly_worse = |slices: &BTreeMap<Option<&str>, Moments>| {
+            let (slice, _) = slices.iter().find(|(_, moments)| excess(moments, METRIC_FAIL_ERRORS) > limit.bound())?;
+            Some(Reason::Level { slice: slice.map(str::to_owned) })
+        };
+        let looks_worse = (overall(0.0) > Some(limit.bound())).then_some(Reason::Level { slice: None });
+        let has_risen = overall(METRIC_FAIL_ERRORS).is_some_and(|excess| excess > limit.bound() / 2.0);
+        let growth = |per_soak: f64| Some(Reason::Growth { per_hour: per_soak * 3.6e6 / soak.as_millis().max(1) as f64 });
+        let (verdict, reason) = match (clearly_worse(&confirmed), self.growth(limit)) {
+            (Some(reason), _) => (MetricVerdict::Failed, Some(reason)),
+            (None, Some((METRIC_AGES, rate))) if has_risen => (MetricVerdict::Failed, growth(rate)),
+            (None, Some((age, rate))) if age < METRIC_AGES || self.is_awaiting_last_age() => {
+                (MetricVerdict::InDoubt, growth(rate))
+            }
+            (None, _) => match looks_worse.or_else(|| clearly_worse(&self.levels)) {
+                Some(reason) => (MetricVerdict::InDoubt, Some(reason)),
+                None => (MetricVerdict::Fine, None),
+            },
+        };
+        let (name, devices) = (limit.name.clone(), u64::try_from(self.updated.devices).ok()?);
+        let comparison = MetricComparison { name, verdict, devices, updated, before, control };
+        Some(Finding { comparison, limit_percent: limit.percent, reason })
+    }
+
+    /// The greatest age at which the metric clearly grows so fast that it would reach its limit within the horizon, unless older
+    /// devices show that it levels off. With its growth per soak.
+    fn growth(&self, limit: &Limit) -> Option<(u32, f64)> {
+        let harmless = limit.bound() / METRIC_HORIZON_SOAKS;
+        // Samples at a greater age are further apart.
+        let estimates = self.trends.iter().map(|(age, it)| (*age, it.estimate(METRIC_PRIORS.1 / f64::from(1 << age) * 2.0)));
+        let (age, (rate, _)) = estimates.clone().rfind(|(_, (rate, error))| rate - METRIC_DOUBT_ERRORS * error > harmless)?;
+        let mut older = estimates.filter(|(older, _)| *older > age);
+        (!older.any(|(_, (later, error))| later + METRIC_DOUBT_ERRORS * error < harmless.max(rate / 2.0))).then_some((age, rate))
+    }
+
+    /// Whether most devices have yet to report at the last age.
+    fn is_awaiting_last_age(&self) -> bool {
+        self.trends.get(&METRIC_AGES).is_none_or(|last| 2 * last.devices < self.trends.values().map(|it| it.devices).sum())
+    }
+}
+
+/// A value in millionths, with three significant digits and an SI prefix.
+#[must_use]
+pub fn format_metric(millionths: i64) -> String {
+    let value = millionths as f64 / UNIT;
+    let prefixes = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];
+    let (unit, prefix) = prefixes.into_iter().find(|(unit, _)| value.abs() >= *unit).unwrap_or((1.0, ""));
+    let places = (2.0 - libm::log10((value / unit).abs()).floor()).clamp(0.0, 6.0) as usize;
+    let digits = format!("{:.places$}", value / unit);
+    format!("{}{prefix}", if places > 0 { digits.trim_end_matches('0').trim_end_matches('.') } else { &digits })
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let MetricComparison { name, devices, updated, before, control, .. } = &self.comparison;
+        write!(
+            f,
+            "metric {name}: {} on {devices} updated device{}",
+            format_metric(*updated),
+            if *devices == 1 { "" } else { "s" }
+        )?;
+        before.iter().try_for_each(|before| write!(f, ", {} before the update", format_metric(*before)))?;
+        control.iter().try_for_each(|control| write!(f, ", {} on the others", format_metric(*control)))?;
+        let limit = format!("its limit of {:+}%", self.limit_percent);
+        match &self.reason {
+            None => write!(f, "; within {limit}")?,
+            Some(Reason::Level { slice: None }) => write!(f, "; beyond {limit}")?,
+            Some(Reason::Level { slice: Some(slice) }) => write!(f, "; beyond {limit} for {slice}")?,
+            Some(Reason::Growth { per_hour }) => write!(f, "; grows by {:.0}% an hour", 100.0 * per_hour)?,
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn values_have_three_digits() {
+        let printed = [0, 1_234, -1_500_000, 100_000_000, 268_435_456_000_000].map(super::format_metric);
+        assert_eq!(printed, ["0", "0.00123", "-1.5", "100", "268M"]);
+    }
+}

@@ -1,0 +1,37 @@
+//! Which unchanged checks are logged for their metrics: a few for each updated device, and those of a sample of the others.
+
+use tidegate_model::{Catalog, DeviceKey, Release, Salt, Span, Timestamp, cadence, continuous, waitlist};
+
+use crate::health::{Health, Seen};
+use crate::limits::{METRIC_AGES, METRIC_CONTROL_DEVICES, METRIC_DEVICES_MAX};
+
+impl Health {
+    /// The time from which a gate needs the device's next metrics.
+    pub(crate) fn awaits_metrics(&self, catalog: &Catalog, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
+        let (metrics, since) = (&seen.history.metrics, seen.history.metrics.since?);
+        let runs = &catalog.releases().get(seen.runs.as_ref()?)?.body;
+        let age = metrics.latest().map_or(Span::ZERO, |latest| metrics.age(latest));
+        // A device that no longer reports metrics must not have every check logged.
+        let is_due = |at: &Timestamp| seen.checks.is_none_or(|checks| checks.last_at < *at);
+        let own = soak(catalog, runs).filter(|soak| {
+            let is_sampled = runs.rollout.admitted.contains(device)
+                || self.trials(&runs.id).is_none_or(|trials| trials.rows.attempts <= METRIC_DEVICES_MAX);
+            age < soak.times(1 << METRIC_AGES) && is_sampled && continuous::is_monitored(catalog, runs)
+        });
+        let control = || {
+            let parts = u32::try_from(self.usage(&runs.product).devices / METRIC_CONTROL_DEVICES).unwrap_or(u32::MAX).max(1);
+            let is_sampled = Salt([0; 16]).position(device.as_str()).group(parts) == 0;
+            let later = continuous::successors(catalog, runs).take_while(|_| is_sampled);
+            let soak = later.filter(|later| waitlist::is_watched(catalog, later)).find_map(|later| soak(catalog, later))?;
+            Some(metrics.latest()?.at.plus(soak))
+        };
+        own.map(|soak| since.plus(soak.max(age.times(2)))).into_iter().chain(control()).filter(is_due).min()
+    }
+}
+
+/// The soak of a release whose current gate compares metrics.
+fn soak(catalog: &Catalog, release: &Release) -> Option<Span> {
+    let policy = &catalog.policies().get(&release.id)?.body;
+    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref()?;
+    cadence::soak(release, policy).filter(|soak| *soak > Span::ZERO && (gate.learn || !gate.metrics.is_empty()))
+}

@@ -1,0 +1,94 @@
+//! What a device does with its update slot.
+
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
+use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
+use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
+
+use crate::contact::Contact;
+use crate::health::trial::Trial;
+use crate::health::{Health, Seen};
+use crate::limits::{OVERDUE_INTERVALS, SIGHTING_LAG};
+use crate::rollbacks::silence_limit;
+
+/// The state of a device that has a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Holder {
+    /// It has not checked since. It loses the slot at this time.
+    Waiting(Timestamp),
+    /// It was offered an update and has not begun. It loses the slot at this time.
+    Offered(Timestamp),
+    /// It downloads or installs, and is down at this time unless it reports.
+    Updating(Timestamp),
+    /// It is unhealthy, or silent in the middle of its update. It keeps the slot: until this time, if an operator has stepped in since.
+    Down(Option<Timestamp>),
+    /// It serves again, and may be offered another update.
+    Available,
+    /// It needs nothing more, or the cluster has forgotten it.
+    Finished,
+}
+
+impl Holder {
+    /// The state of a device that got its slot at `granted_at`, under the limit of the release `latest`.
+    pub(super) fn of(
+        catalog: &Catalog,
+        health: &Health,
+        latest: &Release,
+        key: &DeviceKey,
+        granted_at: Timestamp,
+        now: Timestamp,
+    ) -> Self {
+        let Some(seen) = health.device(&latest.product, key) else { return Self::Finished };
+        let trial = |release| health.trial(release, key);
+        let installed = seen.runs.as_ref().and_then(trial);
+        let (lease, patience) =
+            (lease(catalog, latest, &seen), silence_limit(withdrawal::patience(catalog, latest), &seen, installed.as_deref()));
+        // Otherwise the devices that a release has broken would keep its rollback or fix from the others. They get time to go first.
+        let rollout = &latest.rollout;
+        let stepped_in_at = rollout.activated_at.max(rollout.acknowledged_at).max(withdrawal::rollback_since(rollout));
+        let is_reverted = rollout.revert_to.as_ref().is_some_and(|target| seen.offered.as_ref() != Some(target));
+        let down = |since: Option<Timestamp>| {
+            Self::Down(stepped_in_at.filter(|at| is_reverted || since < Some(*at)).map(|at| at.plus(lease)))
+        };
+        let attempts = seen.open_attempts.iter().map(|open| &open.release).chain(&seen.offered).filter_map(trial);
+        let is_current = |it: &Trial| it.reported_at >= installed.as_ref().and_then(|installed| installed.reported_at);
+        let under_way = attempts.filter(|it| is_current(it) && (it.is_installing() || it.is_downloading && !it.is_deferred));
+        if let Some(reported_at) = under_way.filter_map(|trial| trial.reported_at).max() {
+            let silent_at = reported_at.max(seen.at).plus(patience);
+            // A device that asks for a slot again has given its attempt up.
+            if seen.queued_in().is_none() || seen.checks.is_none_or(|checks| checks.last_at <= reported_at) {
+                return if now < silent_at { Self::Updating(silent_at) } else { down(Some(reported_at)) };
+            }
+        }
+        let last = seen.offered.as_ref().and_then(trial).and_then(|trial| trial.outcomes.last().copied());
+        if seen.facts.attribute(UNHEALTHY_ATTRIBUTE).is_some() {
+            down(seen.offered_at)
+        } else if seen.queued_in().is_some() {
+            Self::Waiting(granted_at.plus(lease))
+        } else if seen.has_pending_offer() && last.is_none_or(|last| last.ingested.at < granted_at) {
+            Self::Offered(granted_at.plus(patience))
+        } else if seen.runs.as_ref() == Some(rollout.revert_to.as_ref().unwrap_or(&latest.id)) {
+            Self::Finished
+        } else {
+            Self::Available
+        }
+    }
+
+    /// When the state ends without a new report.
+    pub(super) fn ends_at(self) -> Option<Timestamp> {
+        match self {
+            Self::Waiting(at) | Self::Offered(at) | Self::Updating(at) => Some(at),
+            Self::Down(at) => at,
+            Self::Available | Self::Finished => None,
+        }
+    }
+
+    pub(super) fn keeps_slot(self, now: Timestamp) -> bool {
+        !matches!(self, Self::Available | Self::Finished) && self.ends_at().is_none_or(|at| now < at)
+    }
+}
+
+/// The time in which a device that is online checks.
+fn lease(catalog: &Catalog, latest: &Release, seen: &Seen) -> Span {
+    let poll = catalog.products().get(&latest.product).and_then(|product| product.body.poll_interval);
+    Contact::overdue_after(seen).unwrap_or(poll.unwrap_or(POLL_INTERVAL_DEFAULT).times(OVERDUE_INTERVALS)).plus(SIGHTING_LAG)
+}

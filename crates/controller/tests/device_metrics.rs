@@ -1,0 +1,110 @@
+//! How a gate compares the numbers that devices report.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidegate_controller::EventKind::Succeeded;
+use tidegate_controller::{CheckTiming, Sighting};
+use tidegate_model::{MetricLimit, RolloutState, Span, Spec, metrics};
+
+use crate::adaptive::built_in;
+use crate::support::{HOUR, PUBLISH, Runner, key, os, release_id};
+
+const DEVICES: usize = 200;
+
+/// The end of a rollout.
+struct Ending {
+    state: RolloutState,
+    updated: usize,
+    status: String,
+    /// The checks that were logged although nothing but their metric had changed.
+    samples: usize,
+}
+
+/// Plays 40 soaks of an hour. `value` gives the metric from the device, the hour, and the hours since the device's update.
+fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> f64) -> Ending {
+    let (mut runner, mut policy, mut updated, mut samples) = (Runner::new(), built_in(), BTreeMap::new(), 0);
+    let limits = MetricLimit::parse_all(&Vec::from_iter(limits.iter().map(ToString::to_string))).unwrap();
+    policy
+        .stages
+        .iter_mut()
+        .flat_map(|stage| &mut stage.gate)
+        .for_each(|gate| (gate.learn, gate.metrics) = (true, limits.clone()));
+    runner.apply(vec![Spec::Policy(policy)]).act("r1", PUBLISH);
+    for half in 0..80 {
+        let offered = runner.at(half * HOUR / 2).offered(DEVICES, "r1");
+        for device in 0..DEVICES {
+            let age = updated.get(&device).map(|since| (half - since) as f64 / 2.0);
+            let model = if device % 10 == 0 { "rare" } else { "common" };
+            let metric = ([metrics::PREFIX, name].concat(), value(device, half / 2, age).to_string());
+            let sighting = Sighting {
+                product: os(),
+                device: key(&format!("d{device}")),
+                attributes: [("model".to_owned(), model.to_owned()), metric].into(),
+                tags: BTreeSet::new(),
+                runs: Some(release_id(if age.is_some() { "r1" } else { "r0" })),
+                offered: (age.is_none() && offered.contains(&device)).then(|| release_id("r1")),
+                timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(HOUR / 2)) }),
+            };
+            if runner.health.is_informative(runner.state.catalog(), &sighting, runner.now, u64::MAX) {
+                samples += usize::from(age.is_some());
+                runner.health.record_sighting(&sighting, runner.now);
+            }
+            if sighting.offered.is_some() {
+                runner.notes(device, "r1", Succeeded, "");
+                updated.insert(device, half);
+            }
+        }
+        runner.settle();
+    }
+    Ending {
+        state: runner.release("r1").rollout.state,
+        updated: updated.len(),
+        status: runner.explain("r1").waits.join("\n"),
+        samples,
+    }
+}
+
+#[track_caller]
+fn assert_stopped(Ending { state, updated, status, .. }: Ending, updated_max: usize, finding: &str) {
+    assert!(
+        state == RolloutState::Paused && updated <= updated_max && status.contains(finding),
+        "{state:?} at {updated}: {status}"
+    );
+}
+
+#[test]
+fn a_change_beyond_the_limit_stops_the_release_only_in_the_bad_direction() {
+    let halves = |device: usize, _, age: Option<f64>| (1 + device) as f64 * age.map_or(1.0, |_| 0.5);
+    assert_stopped(play("uptime", &["uptime=-10%"], halves), 10, "beyond its limit of -10%");
+    assert_eq!(play("uptime", &["uptime=+10%"], halves).updated, DEVICES);
+    assert_eq!(play("uptime", &[], halves).updated, DEVICES);
+}
+
+#[test]
+fn the_metrics_of_the_agent_have_limits_unless_they_are_ignored() {
+    let busy = |_, _, age: Option<f64>| age.map_or(10.0, |_| 100.0);
+    assert_stopped(play(metrics::CPU, &[], busy), 10, "metric cpu_percent: 100 on 10 updated devices, 10 before the update");
+    assert_eq!(play(metrics::CPU, &["cpu_percent=ignore"], busy).updated, DEVICES);
+    assert_eq!(play(metrics::CPU, &[], |_, _, age| age.map_or(0.1, |_| 1.0)).updated, DEVICES);
+}
+
+#[test]
+fn a_change_in_one_slice_is_named() {
+    let rare = |device: usize, _, age: Option<f64>| if device.is_multiple_of(10) && age.is_some() { 3e8 } else { 1e8 };
+    assert_stopped(play(metrics::MEMORY, &[], rare), DEVICES / 2, "for model rare");
+}
+
+#[test]
+fn a_change_that_the_control_group_shares_stops_nothing() {
+    let Ending { state, updated, .. } = play("latency", &["latency=+20%"], |_, hour, _| if hour == 1 { 30.0 } else { 10.0 });
+    assert_eq!((state, updated), (RolloutState::Completed, DEVICES));
+}
+
+#[test]
+fn growing_memory_holds_the_rollout_until_it_levels_off_or_passes_the_limit() {
+    assert_stopped(play(metrics::MEMORY, &[], |_, _, age| 1e8 * (0.5 + 0.1 * age.unwrap_or(5.0))), 40, "metric memory_bytes");
+    let Ending { state, updated, samples, .. } =
+        play(metrics::MEMORY, &[], |_, _, age| 1e8 * (0.5 + 0.1 * age.unwrap_or(5.0).min(5.0)));
+    assert_eq!((state, updated), (RolloutState::Completed, DEVICES));
+    assert!(samples <= 7 * DEVICES, "{samples} checks were logged");
+}

@@ -1,0 +1,88 @@
+//! Who holds the slots of a cohort under `max_unavailable`.
+
+use std::collections::BTreeSet;
+
+use tidegate_controller::EventKind::{Installing, Succeeded};
+use tidegate_controller::{CheckTiming, Sighting};
+use tidegate_model::update_slots::{QUEUED_ATTRIBUTE, hold_id, holders};
+use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
+use tidegate_model::{MaxUnavailable, ObjectRef, Policy, Span, Spec, Verb};
+
+use crate::adaptive::built_in;
+use crate::support::{HOUR, Runner, cohort_id, key, os, release_id};
+
+fn limited(limit: Option<&str>) -> Policy {
+    let mut policy = built_in();
+    let limit = limit.map(|limit| MaxUnavailable::parse(limit).unwrap());
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.max_unavailable = limit);
+    policy
+}
+
+/// Eight devices check every minute, and wait for the completed `r1`.
+fn queued(limit: &str) -> Runner {
+    let mut runner = Runner::with(limited(Some(limit)));
+    runner.act_because("r1", Verb::Complete, "test");
+    (0..8).for_each(|device| checks(&mut runner, device, "r0", None, Some((QUEUED_ATTRIBUTE, "stable"))));
+    runner.settle();
+    runner
+}
+
+fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>, attribute: Option<(&str, &str)>) {
+    let sighting = Sighting {
+        product: os(),
+        device: key(&format!("d{device}")),
+        attributes: attribute.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        tags: BTreeSet::new(),
+        runs: Some(release_id(runs)),
+        offered: offered.map(release_id),
+        timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(60)) }),
+    };
+    runner.health.record_sighting(&sighting, runner.now);
+}
+
+fn begins(runner: &mut Runner, device: usize) {
+    checks(runner, device, "r0", Some("r1"), None);
+    runner.reports(device, "r1", Installing, "");
+}
+
+fn slots(runner: &mut Runner) -> String {
+    runner.settle();
+    let all = holders(runner.state.catalog(), &hold_id(&os(), &cohort_id("stable")));
+    Vec::from_iter(all.into_iter().flatten().map(ToString::to_string)).join(" ")
+}
+
+#[test]
+fn a_slot_is_freed_by_a_success() {
+    let mut runner = queued("25%");
+    assert_eq!(slots(&mut runner), "d0 d1");
+    (0..2).for_each(|device| begins(&mut runner, device));
+    assert_eq!(slots(runner.at(600)), "d0 d1");
+    assert_eq!(slots(runner.reports(1, "r1", Succeeded, "")), "d0 d2");
+}
+
+#[test]
+fn an_unused_slot_goes_to_the_next_device_unless_its_offer_arrives_late() {
+    let mut runner = queued("2");
+    assert_eq!(slots(runner.at(185)), "");
+    checks(&mut runner, 1, "r0", Some("r1"), None);
+    assert_eq!(slots(&mut runner), "d1");
+    assert_eq!(slots(runner.at(200)), "d1 d2");
+}
+
+#[test]
+fn devices_that_are_down_keep_their_slots_until_an_operator_frees_them() {
+    let mut runner = queued("2");
+    begins(&mut runner, 0);
+    checks(&mut runner, 1, "r0", Some("r1"), Some((UNHEALTHY_ATTRIBUTE, "r1")));
+    assert_eq!(slots(runner.at(24 * HOUR)), "d0 d1");
+    let waits = runner.explain("r1").waits.join("\n");
+    assert!(waits.contains("0 updating, 6 queued, 2 down since their update (d0, d1)"), "{waits}");
+    assert_eq!(slots(runner.delete(ObjectRef::Hold(hold_id(&os(), &cohort_id("stable"))))), "d2 d3");
+}
+
+#[test]
+fn the_limit_can_be_changed_after_completion() {
+    let mut runner = queued("1");
+    assert_eq!(slots(runner.apply(vec![Spec::Policy(limited(Some("3")))])), "d0 d1 d2");
+    assert_eq!(slots(runner.apply(vec![Spec::Policy(limited(None))])), "");
+}

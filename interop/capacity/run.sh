@@ -28,6 +28,9 @@ running() { cat m*/version 2> /dev/null | grep -cx "$1" || true; }
 all_run() { [ "$(running "$1")" = 12 ]; }
 most_down() { awk '{ down += $1; if (down > most) most = down } END { print most + 0 }' down.log; }
 
+# A killed agent would leave its service running.
+stop_agents() { local status=$? n; for n in $(seq 12); do stop "agent-$n"; done; return $status; }
+trap 'stop_agents && cleanup || cleanup' EXIT
 for n in $(seq 12); do
   spawn "agent-$n" "$TIDEGATE_BIN" agent --upstream "$(device_url $((n % 3 + 1)))" --ca ca.pem --product app --device "m$n" \
     --dir "$work/m$n" --run --health 'grep -qx "$TIDEGATE_VERSION" "$TIDEGATE_DIR/version"' --probation 2s
@@ -46,10 +49,9 @@ quietly timeout 200 "$TIDEGATE_BIN" rollback app
 all_run 1.0.0 && [ "$(most_down)" -le 3 ] || fail "$(running 1.0.0) are back, and $(most_down) were down at once"
 pass "and so in the rollback"
 
-build 3.0.0 40
+build 3.0.0 1024
 deploy 3.0.0 && fail "the leak has completed: $(cat deploy.out)"
 expect "a leak stops the release, and status names the metric" 'metric memory_bytes: .*(beyond|grows)' tidegate rollout status app-3.0.0
 expect "the gate has failed" METRIC_FAILED tidegate rollout status app-3.0.0
 [ "$(running 3.0.0)" -lt 12 ] || fail "the leak has reached all devices"
 pass "it has reached $(running 3.0.0) of 12"
-for n in $(seq 12); do stop "agent-$n"; done

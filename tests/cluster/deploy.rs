@@ -504,7 +504,7 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
     assert_has(&site.run("rollback app --version 9.0.0", 2).await.1, &["no published release"]);
 
     let events = ["succeeded", "crashed", "restarted"]
-        .map(|kind| json!({"event_id": kind, "product": "app", "device": ACTIVE[0], "release": "app-2.0.0", "kind": kind}));
+        .map(|kind| json!({"event_id": kind, "product": "app", "device": ACTIVE[0], "release": (kind == "succeeded").then_some("app-2.0.0"), "kind": kind}));
     site.cluster.device(0).report(&json!(events), TIMEOUT).await.expect("it responds");
     wait::until("the rollback counts the crashes", TIMEOUT, || async {
         site.run("rollout status app-3.0.0", 0).await.0.contains("1 failed").then_some(())
@@ -563,4 +563,50 @@ async fn one_device_at_a_time_updates_after_completion_and_in_a_rollback() {
         site.run("rollback app --no-wait", 0).await;
     }
     assert_has(&site.run("rollback app", 0).await.1, &["5 of 5 devices back"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_reaches_the_devices_of_an_environment_through_its_copies() {
+    let site = Site::start("").await;
+    let check = async |release: &str| {
+        let request = json!({"product": "app", "device": "t1", "release": release, "attributes": {"env": "test"}});
+        site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body
+    };
+    site.run("release create 2.0.0 --file FILE --publish", 0).await;
+    site.run("rollout complete app-2.0.0 --reason test", 0).await;
+    wait::until("the device is known", TIMEOUT, || async {
+        check("app-2.0.0").await;
+        site.run("rollback app --dry-run", 0).await.1.contains("0 of 1 device back").then_some(())
+    })
+    .await;
+    site.run("deploy FILE --product app --version 3.0.0 --to env=prod --no-wait", 0).await;
+    site.run("deploy FILE --product app --version 4.0.0 --to env=test --no-wait", 0).await;
+    // It has not checked since its cohort was created.
+    assert_has(&site.run("rollback app --env test --to 1.0.0 --dry-run", 0).await.1, &["0 of 1 device back"]);
+    assert_has(&site.run("rollback app --env test --no-wait", 0).await.1, &["back to app-2.0.0@test"]);
+    assert_has(&site.run("rollback app --version app-2.0.0 --no-wait", 0).await.1, &["the withdrawn app-test-4.0.0"]);
+    fleet::catch_up(&site.cluster).await;
+    assert_eq!(check("app-test-4.0.0").await["target_release"], "app-1.0.0@test");
+    for line in ["rollback app --env test --no-wait", "rollback app --version app-2.0.0 --no-wait"] {
+        assert_has(&site.run(line, 0).await.1, &["already being rolled back to app-1.0.0"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_metric_pauses_a_completed_release() {
+    let site = Site::start("").await;
+    let check = async |release: &str, memory: u64| {
+        for device in ACTIVE {
+            let request = json!({"product": "app", "device": device, "release": release, "metrics": {"memory_bytes": memory}});
+            site.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds");
+        }
+    };
+    check("app-1.0.0", 100).await;
+    site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
+    site.run("rollout complete app-2.0.0 --reason test", 0).await;
+    let status = wait::until("the gate fails", TIMEOUT, || async {
+        check("app-2.0.0", 1_000).await;
+        Some(site.run("rollout status app-2.0.0", 0).await.0).filter(|status| status.contains("PAUSED"))
+    });
+    assert_has(&status.await, &["LATE_TROUBLE", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
 }

@@ -77,7 +77,10 @@ fn select<'a>(
         token => Bound::Included(ReleaseId::new(token).map_err(|_| invalid_page_token(token))?),
     };
     let matches = |Stored { body, .. }: &&Stored<Release>| {
-        (request.all || tidegate_model::waitlist::is_watched(catalog, body) || statuses.is_rolling_back(body))
+        (request.all
+            || tidegate_model::waitlist::is_watched(catalog, body)
+            || statuses.is_rolling_back(body)
+            || statuses.stuck_slots(body).is_some())
             && is_of_product(body)
             && caller.sees(Some(&body.product))
     };

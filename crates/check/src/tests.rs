@@ -403,7 +403,8 @@ const PIECES: &[&str] = &[
 #[test]
 fn bad_metrics_are_ignored_and_never_refuse_a_check() {
     let metrics = |json: &str| {
-        let request = crate::request_from_json(format!(r#"{{"product": "os", "metrics": {json}}}"#).as_bytes()).unwrap();
+        let request =
+            crate::request_from_json(format!(r#"{{"product": "os", "metrics": {json}}}"#).as_bytes()).expect("it is accepted");
         let attributes = request.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         Vec::from_iter(tidegate_model::metrics::read(attributes).map(|(name, value)| format!("{name} {value}")))
     };

@@ -8,8 +8,9 @@ use crate::bucket::end_of;
 use crate::event::Sighting;
 use crate::health::facts::SeenFacts;
 use crate::health::tables::Phase;
+use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
-use crate::limits::{CHECKS_LOGGED_PER_DEADLINE, OVERDUE_INTERVALS};
+use crate::limits::{CHECKS_LOGGED_PER_DEADLINE, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS};
 use crate::rollout_view::RolloutView;
 
 /// What a device's checks say about its attempt at one release.
@@ -88,4 +89,11 @@ impl Health {
         });
         signs_of_life.chain(proof).chain(waiting).chain(self.awaits_metrics(catalog, device, seen)).min()
     }
+}
+
+/// For how long a device may be silent while it installs, judging by its check interval and its earlier installations.
+pub(crate) fn silence_limit<'a>(patience: Span, seen: &Seen, earlier: impl IntoIterator<Item = &'a Trial>) -> Span {
+    let took = |trial: &Trial| Some(trial.outcomes.first()?.ingested.at.since(trial.began_at?));
+    let installs = earlier.into_iter().filter_map(took).map(|span| span.times(ROLLBACK_SILENCE_INSTALLS));
+    installs.chain(Contact::overdue_after(seen)).fold(patience.max(ROLLBACK_INSTALL_MIN), Span::max)
 }

@@ -125,8 +125,10 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     if view.is_watched() || view.rollout().gate_failed {
         progress.waits.extend(reports.findings(&view));
         progress.waits.extend(reports.queries.describe(&view));
+    } else if let Some(ledger) = reports.ledgers.get(view.release()) {
+        progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
-    progress.waits.extend(crate::update_slots::describe(catalog, health, view.release(), now));
+    progress.waits.extend(crate::update_slots::describe(catalog, health, reports.ledgers, view.release(), now));
     progress.waits.extend(
         isolation::held(catalog, release)
             .into_iter()
@@ -223,7 +225,9 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
         Some(ReasonCode::MoreCrashes) => "its devices crash or restart more than similar devices".to_owned(),
         Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices".to_owned(),
         Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds".to_owned(),
-        Some(ReasonCode::MetricFailed) => "a metric of its devices is beyond its limit".to_owned(),
+        Some(ReasonCode::MetricFailed) => {
+            "a metric of its devices is beyond its limit (to accept that, first raise `metrics` in its policy)".to_owned()
+        }
         Some(ReasonCode::NewProblem) => {
             let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
             let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));

@@ -29,12 +29,9 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
         return Some(Held { cause: HeldCause::NoReports, message });
     }
-    if counted.stage.metrics == MetricVerdict::InDoubt && view.is_stage_open() {
-        let findings = &reports.ledgers.get(view.release())?.summary().metrics;
-        let finding = findings.iter().find(|finding| finding.comparison.verdict == MetricVerdict::InDoubt)?;
-        let is_quiet = automatic_targets(view).iter().any(|it| held_at(reports, view, it).is_some_and(|at| at <= now));
-        let message = format!("stage {} waits for more samples of {finding}", view.stage()?.name);
-        return is_quiet.then_some(Held { cause: HeldCause::TooFewSuccesses, message });
+    // More samples end that by themselves.
+    if counted.stage.metrics == MetricVerdict::InDoubt {
+        return None;
     }
     let is_held = |target: &&GateTarget<'_>| {
         let counts = counted.of(target.domain);

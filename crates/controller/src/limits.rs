@@ -214,7 +214,9 @@ pub const METRIC_DEVICES_MAX: u64 = 10_000;
 pub const METRIC_CONTROL_DEVICES: u64 = 500;
 /// A metric fails a gate if it is this many standard errors beyond its limit.
 pub const METRIC_FAIL_ERRORS: f64 = 4.0;
-/// The same for growth, which mostly only delays a rollout.
+/// After this many soaks, a mean beyond the limit suffices: a small sample would keep the rollout waiting for good.
+pub const METRIC_LASTING_SOAKS: f64 = 8.0;
+/// The standard errors for growth, which mostly only delays a rollout.
 pub const METRIC_DOUBT_ERRORS: f64 = 2.5;
 /// The assumed deviation between devices: of the change since the update, and of that between two samples.
 pub const METRIC_PRIORS: (f64, f64) = (0.25, 0.05);

@@ -5,16 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
-use crate::contact::Contact;
+use crate::contact::silence_limit;
+use crate::health::Health;
 use crate::health::index::{Term, min_key};
-use crate::health::trial::Trial;
-use crate::health::{Health, Seen};
 use crate::limits::{
-    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX,
-    ROLLBACK_SILENCE_INSTALLS, STRIKE_RATES,
+    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES,
 };
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
+use crate::update_slots;
 
 /// Watches the rollbacks in progress.
 #[derive(Clone, Default)]
@@ -61,7 +60,14 @@ impl Rollbacks {
                 (rollback.is_halted || rollback.running() > 0) && health.last_report_at(rollback.target) > Some(rollback.since);
             let sample = heard_since.filter(|_| is_needed).map(|at| last.unwrap_or_else(|| rollback.sample(catalog, at, now)));
             self.samples.extend(sample.map(|sample| (stored.body.id.clone(), sample)));
-            let fails = || rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others));
+            let is_stuck = || {
+                let has_more = || health.queued(&stored.body.product, stored.body.cohort.as_str()).is_some();
+                heard_since.is_some()
+                    && (rollback.is_halted || has_more())
+                    && update_slots::is_stuck_going_back(catalog, health, &stored.body, now)
+            };
+            let fails =
+                || is_stuck() || rollback.is_failing() || sample.is_some_and(|sample| stops(sample.silent, sample.others));
             let (domain, evidence) = (None, Evidence::default());
             let step = if rollback.is_halted {
                 let has_recovered = sample.is_some_and(Sample::has_recovered) && !fails();
@@ -220,11 +226,4 @@ impl<'a> InProgress<'a> {
         }
         sample
     }
-}
-
-/// For how long a device may be silent while it installs, judging by its check interval and its earlier installations.
-pub(crate) fn silence_limit<'a>(patience: Span, seen: &Seen, earlier: impl IntoIterator<Item = &'a Trial>) -> Span {
-    let took = |trial: &Trial| Some(trial.outcomes.first()?.ingested.at.since(trial.began_at?));
-    let installs = earlier.into_iter().filter_map(took).map(|span| span.times(ROLLBACK_SILENCE_INSTALLS));
-    installs.chain(Contact::overdue_after(seen)).fold(patience.max(ROLLBACK_INSTALL_MIN), Span::max)
 }

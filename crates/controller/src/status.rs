@@ -156,6 +156,7 @@ impl Statuses {
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
+        conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
         if is_active {
             let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);
             let waits = counters.map(|counters| counters.waits).or_else(|| recent().map(|(_, waits)| *waits));
@@ -173,6 +174,13 @@ impl Statuses {
     pub fn is_rolling_back(&self, release: &Release) -> bool {
         let has_devices = |health| rollbacks::has_devices_left(&self.catalog, health, release, self.now);
         release.next.is_none() && withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices)
+    }
+
+    /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.
+    #[must_use]
+    pub fn stuck_slots(&self, release: &Release) -> Option<tidegate_model::HoldId> {
+        let is_offered = matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed);
+        crate::update_slots::stuck_hold(&self.catalog, self.health.as_ref().filter(|_| is_offered)?, release, self.now)
     }
 
     fn restrictions(&self) -> &Restrictions {

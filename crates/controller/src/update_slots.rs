@@ -107,7 +107,8 @@ impl CohortSlots {
         self.cooling.retain(|key, cooling| now < cooling.until && !current.contains(key));
         for (key, cooling) in &self.cooling {
             let state = state(key, cooling.granted_at);
-            let has_begun = matches!(state, Holder::Updating(_)) || matches!(state, Holder::Offered(_)) && !cooling.was_offered;
+            let has_begun = matches!(state, Holder::Updating(_) | Holder::Down(None))
+                || matches!(state, Holder::Offered(_)) && !cooling.was_offered;
             wanted.extend(has_begun.then(|| key.clone()));
         }
         for key in current {
@@ -148,12 +149,21 @@ fn devices(catalog: &Catalog, health: &Health, ledgers: &Ledgers, latest: &Relea
     let is_of_cohort = |runs: &ReleaseId| catalog.releases().get(runs).is_some_and(|it| it.body.cohort == latest.cohort);
     let all = health.current_versions(&latest.product).filter(|(runs, _)| runs.is_none_or(is_of_cohort));
     let all = all.map(|(_, devices)| devices).sum::<u64>();
+    // Retired devices are no capacity. They have missed their slot on the roster, or never tried the completed release.
+    let attempted = || health.outcomes(&latest.id).values().map(|outcomes| outcomes.attempted).sum::<u64>();
+    let all = if latest.rollout.was_completed {
+        let running = health.current_versions(&latest.product).filter(|(runs, _)| *runs == Some(&latest.id)).map(|it| it.1).sum();
+        let queued = health.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len() as u64);
+        let holders = holders(catalog, &hold_id(&latest.product, &latest.cohort)).map_or(0, |all| all.len() as u64);
+        all.min(attempted().max(running) + if latest.rollout.revert_to.is_some() { 0 } else { queued + holders })
+    } else {
+        all.saturating_sub(latest.rollout.dismissed.len() as u64)
+    };
     let stages = catalog.policies().get(&latest.id).map(|policy| &policy.body.stages[..]).unwrap_or_default();
     if stages.last().is_none_or(|stage| stage.selector.is_everybody()) {
         return all;
     }
     let ledger = ledgers.get(latest).filter(|_| ledgers.coverage(latest) == Some(Coverage::All));
-    let attempted = || health.outcomes(&latest.id).values().map(|outcomes| outcomes.attempted).sum();
     all.min(ledger.map_or_else(attempted, |ledger| ledger.summary().counts.stage.known))
 }
 
@@ -192,12 +202,32 @@ pub(crate) fn is_stuck(catalog: &Catalog, health: &Health, release: &Release, no
     holders > 0 && down.len() == holders
 }
 
+/// Whether all slots are held by devices that went down on their way back from `bad`.
+pub(crate) fn is_stuck_going_back(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
+    let Some(holders) = holders(catalog, &hold_id(&bad.product, &bad.cohort)) else { return false };
+    let was_sent_back = |key| health.device(&bad.product, key).is_some_and(|seen| seen.offered == bad.rollout.revert_to);
+    holders.iter().all(was_sent_back) && is_stuck(catalog, health, bad, now)
+}
+
+/// The hold with the slots, if the release limits its cohort and devices wait behind others that are down.
+pub(crate) fn stuck_hold(catalog: &Catalog, health: &Health, latest: &Release, now: Timestamp) -> Option<HoldId> {
+    limit(catalog, latest).and(health.queued(&latest.product, latest.cohort.as_str()))?;
+    is_stuck(catalog, health, latest, now).then(|| hold_id(&latest.product, &latest.cohort))
+}
+
 /// The slots of the cohort in one line, if the release limits it.
-pub(crate) fn describe(catalog: &Catalog, health: &Health, latest: &Release, now: Timestamp) -> Option<String> {
+pub(crate) fn describe(
+    catalog: &Catalog,
+    health: &Health,
+    ledgers: &Ledgers,
+    latest: &Release,
+    now: Timestamp,
+) -> Option<String> {
     let limit = limit(catalog, latest)?;
+    let slots = limit.of(devices(catalog, health, ledgers, latest));
     let (down, holders) = down(catalog, health, latest, now);
     let queued = health.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len());
-    let mut line = format!("max_unavailable {limit}: {} updating, {queued} queued", holders - down.len());
+    let mut line = format!("max_unavailable {limit}: {} of {slots} updating, {queued} queued", holders - down.len());
     if !down.is_empty() {
         let names: Vec<_> = down.iter().take(NAMES_MAX).map(|key| key.as_str()).collect();
         let (names, hold) = (names.join(", "), hold_id(&latest.product, &latest.cohort));

@@ -108,3 +108,8 @@ fn growing_memory_holds_the_rollout_until_it_levels_off_or_passes_the_limit() {
     assert_eq!((state, updated), (RolloutState::Completed, DEVICES));
     assert!(samples <= 7 * DEVICES, "{samples} checks were logged");
 }
+
+#[test]
+fn a_lasting_change_fails_the_gate_although_the_sample_is_too_small_to_be_sure() {
+    assert_stopped(play(metrics::MEMORY, &[], |_, _, age| age.map_or(1e8, |_| 1.6e8)), 10, "beyond its limit of +50%");
+}

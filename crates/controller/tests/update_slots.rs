@@ -6,7 +6,7 @@ use tidegate_controller::EventKind::{Installing, Succeeded};
 use tidegate_controller::{CheckTiming, Sighting};
 use tidegate_model::update_slots::{QUEUED_ATTRIBUTE, hold_id, holders};
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
-use tidegate_model::{MaxUnavailable, ObjectRef, Policy, Span, Spec, Verb};
+use tidegate_model::{Command, MaxUnavailable, ObjectRef, Policy, Rollback, Span, Spec, Verb};
 
 use crate::adaptive::built_in;
 use crate::support::{HOUR, Runner, cohort_id, key, os, release_id};
@@ -76,7 +76,9 @@ fn devices_that_are_down_keep_their_slots_until_an_operator_frees_them() {
     checks(&mut runner, 1, "r0", Some("r1"), Some((UNHEALTHY_ATTRIBUTE, "r1")));
     assert_eq!(slots(runner.at(24 * HOUR)), "d0 d1");
     let waits = runner.explain("r1").waits.join("\n");
-    assert!(waits.contains("0 updating, 6 queued, 2 down since their update (d0, d1)"), "{waits}");
+    assert!(waits.contains("0 of 2 updating, 6 queued, 2 down since their update (d0, d1)"), "{waits}");
+    let statuses = tidegate_controller::status::Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+    assert_eq!(statuses.of(runner.release("r1"), None).cause().as_str(), "NO_UPDATE_SLOT");
     assert_eq!(slots(runner.delete(ObjectRef::Hold(hold_id(&os(), &cohort_id("stable"))))), "d2 d3");
 }
 
@@ -85,4 +87,32 @@ fn the_limit_can_be_changed_after_completion() {
     let mut runner = queued("1");
     assert_eq!(slots(runner.apply(vec![Spec::Policy(limited(Some("3")))])), "d0 d1 d2");
     assert_eq!(slots(runner.apply(vec![Spec::Policy(limited(None))])), "");
+}
+
+#[test]
+fn a_failed_device_keeps_its_slot_until_a_check_could_show_it_unhealthy() {
+    let mut runner = queued("2");
+    (0..2).for_each(|device| begins(&mut runner, device));
+    assert_eq!(slots(runner.at(10).reported(0..2, "r1", tidegate_controller::EventKind::Failed)), "d0 d1");
+    checks(runner.at(70), 0, "r0", None, Some((UNHEALTHY_ATTRIBUTE, "r1")));
+    assert_eq!(slots(runner.at(300)), "d0 d2");
+}
+
+#[test]
+fn a_rollback_halts_when_its_silent_devices_hold_all_slots_and_a_fix_does_not_restart_it() {
+    let mut runner = Runner::with(limited(Some("2")));
+    runner.act_because("r1", Verb::Complete, "test").reported(0..8, "r1", Succeeded);
+    let rollback =
+        Rollback { release: release_id("r1"), to: release_id("r0"), others: Vec::new(), acknowledge: false, reason: None };
+    runner.at(60).propose("anonymous", Command::Rollback(rollback)).unwrap();
+    (0..8).for_each(|device| checks(&mut runner, device, "r1", None, Some((QUEUED_ATTRIBUTE, "stable"))));
+    assert_eq!(slots(&mut runner), "d0 d1");
+    (0..2).for_each(|device| checks(runner.at(120), device, "r1", Some("r0"), None));
+    runner.reported(0..2, "r0", Installing);
+    let is_halted = |runner: &Runner| tidegate_model::withdrawal::is_halted(&runner.release("r1").rollout);
+    assert!(!is_halted(runner.at(600)) && is_halted(runner.at(2 * HOUR)));
+    runner
+        .apply(vec![Spec::Policy(Policy { release: release_id("r2"), ..limited(Some("2")) })])
+        .act("r2", crate::support::PUBLISH);
+    assert!(!slots(runner.at(3 * HOUR)).contains("d0") && is_halted(&runner));
 }

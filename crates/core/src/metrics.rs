@@ -1,6 +1,7 @@
 //! The numbers that devices report with their checks. They travel as attributes, because released messages cannot gain a field.
 
 use crate::gate::{METRICS_MAX, is_metric_name};
+use crate::{Catalog, Release, Span, cadence};
 
 /// The start of the name of such an attribute.
 pub const PREFIX: &str = "tidegate.metric.";
@@ -28,4 +29,12 @@ pub fn read<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str)>) -> imp
         Some((name, (value * UNIT).round() as i64))
     };
     attributes.into_iter().filter_map(metric).take(METRICS_MAX)
+}
+
+/// The soak of a release whose current gate compares metrics.
+#[must_use]
+pub fn soak(catalog: &Catalog, release: &Release) -> Option<Span> {
+    let policy = &catalog.policies().get(&release.id)?.body;
+    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref()?;
+    cadence::soak(release, policy).filter(|soak| *soak > Span::ZERO && (gate.learn || !gate.metrics.is_empty()))
 }

@@ -8,7 +8,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Catalog, Product, ProductId, Release, Span, cadence, waitlist, withdrawal};
+use tidegate_model::{Catalog, Product, ProductId, Release, Span, cadence, continuous, waitlist, withdrawal};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
 
@@ -38,6 +38,8 @@ struct ProductIntervals {
 pub(crate) struct Suppression {
     /// For how long.
     pub(crate) interval: Span,
+    /// For how long at most if they have metrics, which a gate compares after completion too.
+    pub(crate) with_metrics: Option<Span>,
     /// Changes when the same check may be recorded differently: in a new epoch or product, or with another release of that name.
     pub(crate) context: u64,
 }
@@ -58,7 +60,7 @@ impl SightingIntervals {
             let interval = Span::from_millis(refresh_interval(&stored.body).as_millis() / SIGHTING_REPEATS_PER_REFRESH);
             let interval =
                 tracking.get(&stored.body.id).map_or(interval, |it| interval.min(it.interval).min(SIGHTING_REPEAT_SHORT));
-            let default = Suppression { interval, context: hash((source.0, stored.created)) };
+            let default = Suppression { interval, with_metrics: None, context: hash((source.0, stored.created)) };
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
@@ -70,10 +72,12 @@ impl SightingIntervals {
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
             let is_watched = in_rollout.contains(&(&release.product, &release.cohort));
             let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
+            let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| continuous::is_on(catalog, release));
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);
                 suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
                 suppression.interval = contact.map_or(suppression.interval, |contact| contact.min(suppression.interval));
+                suppression.with_metrics = suppression.with_metrics.into_iter().chain(with_metrics).min();
                 if is_watched {
                     suppression.interval = suppression.interval.min(SIGHTING_REPEAT_SHORT);
                 }
@@ -89,7 +93,7 @@ impl SightingIntervals {
     /// Names take precedence as in the evidence: a known release, then a bundle, then a version.
     pub(crate) fn suppression(&self, request: &Request<'_>) -> Suppression {
         let Some(product) = self.products.get(request.product) else {
-            return Suppression { interval: SIGHTING_REPEAT_SHORT, context: 0 };
+            return Suppression { interval: SIGHTING_REPEAT_SHORT, with_metrics: None, context: 0 };
         };
         let find = |name: Option<Name<'_>>| product.software.get(&hash(name?)).copied();
         let other = request.bundle.filter(|bundle| !bundle.is_empty()).map(Name::Bundle).or(request.version.map(Name::Version));

@@ -153,7 +153,9 @@ impl Sightings {
             Novelty::Repeat { age, confirmations } => {
                 let interval =
                     if confirmations > 0 { suppression.interval.min(SIGHTING_REPEAT_SHORT) } else { suppression.interval };
-                let is_due = age > Span::ZERO && (offered.is_some() || age >= interval);
+                let has_metrics = || request.attributes.iter().any(|(name, _)| metrics::is_metric(name));
+                let is_sampled = suppression.with_metrics.is_some_and(|interval| age >= interval && has_metrics());
+                let is_due = age > Span::ZERO && (offered.is_some() || age >= interval || is_sampled);
                 // The first measurement must survive a restart, and serve the nodes that have seen fewer checks.
                 if !is_due && !measured.is_some_and(|measured| measured.is_new) {
                     return;

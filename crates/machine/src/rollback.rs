@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
-use tidegate_eligibility::copies_of_paused;
 use tidegate_eligibility::targets::can_revert_to;
+use tidegate_eligibility::{copies, copies_of_paused};
 use tidegate_model::{
-    BundleState, Catalog, Command, Exposure, Release, ReleaseId, RolloutState, Version, continuous, withdrawal,
+    BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, continuous, withdrawal,
 };
 
 /// Where a rollback should lead.
@@ -45,9 +45,7 @@ pub enum Refusal {
     NotEarlier(ReleaseId),
     #[error("{0} cannot be offered: it is paused or disabled. Resume or enable it, or roll back with --to and another version")]
     Stopped(ReleaseId),
-    #[error(
-        "{0} cannot be offered: it is withdrawn, recalled or a dead end. Repeat the rollback, with --to if you want to choose the version"
-    )]
+    #[error("{0} cannot be offered: it is withdrawn, recalled or a dead end. Roll back with --to and another version")]
     Unavailable(ReleaseId),
     #[error(
         "{0} is still rolling out, so only its own canaries could go back to it. Roll back without --to, or with an earlier version"
@@ -102,10 +100,13 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     if history.is_overtaken(target) && !history.was_open_to_targets(target) {
         return Err(Refusal::RollingOut(id.clone()));
     }
-    let goes_there = |other: &Release| other.rollout.revert_to.as_ref() == Some(id);
-    let is_halted = |other: &&Release| withdrawal::is_halted(&other.rollout) && goes_there(other);
-    if [release].iter().chain(&between).any(is_halted) && !acknowledge {
-        return Err(Refusal::Halted(id.clone()));
+    let with_copies = |id: &ReleaseId| copies(catalog, id).into_iter().chain([id.clone()]);
+    let targets: BTreeSet<_> = with_copies(id).collect();
+    let goes_there = |other: &Release| other.rollout.revert_to.as_ref().is_some_and(|to| targets.contains(to));
+    let stopped = [release].into_iter().chain(between.iter().copied()).filter(|it| it.rollout.state == RolloutState::RolledBack);
+    let mut family = stopped.flat_map(|it| with_copies(&it.id)).filter_map(|id| catalog.releases().get(&id)).map(|it| &it.body);
+    if let Some(halted) = family.find(|other| !acknowledge && withdrawal::is_halted(&other.rollout) && goes_there(other)) {
+        return Err(Refusal::Halted(halted.rollout.revert_to.as_ref().unwrap_or(id).clone()));
     }
     let is_repeated = has_begun && goes_there(release);
     // Devices would update to a release in between again, if it stayed on offer.
@@ -127,16 +128,27 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     let was_redirected = |other: &Release| {
         is_repeated && goes_there(other) && withdrawal::rollback_since(&other.rollout) == withdrawal::rollback_since(rollout)
     };
+    let withdrawn: BTreeSet<_> = releases.iter().flat_map(with_copies).collect();
     let goes_to_one = |other: &&Release| {
-        !releases.contains(&other.id)
-            && (other.rollout.revert_to.as_ref().is_some_and(|to| releases.contains(to)) || was_redirected(other))
+        !withdrawn.contains(&other.id)
+            && (other.rollout.revert_to.as_ref().is_some_and(|to| withdrawn.contains(to)) || was_redirected(other))
+            && target_in(catalog, id, &other.cohort).is_some()
     };
     let redirected: Vec<&Release> = catalog.releases().values().map(|stored| &stored.body).filter(goes_to_one).collect();
     if let Some(refusal) = redirected.iter().find_map(|later| no_way_back(catalog, later)) {
         return Err(refusal);
     }
-    releases.extend(redirected.into_iter().filter(|other| other.id != *id).map(|other| other.id.clone()));
+    // A copy follows its origin.
+    let followers: BTreeSet<_> = redirected.iter().flat_map(|other| copies(catalog, &other.id)).collect();
+    let redirected = redirected.into_iter().map(|other| other.id.clone());
+    releases.extend(redirected.filter(|other| !targets.contains(other) && !followers.contains(other)));
     Ok(Plan { target: id.clone(), releases, passed_over, is_default })
+}
+
+/// The target of a rollback, or its copy in another cohort.
+pub(crate) fn target_in(catalog: &Catalog, target: &ReleaseId, cohort: &CohortId) -> Option<ReleaseId> {
+    let is_there = |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| it.body.linked && it.body.cohort == *cohort);
+    Some(target.clone()).filter(is_there).or_else(|| copies(catalog, target).into_iter().find(is_there))
 }
 
 /// Why a proposed command would be refused now, if it is a rollback.

@@ -94,7 +94,7 @@ impl Selection {
         let is_named_by = |name: &str| is_only_for(catalog, release, name) || was_widened_to(catalog, release, name);
         let Some(name) = self.environment.as_ref().filter(|name| !is_named_by(name)) else { return Ok(()) };
         let rule = format!(
-            "has no release of its own. {} is not limited to it; to act on that release, name it with --version and omit --env",
+            "has no release of its own, and {} is for other devices or for more. To act on that release, name it with --version and omit --env",
             release.id
         );
         Err(Invalid::new("environment", name, rule))
@@ -116,6 +116,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         // One that goes there already sends no further device back.
         let is_shared = |other: &&Release| {
             other.rollout.revert_to.as_ref() != Some(&plan.target)
+                && other.cohort == release.cohort
                 && options.environment.as_ref().is_some_and(|name| !is_only_for(catalog, other, name))
         };
         others.find(is_shared).map(|other| Refusal::OtherEnvironment(other.id.clone())).map_or(Ok(plan), Err)
@@ -130,7 +131,8 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         })),
         (Ok(plan), _) => {
             let verb = Verb::Withdraw { revert_to: Some(plan.target.clone()), revert_share: Ppm::EVERYBODY, open_barrier: true };
-            Some(Command::Batch(plan.releases.iter().map(|id| transition(id, verb.clone())).collect()))
+            let is_own = |id: &&ReleaseId| catalog.releases().get(*id).is_some_and(|it| it.body.cohort == release.cohort);
+            Some(Command::Batch(plan.releases.iter().filter(is_own).map(|id| transition(id, verb.clone())).collect()))
         }
         (Err(_), RolloutState::Completed) if !is_current => Some(transition(&release.id, Verb::Disable)),
         (Err(_), RolloutState::Active | RolloutState::Completed) => Some(transition(&release.id, Verb::Pause)),

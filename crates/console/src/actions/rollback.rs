@@ -13,8 +13,10 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let release @ Release { id, product, rollout, .. } = &super::rollout::subject(cx, dialog)?.body;
     let to =
         dialog.form.text("to", "To version", "", "Optional; the default is the last version that was healthy for these devices.");
-    let acknowledge =
-        withdrawal::is_halted(rollout) && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
+    let catalog = &cx.view.catalog;
+    let is_halted = |id: &_| catalog.releases().get(id).is_some_and(|copy| withdrawal::is_halted(&copy.body.rollout));
+    let acknowledge = (withdrawal::is_halted(rollout) || tidegate_eligibility::copies(catalog, id).iter().any(is_halted))
+        && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
     let options = Options { to: Some(to.clone()).filter(|to| !to.is_empty()), acknowledge, ..Options::default() };
     let plan = rollback::plan(&cx.view.catalog, release, &options, cx.admin.write_version(cx.caller)?);
     let (verb, effect) = match &plan.way_back {
@@ -25,7 +27,10 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
             ("Roll back", format!("This withdraws {names} for good, and sends {devices} back to {target}."))
         }
         Err(refusal) if plan.command.is_none() => return Err(RequestError::field("to", "", refusal.to_string())),
-        Err(refusal) => ("Only stop it", format!("Its devices cannot go back: {refusal}.")),
+        Err(refusal) => {
+            dialog.title = format!("Stop {id}");
+            ("Only stop it", format!("Its devices cannot go back: {refusal}."))
+        }
     };
     let flags = flag("version", id.as_str()) + &flag("to", &to) + &switch("acknowledge", acknowledge);
     Ok(Some(Plan {

@@ -61,6 +61,7 @@ struct Evidence<'a> {
     updated: Moments,
     levels: BTreeMap<Option<&'a str>, Moments>,
     confirmed: BTreeMap<(Option<&'a str>, u64), Moments>,
+    lasting: BTreeMap<u64, Moments>,
     trends: BTreeMap<u32, Moments>,
     control: BTreeMap<u64, Moments>,
 }
@@ -72,7 +73,10 @@ impl Sums {
         for ((index, part), moments) in &self.0 {
             let evidence = all.entry(*index).or_default();
             let sum = match part {
-                Part::Level { baseline, .. } | Part::Confirmed { baseline, .. } | Part::Control { baseline, .. }
+                Part::Level { baseline, .. }
+                | Part::Confirmed { baseline, .. }
+                | Part::Lasting { baseline, .. }
+                | Part::Control { baseline, .. }
                     if !is_baseline(baseline) =>
                 {
                     continue;
@@ -80,6 +84,7 @@ impl Sums {
                 Part::Updated => &mut evidence.updated,
                 Part::Level { slice, .. } => evidence.levels.entry(slice.as_deref()).or_default(),
                 Part::Confirmed { slice, period, .. } => evidence.confirmed.entry((slice.as_deref(), *period)).or_default(),
+                Part::Lasting { period, .. } => evidence.lasting.entry(*period).or_default(),
                 Part::Trend { age } => evidence.trends.entry(*age).or_default(),
                 Part::Control { period, .. } => evidence.control.entry(*period).or_default(),
             };
@@ -112,9 +117,12 @@ impl Evidence<'_> {
             Some(Reason::Level { slice: slice.map(str::to_owned) })
         };
         let looks_worse = (overall(0.0) > Some(limit.bound())).then_some(Reason::Level { slice: None });
+        let mut lasting = Moments::default();
+        self.lasting.range(current..).for_each(|(_, moments)| lasting.add(*moments, 1));
+        let stays_worse = looks_worse.clone().filter(|_| excess(&lasting, 0.0) > limit.bound());
         let has_risen = overall(METRIC_FAIL_ERRORS).is_some_and(|excess| excess > limit.bound() / 2.0);
         let growth = |per_soak: f64| Some(Reason::Growth { per_hour: per_soak * 3.6e6 / soak.as_millis().max(1) as f64 });
-        let (verdict, reason) = match (clearly_worse(&confirmed), self.growth(limit)) {
+        let (verdict, reason) = match (clearly_worse(&confirmed).or(stays_worse), self.growth(limit)) {
             (Some(reason), _) => (MetricVerdict::Failed, Some(reason)),
             (None, Some((METRIC_AGES, rate))) if has_risen => (MetricVerdict::Failed, growth(rate)),
             (None, Some((age, rate))) if age < METRIC_AGES || self.is_awaiting_last_age() => {

@@ -1,6 +1,7 @@
 //! Which unchanged checks are logged for their metrics: a few for each updated device, and those of a sample of the others.
 
-use tidegate_model::{Catalog, DeviceKey, Release, Salt, Span, Timestamp, cadence, continuous, waitlist};
+use tidegate_model::metrics::soak;
+use tidegate_model::{Catalog, DeviceKey, Salt, Span, Timestamp, continuous, waitlist};
 
 use crate::health::{Health, Seen};
 use crate::limits::{METRIC_AGES, METRIC_CONTROL_DEVICES, METRIC_DEVICES_MAX};
@@ -27,11 +28,4 @@ impl Health {
         };
         own.map(|soak| since.plus(soak.max(age.times(2)))).into_iter().chain(control()).filter(is_due).min()
     }
-}
-
-/// The soak of a release whose current gate compares metrics.
-fn soak(catalog: &Catalog, release: &Release) -> Option<Span> {
-    let policy = &catalog.policies().get(&release.id)?.body;
-    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref()?;
-    cadence::soak(release, policy).filter(|soak| *soak > Span::ZERO && (gate.learn || !gate.metrics.is_empty()))
 }

@@ -7,7 +7,7 @@ use tidegate_model::{Span, Timestamp};
 
 use super::Limit;
 use crate::health::{Metrics, Sample};
-use crate::limits::METRIC_AGES;
+use crate::limits::{METRIC_AGES, METRIC_LASTING_SOAKS};
 
 /// How one device takes part.
 pub(crate) struct Contribution<'a> {
@@ -27,6 +27,8 @@ pub(super) enum Part {
     Level { slice: Option<String>, baseline: String },
     /// The same for devices with two samples: the smaller of the two changes, by the period of the later sample.
     Confirmed { slice: Option<String>, baseline: String, period: u64 },
+    /// The same overall, for the devices that have run the release for several soaks.
+    Lasting { baseline: String, period: u64 },
     /// The growth per soak between two samples. The later one is from an age of at least 2^`age` soaks.
     Trend { age: u32 },
     /// The values on another release, by the period in which they were logged.
@@ -98,6 +100,9 @@ impl Sums {
             add(Part::Updated, 0.0, latest.value);
             if let Some(before) = series.before {
                 let change = |sample: Sample| limit.change(before as f64, sample.value as f64);
+                if let Some(earlier) = earlier.filter(|_| age >= METRIC_LASTING_SOAKS) {
+                    add(Part::Lasting { baseline: (*baseline).to_owned(), period }, change(earlier).min(change(latest)), before);
+                }
                 for slice in slices.iter().cloned().map(Some).chain([None]) {
                     if let Some(earlier) = earlier {
                         let part = Part::Confirmed { slice: slice.clone(), baseline: (*baseline).to_owned(), period };

@@ -8,12 +8,13 @@ use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, named_enum};
 
 use super::{Cursor, Inputs, Scan};
+use crate::contact::silence_limit;
 use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
 use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
-use crate::rollbacks::{has_failed_since, silence_limit};
+use crate::rollbacks::has_failed_since;
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.
@@ -155,7 +156,11 @@ impl Subject {
     ) -> Option<(Return, Reason)> {
         let (Inputs { health, now, .. }, seen) = (inputs, known.seen?);
         let named = [seen.runs.as_ref().map(ReleaseId::as_str), known.attribute(UNHEALTHY_ATTRIBUTE)];
-        let bad = named.into_iter().flatten().find_map(|id| self.releases.get(id));
+        let bad = named
+            .into_iter()
+            .flatten()
+            .find_map(|id| self.releases.get(id))
+            .or_else(|| self.copy_in(cohort?, seen.runs.as_ref()?));
         let is_since = |at: Timestamp| self.since.is_some_and(|since| at >= since);
         let trials: Vec<_> = self.releases.iter().filter_map(|id| health.trial(id, known.key)).collect();
         let was_sent_back =
@@ -209,6 +214,13 @@ impl Subject {
             _ => Return::Blocked, // Its reason code says by what.
         };
         Some((state, reason))
+    }
+
+    /// The withdrawn copy of what a device ran at its last check, which was before its environment got a cohort.
+    fn copy_in(&self, cohort: &CohortId, runs: &ReleaseId) -> Option<&ReleaseId> {
+        let release = |id| self.snapshot.catalog().releases().get(id).map(|stored| &stored.body);
+        let bundle = &release(runs).filter(|runs| runs.cohort != *cohort)?.bundle;
+        self.releases.iter().find(|id| release(id).is_some_and(|copy| copy.cohort == *cohort && copy.bundle == *bundle))
     }
 
     /// The device's last report, if it is installing one of the releases or targets. Its checks name the previous version meanwhile.

@@ -74,6 +74,8 @@ named_enum! {
         ReportsUnavailable = "REPORTS_UNAVAILABLE",
         /// A hold on all targets of its stage suspends its ramp and bake.
         Suspended = "SUSPENDED",
+        /// Devices that are down since their update hold all update slots, and others wait for one.
+        NoUpdateSlot = "NO_UPDATE_SLOT",
         /// The Prometheus query of its gate returns no data, or cannot be run.
         QueryUnavailable = "QUERY_UNAVAILABLE",
         /// A device metric looks worse or keeps growing, so it waits for more samples.
@@ -208,6 +210,7 @@ impl Cause {
             | Self::Inconclusive => State::Waiting,
             Self::ReportsRefused
             | Self::Suspended
+            | Self::NoUpdateSlot
             | Self::QueryUnavailable
             | Self::NoDevices
             | Self::NoOffers

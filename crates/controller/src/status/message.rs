@@ -82,7 +82,10 @@ impl Status<'_> {
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::QueryUnavailable => held("its Prometheus query returns no data, or cannot be run"),
             Cause::MetricInDoubt => {
-                format!("Waiting in {place} for more samples, because a device metric looks worse or keeps growing.")
+                format!("Waiting in {place} for more samples, because a device metric looks worse or keeps growing. If that is intended, raise `metrics` in its policy.")
+            }
+            Cause::NoUpdateSlot => {
+                "Held, because devices that are down since their update hold all update slots. Repair or forget them, or free the slots.".into()
             }
             Cause::NoDevices => held("no known device matches it"),
             Cause::NoOffers => held("no admitted device has been offered the release"),

@@ -2,20 +2,20 @@
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
-use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp, cadence};
 
-use crate::contact::Contact;
+use crate::contact::{Contact, silence_limit};
+use crate::event::Ending;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{OVERDUE_INTERVALS, SIGHTING_LAG};
-use crate::rollbacks::silence_limit;
 
 /// The state of a device that has a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Holder {
     /// It has not checked since. It loses the slot at this time.
     Waiting(Timestamp),
-    /// It was offered an update and has not begun. It loses the slot at this time.
+    /// It was offered an update and has not begun, or may retry it. It loses the slot at this time.
     Offered(Timestamp),
     /// It downloads or installs, and is down at this time unless it reports.
     Updating(Timestamp),
@@ -47,7 +47,10 @@ impl Holder {
         let stepped_in_at = rollout.activated_at.max(rollout.acknowledged_at).max(withdrawal::rollback_since(rollout));
         let is_reverted = rollout.revert_to.as_ref().is_some_and(|target| seen.offered.as_ref() != Some(target));
         let down = |since: Option<Timestamp>| {
-            Self::Down(stepped_in_at.filter(|at| is_reverted || since < Some(*at)).map(|at| at.plus(lease)))
+            // Its slot would let the rollback that took it down take another. That halts once it has all slots.
+            let is_by_rollback = rollback_to_offer(catalog, &seen).is_some_and(|began_at| since >= Some(began_at));
+            let is_earlier = |at: &Timestamp| !is_by_rollback && (is_reverted || since < Some(*at));
+            Self::Down(stepped_in_at.filter(is_earlier).map(|at| at.plus(lease)))
         };
         let attempts = seen.open_attempts.iter().map(|open| &open.release).chain(&seen.offered).filter_map(trial);
         let is_current = |it: &Trial| it.reported_at >= installed.as_ref().and_then(|installed| installed.reported_at);
@@ -64,6 +67,9 @@ impl Holder {
             down(seen.offered_at)
         } else if seen.queued_in().is_some() {
             Self::Waiting(granted_at.plus(lease))
+        } else if let Some(failure) = last.filter(|last| last.ending == Ending::Failed && last.ingested.at >= granted_at) {
+            // Only its next check shows whether the failure has left it unhealthy.
+            Self::Offered(failure.ingested.at.plus(lease))
         } else if seen.has_pending_offer() && last.is_none_or(|last| last.ingested.at < granted_at) {
             Self::Offered(granted_at.plus(patience))
         } else if seen.runs.as_ref() == Some(rollout.revert_to.as_ref().unwrap_or(&latest.id)) {
@@ -87,8 +93,17 @@ impl Holder {
     }
 }
 
+/// When the rollback began that has sent the device to its last offer, unless that is halted.
+fn rollback_to_offer(catalog: &Catalog, seen: &Seen) -> Option<Timestamp> {
+    let had = [&seen.runs, &seen.history.previous].into_iter().flatten().filter_map(|id| catalog.releases().get(id));
+    let mut leading = had.map(|it| &it.body.rollout).filter(|it| it.revert_to == seen.offered && !withdrawal::is_halted(it));
+    leading.find_map(withdrawal::rollback_since)
+}
+
 /// The time in which a device that is online checks.
 fn lease(catalog: &Catalog, latest: &Release, seen: &Seen) -> Span {
-    let poll = catalog.products().get(&latest.product).and_then(|product| product.body.poll_interval);
-    Contact::overdue_after(seen).unwrap_or(poll.unwrap_or(POLL_INTERVAL_DEFAULT).times(OVERDUE_INTERVALS)).plus(SIGHTING_LAG)
+    let expected = || cadence::expected(&catalog.products().get(&latest.product)?.body);
+    Contact::overdue_after(seen)
+        .unwrap_or_else(|| expected().unwrap_or(POLL_INTERVAL_DEFAULT).times(OVERDUE_INTERVALS))
+        .plus(SIGHTING_LAG)
 }

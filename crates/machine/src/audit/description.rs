@@ -71,7 +71,14 @@ impl Summary<'_> {
                 self.add("grant token", format!("{name} (role {})", role.as_str()));
             }
             Command::ControllerStep(step) => self.add(step.step.as_str(), step.release.to_string()),
-            Command::Rollback(rollback) => self.add("roll back", format!("{} to {}", rollback.release, rollback.to)),
+            Command::Rollback(rollback) => {
+                let others = match rollback.others.as_slice() {
+                    [] => String::new(),
+                    [other] => format!(" and {other}"),
+                    others => format!(" and {} other releases", others.len()),
+                };
+                self.add("roll back", format!("{}{others} to {}", rollback.release, rollback.to));
+            }
             Command::RollbackSettings(RollbackSettingsChange { product, settings }) => {
                 let RollbackSettings { is_automatic, trusts_anonymous_reports: trusts, without_review_for: window } = settings;
                 let values = format!("automatic={is_automatic} trust_anonymous_reports={trusts} without_review_for={window}");

@@ -63,7 +63,11 @@ pub(crate) fn needs_no_review(state: &State, command: &Rollback, edit: &Edit) ->
     let Some(release) = state.catalog().releases().get(&command.release).map(|stored| &stored.body) else { return false };
     let window = state.trust().rollback_settings(&release.product).without_review_for;
     let plan = || rollback::plan(state.catalog(), release, Target::Planned(&command.to), command.acknowledge);
-    release.rollout.stage_opened_at.is_some_and(|at| (at..at.plus(window)).contains(&edit.now))
+    // The copy with which an environment starts is as old as its origin.
+    let is_split_off = tidegate_model::environment::parent(state.catalog(), &release.product, &release.cohort).is_some();
+    let origin = release.id.as_str().rsplit_once('@').filter(|_| is_split_off).map(|(id, _)| state.catalog().releases().get(id));
+    let dated = origin.map_or(Some(release), |origin| Some(&origin?.body));
+    dated.and_then(|dated| dated.rollout.stage_opened_at).is_some_and(|at| (at..at.plus(window)).contains(&edit.now))
         && plan().is_ok_and(|plan| plan.is_default && command.others.iter().all(|id| plan.releases.contains(id)))
 }
 
@@ -90,8 +94,10 @@ fn apply(edit: &mut Edit, plan: &Plan, reason: Option<&String>, acknowledge: boo
             own.iter().flat_map(|own| follows::copies(edit, own)).chain(own.clone()).collect()
         };
         let before = family(edit);
+        let target = edit.release(id).and_then(|it| rollback::target_in(edit.before(), &plan.target, &it.body.cohort));
         // A withdrawn release that stayed required would keep its former devices from the fix.
-        let verb = Verb::Withdraw { revert_to: Some(plan.target.clone()), revert_share: Ppm::EVERYBODY, open_barrier: true };
+        let verb =
+            Verb::Withdraw { revert_to: target.or(Some(plan.target.clone())), revert_share: Ppm::EVERYBODY, open_barrier: true };
         transition::execute(edit, &Transition { reason: reason.cloned(), ..Transition::new(id.clone(), verb) })?;
         for mut release in family(edit).into_iter().filter(|it| it.rollout.state == RolloutState::RolledBack) {
             let Some(to) = &release.rollout.revert_to else { continue };

@@ -74,7 +74,8 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     let summary = result::summarize(client, &reached, &selector, arguments.insert.insert_unphased).await;
     let absent = summary.as_ref().map_or(Value::Null, |summary| Value::List(summary.absent.iter().map(text).collect()));
     wait::report(output, &reached, Some(("absent", absent)));
-    let Some(problem) = summary.and_then(|summary| summary.problem) else { return Ok(()) };
+    let stuck = || reached.slots_advice().map(|advice| format!("cannot reach its other targets\n  {advice}"));
+    let Some(problem) = summary.and_then(|summary| summary.problem).or_else(stuck) else { return Ok(()) };
     wait::note_failures(client, release.as_str()).await;
     Err(Failure::Refused(format!("{release} has passed its gates, but {problem}")))
 }

@@ -58,7 +58,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
                 if status.fleet_state_unavailable.is_empty() {
                     findings.extend(client.reboots().await.ok().and_then(|groups| of_reboot_groups(groups.len())));
                 }
-                findings.extend(awaiting_review(client, None).await);
+                findings.extend(awaiting_review(client, None).await.iter().map(|awaited| awaited.finding()));
                 findings.extend(guards(client, &tokens.unwrap_or_default()).await.unwrap_or_default());
             }
             true

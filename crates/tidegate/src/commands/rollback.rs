@@ -50,6 +50,13 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     request.version = Some(plan.release.clone());
     let done = client.rollback(request.clone(), &request_id(client, &arguments.which.request)?).await.map_err(failure);
     request.acknowledge = false;
+    if let Err(Failure::AwaitsReview(own, _)) = &done {
+        let others = review::awaiting_review(client, None).await.into_iter();
+        for review::Awaited { change, action, .. } in others.filter(|it| it.release.as_str() == plan.release && it.change != *own)
+        {
+            note(format!("warning: change {change} ({action}) is open too; approving one makes the other lapse"));
+        }
+    }
     let proposal = match done {
         Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
             report_refused(client, output, &plan).await;

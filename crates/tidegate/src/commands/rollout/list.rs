@@ -36,7 +36,9 @@ pub async fn list(client: &Client, output: Output, product: Option<&str>, includ
     if output != Output::Table {
         return Ok(());
     }
-    let is_open = |rollout: &RolloutSummary| is_in_progress(rollout) || State::parse(&rollout.state) == Some(State::Withdrawn);
+    let is_open = |rollout: &RolloutSummary| {
+        is_in_progress(rollout) || matches!(State::parse(&rollout.state), Some(State::Withdrawn | State::Held))
+    };
     let stopped: Vec<_> = rollouts.iter().filter(|rollout| is_open(rollout) && render::obstacle(rollout).is_some()).collect();
     for rollout in stopped.iter().take(NOTES_MAX) {
         note(match rollout.held.as_ref().filter(|held| held.cause == rollout.cause) {
@@ -47,7 +49,7 @@ pub async fn list(client: &Client, output: Output, product: Option<&str>, includ
     if stopped.len() > NOTES_MAX {
         note(format!("{} more do not progress; see `tidegate rollout status RELEASE`", stopped.len() - NOTES_MAX));
     }
-    for finding in awaiting_review(client, product.as_ref()).await.iter().take(NOTES_MAX) {
+    for finding in awaiting_review(client, product.as_ref()).await.iter().take(NOTES_MAX).map(|awaited| awaited.finding()) {
         note(format!("{}; see `{}`", finding.found, finding.advice));
     }
     if rollouts.is_empty() {

@@ -12,9 +12,16 @@ use crate::time::instant;
 pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
     match (State::parse(&rollout.state), Cause::parse(&rollout.cause)) {
         (Some(State::Held | State::Blocked) | None, _) => Some(format!("{}: {}", rollout.state, rollout.cause)),
-        (_, Some(Cause::UnauthenticatedReports | Cause::AwaitingResends | Cause::TargetsBlocked | Cause::TargetsStranded)) => {
-            Some(rollout.cause.clone())
-        }
+        (
+            _,
+            Some(
+                Cause::UnauthenticatedReports
+                | Cause::AwaitingResends
+                | Cause::TargetsBlocked
+                | Cause::TargetsStranded
+                | Cause::MetricInDoubt,
+            ),
+        ) => Some(rollout.cause.clone()),
         (Some(_), _) => {
             let mut causes = rollout.conditions.iter().map(|condition| &condition.cause);
             causes.find(|cause| matches!(Cause::parse(cause), Some(Cause::RollbackFailed | Cause::RollbackIncomplete))).cloned()

@@ -44,6 +44,15 @@ pub struct Reached {
     summary: RolloutSummary,
 }
 
+impl Reached {
+    /// What to do if its remaining targets get no update slot.
+    pub fn slots_advice(&self) -> Option<String> {
+        let is_stuck =
+            tidegate_controller::status::Cause::parse(&self.summary.cause)? == tidegate_controller::status::Cause::NoUpdateSlot;
+        is_stuck.then(|| render::advice(&self.summary))
+    }
+}
+
 /// Parses `--for`.
 pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
     Ok(text.map(|text| time::duration("--for", text)).transpose()?.map(Duration::from))

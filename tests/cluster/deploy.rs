@@ -586,6 +586,7 @@ async fn a_rollback_reaches_the_devices_of_an_environment_through_its_copies() {
     assert_has(&site.run("rollback app --env test --no-wait", 0).await.1, &["back to app-2.0.0@test"]);
     assert_has(&site.run("rollback app --version app-2.0.0 --no-wait", 0).await.1, &["the withdrawn app-test-4.0.0"]);
     fleet::catch_up(&site.cluster).await;
+    assert_has(&site.run("rollout list", 0).await.1, &["app-2.0.0@test: Withdrawn"]);
     assert_eq!(check("app-test-4.0.0").await["target_release"], "app-1.0.0@test");
     for line in ["rollback app --env test --no-wait", "rollback app --version app-2.0.0 --no-wait"] {
         assert_has(&site.run(line, 0).await.1, &["already being rolled back to app-1.0.0"]);
@@ -608,5 +609,16 @@ async fn a_metric_pauses_a_completed_release() {
         check("app-2.0.0", 1_000).await;
         Some(site.run("rollout status app-2.0.0", 0).await.0).filter(|status| status.contains("PAUSED"))
     });
-    assert_has(&status.await, &["LATE_TROUBLE", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
+    assert_has(&status.await, &["METRIC_FAILED", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_active_release_that_admits_everybody_stays_the_way_back() {
+    let site = Site::start("").await;
+    site.run("release create 2.0.0 --file FILE --publish --stages canary=1,broad=100", 0).await;
+    site.run("rollout advance app-2.0.0 --reason test", 0).await;
+    site.run("release create 3.0.0 --file FILE --publish --stages canary=1,broad=100", 0).await;
+    assert_has(&site.run("rollback app --dry-run", 0).await.1, &["back to app-2.0.0"]);
+    site.run("rollout complete app-3.0.0 --reason test", 0).await;
+    assert_has(&site.run("rollback app --dry-run", 0).await.1, &["back to app-2.0.0"]);
 }

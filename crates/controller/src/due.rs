@@ -157,7 +157,7 @@ impl<'a> Round<'a> {
             return Some(hold);
         }
         let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
-        let judged = if has_failed(&judged) { judged } else { late::failure(view, &counted).or(judged) };
+        let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
         let judged = judged.map(|step| self.with_evidence(step, &counted));
         let held = || self.mark_held(view, &counted, is_frozen);
         let step = if is_frozen || has_failed(&judged) {
@@ -175,7 +175,7 @@ impl<'a> Round<'a> {
     fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
-        let failure = late::failure(view, &counted).map(|step| self.with_evidence(step, &counted));
+        let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(step, &counted));
         let has_waitlist = view.is_watched() && !self.is_suspended(view);
         failure.or_else(|| has_waitlist.then(|| self.roster_step(view, &counted)).flatten())
     }
@@ -202,7 +202,8 @@ impl<'a> Round<'a> {
             return None;
         }
         let counted = self.reports.counted_attempts(view, offered_max);
-        let failure = judge::certain_failure(view, &counted, offered_max, self.now).or_else(|| late::failure(view, &counted))?;
+        let failure = judge::certain_failure(view, &counted, offered_max, self.now)
+            .or_else(|| late::failure(self.catalog, view, &counted))?;
         Some(self.with_evidence(failure, &counted))
     }
 

@@ -1,7 +1,7 @@
 //! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction};
+use tidegate_model::{Catalog, Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction, continuous};
 
 use crate::ages;
 use crate::failure::Failure;
@@ -21,7 +21,7 @@ pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32,
 }
 
 /// The failure step due to passed stages, if any. The threshold rises with the number of devices, to correct for repeated tests.
-pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+pub(crate) fn failure(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
     let devices: u64 = counted.earlier.values().map(|tally| tally.healthy + tally.failed).sum();
     let false_alarms = LATE_FALSE_ALARMS / devices.max(1) as f64;
     let of_stage = tests(view)
@@ -44,6 +44,11 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
     let evidence = Evidence { stage, ..Evidence::default() };
     // This reason starts no automatic rollback.
     let is_silence = counted.stage.adaptive.failure == Some(Failure::Silence) && of_stage.is_none() && by_age().is_none();
-    let reason = if is_silence { ReasonCode::MoreSilent.as_str() } else { LATE_TROUBLE };
+    let is_metric = counted.stage.metrics == MetricVerdict::Failed && counted.stage.adaptive.failure.is_none();
+    let reason = match (is_silence, is_metric && continuous::is_on(catalog, view.release())) {
+        (true, _) => ReasonCode::MoreSilent.as_str(),
+        (false, true) => ReasonCode::MetricFailed.as_str(),
+        (false, false) => LATE_TROUBLE,
+    };
     Some(StepAction::Fail { domain: None, reason: reason.to_owned(), evidence })
 }

@@ -6,6 +6,7 @@ use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Wit
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::silence_limit;
+use crate::fleet::Loaded;
 use crate::health::Health;
 use crate::health::index::{Term, min_key};
 use crate::limits::{
@@ -107,7 +108,24 @@ pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release
     let had_it = |device: &DeviceKey| bad.next.is_none() || health.trial(&bad.id, device).is_some();
     let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
     let was_involved = |device: &DeviceKey| health.trial(&bad.id, device).is_some();
-    rollback.running() > 0 || is_installing() || has_failed() || rollback.unhealthy().any(|device| was_involved(&device))
+    rollback.running() > 0
+        || is_installing()
+        || has_failed()
+        || rollback.unhealthy().any(|device| was_involved(&device))
+        || runs_origin(catalog, health, bad)
+}
+
+/// Whether devices of a copy's cohort have not checked since that was split off, and so are still recorded with the origin.
+fn runs_origin(catalog: &Catalog, health: &Health, copy: &Release) -> bool {
+    let origin = copy.id.as_str().rsplit_once('@').and_then(|(id, _)| ReleaseId::new(id).ok());
+    let has_devices = |origin: &ReleaseId| health.current_versions(&copy.product).any(|(runs, _)| runs == Some(origin));
+    let cohort = catalog.cohorts().get(&(copy.product.clone(), copy.cohort.clone()));
+    let Some((origin, cohort)) = origin.filter(has_devices).zip(cohort) else { return false };
+    Loaded::scan(catalog, health, &copy.product, None).take(ROLLBACK_SAMPLE_MAX).any(|device| {
+        let known = device.known();
+        known.seen.is_some_and(|seen| seen.runs.as_ref() == Some(&origin))
+            && cohort.body.rules.iter().any(|rule| rule.matches(&known))
+    })
 }
 
 /// A rollback is urgent, so it tolerates as many failures as a gate does strikes.

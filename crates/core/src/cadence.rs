@@ -1,13 +1,10 @@
 //! How often a device checks. Nodes and edges measure this on the checks that they suppress, and the evidence on those that it logs.
 
-use crate::{Exposure, Policy, Product, Protocol, Release, Span, pacing};
+use crate::{Exposure, Policy, Release, Span, pacing};
 
 /// The attribute in which a sighting carries the measured interval, in milliseconds, because its released message cannot gain a
 /// field. Zero: there is none, and the device waits for a release, so the gap before this check says nothing.
 pub const INTERVAL_ATTRIBUTE: &str = "tidegate.check_interval_ms";
-
-/// A hawkBit client is told to sleep for at least this long, whatever the product's poll interval.
-pub const DDI_SLEEP_MIN_S: u64 = 30;
 
 /// Gaps after which a device counts as checking regularly.
 const REGULAR_GAPS: u8 = 3;
@@ -19,13 +16,6 @@ const GAP_MAX: Span = Span::from_days(4);
 pub fn soak(release: &Release, policy: &Policy) -> Option<Span> {
     let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.adaptive)?;
     Some(if let Exposure::Proven(proven) = pacing::current_exposure(release, policy)? { proven.soak } else { gate.bake })
-}
-
-/// The longest interval at which a product's devices are told to check, if it sets one.
-#[must_use]
-pub fn expected(product: &Product) -> Option<Span> {
-    let floor = if product.protocols.contains(&Protocol::Ddi) { DDI_SLEEP_MIN_S } else { 0 };
-    Some(product.poll_interval?.max(Span::from_secs(floor)))
 }
 
 /// For how long a node or edge may suppress the unchanged checks of a device that soaks a release.

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{copies, copies_of_paused};
-use tidegate_model::{
-    BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, continuous, withdrawal,
-};
+use tidegate_model::{BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
 
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -207,7 +205,7 @@ impl<'c> History<'c> {
 
     /// Whether its stages still limit who gets it.
     fn is_overtaken(&self, other: &Release) -> bool {
-        self.catalog.policies().get(&other.id).is_some_and(|policy| continuous::is_overtaken(other, &policy.body))
+        self.catalog.policies().get(&other.id).is_some_and(|policy| crate::stages::is_limited_behind(other, &policy.body))
     }
 
     fn last_healthy(&self) -> Option<&'c Release> {

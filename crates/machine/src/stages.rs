@@ -102,6 +102,15 @@ pub fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> b
     }
 }
 
+/// True if the rollout continues behind a newer release, and no stage has opened it to all devices yet. One that is open to all is an
+/// earlier release like any other: it stays on offer, and devices can go back to it.
+#[must_use]
+pub fn is_limited_behind(release: &Release, policy: &Policy) -> bool {
+    let published_at = release.rollout.activated_at.unwrap_or_default();
+    tidegate_model::continuous::is_overtaken(release, policy)
+        && !some_reached_stage_admits_everybody(release, policy, published_at)
+}
+
 /// True if the rollout may go on, still gated, when a newer release is published. Devices cannot skip a required one, so it may not.
 #[must_use]
 pub fn can_continue_behind(release: &Release, policy: &Policy, now: Timestamp) -> bool {

@@ -52,6 +52,15 @@ impl Product {
     /// `active_window` when a manifest leaves it out.
     pub const ACTIVE_WINDOW_DEFAULT: Span = Span::from_days(30);
 
+    /// A hawkBit client is told to sleep for at least this long, whatever the poll interval.
+    pub const DDI_SLEEP_MIN: Span = Span::from_secs(30);
+
+    /// The longest interval at which its devices are told to check, if it has a poll interval.
+    #[must_use]
+    pub fn check_interval(&self) -> Option<Span> {
+        Some(self.poll_interval?.max(if self.protocols.contains(&Protocol::Ddi) { Self::DDI_SLEEP_MIN } else { Span::ZERO }))
+    }
+
     /// A product with the defaults of a manifest.
     #[must_use]
     pub fn new(id: ProductId) -> Self {

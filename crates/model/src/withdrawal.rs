@@ -71,7 +71,7 @@ pub fn rollback_since(rollout: &Rollout) -> Option<Timestamp> {
 #[must_use]
 pub fn patience(catalog: &Catalog, release: &Release) -> Span {
     let bake = catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.iter().filter_map(Stage::period).max());
-    let poll = catalog.products().get(&release.product).and_then(|product| product.body.poll_interval);
+    let poll = catalog.products().get(&release.product).and_then(|product| product.body.check_interval());
     bake.unwrap_or(PATIENCE_DEFAULT).max(poll.unwrap_or_default().times(PATIENCE_POLLS))
 }
 

@@ -15,7 +15,7 @@ use tidegate_model::missing_files::required;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
     Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
-    Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
+    Stage, Timestamp, continuous, pacing, update_slots, waitlist,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -109,7 +109,7 @@ impl Rules {
         let check_interval = timing.and_then(|timing| timing.learned?.check_interval).unwrap_or_default();
         // Under `max_unavailable`, it takes a device one more check to get its offer.
         let queued = update_slots::limit_of(release, &view.policy)
-            .map(|_| check_interval.max(cadence::expected(product).unwrap_or_default()));
+            .map(|_| check_interval.max(product.check_interval().unwrap_or_default()));
         let period = view.period().max(queued.map_or(check_interval, |interval| interval.times(2)).times(LEASE_INTERVALS));
         let passed = || view.policy.stages.iter().zip(&rollout.passed);
         let earlier = || passed().filter(|(earlier, _)| earlier.selector != stage.selector);

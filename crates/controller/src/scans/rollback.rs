@@ -131,7 +131,7 @@ impl Scan for RollbackScan {
             let may_retry = || product.retry.is_some() || !inputs.health.uses_ddi(&product.id, known.key);
             if state == Return::Failed && reason.is_offer() && may_retry() {
                 let usual = known.seen.and_then(|seen| seen.checks?.cadence.usual());
-                let interval = usual.or(product.poll_interval).unwrap_or(POLL_INTERVAL_DEFAULT);
+                let interval = usual.or(product.check_interval()).unwrap_or(POLL_INTERVAL_DEFAULT);
                 counted.retry_within = counted.retry_within.max(interval.times(ROLLBACK_RETRY_CHECKS).min(self.subject.patience));
             }
             if state != Return::Back && counted.named.len() < ROLLBACK_NAMES_MAX {

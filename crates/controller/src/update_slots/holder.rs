@@ -2,7 +2,7 @@
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
-use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp, cadence};
+use tidegate_model::{Catalog, DeviceKey, Release, Span, Timestamp};
 
 use crate::contact::{Contact, silence_limit};
 use crate::event::Ending;
@@ -102,7 +102,7 @@ fn rollback_to_offer(catalog: &Catalog, seen: &Seen) -> Option<Timestamp> {
 
 /// The time in which a device that is online checks.
 fn lease(catalog: &Catalog, latest: &Release, seen: &Seen) -> Span {
-    let expected = || cadence::expected(&catalog.products().get(&latest.product)?.body);
+    let expected = || catalog.products().get(&latest.product)?.body.check_interval();
     Contact::overdue_after(seen)
         .unwrap_or_else(|| expected().unwrap_or(POLL_INTERVAL_DEFAULT).times(OVERDUE_INTERVALS))
         .plus(SIGHTING_LAG)

@@ -12,7 +12,7 @@ use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment, ZEPHYR_DO
 use crate::usable;
 
 /// Range of the poll interval, in seconds.
-const SLEEP_S: std::ops::RangeInclusive<u64> = tidegate_model::cadence::DDI_SLEEP_MIN_S..=86_399;
+const SLEEP_S: std::ops::RangeInclusive<u64> = tidegate_model::Product::DDI_SLEEP_MIN.as_millis() / 1_000..=86_399;
 /// Enough for a poll with one link.
 const POLL_BYTES: usize = 256;
 

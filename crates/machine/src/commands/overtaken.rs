@@ -1,7 +1,7 @@
 //! Ends the rollouts that continue behind a newer release, when that replaces them.
 
 use tidegate_model::withdrawal::{self, Withdrawal};
-use tidegate_model::{Policy, Release, ReleaseId, RolloutState, StageState, continuous, pacing};
+use tidegate_model::{Policy, Release, ReleaseId, RolloutState, StageState, pacing};
 
 use crate::commands::roll_back;
 use crate::edit::{BumpRevision, Edit};
@@ -26,7 +26,7 @@ pub(crate) fn of_cohort(edit: &Edit, release: &Release) -> Vec<Release> {
     let cohort = cohort_of(release);
     let others = edit.index().releases(&cohort).filter_map(|id| edit.release(id));
     let is_overtaken =
-        |other: &Release| edit.policy(&other.id).is_some_and(|policy| continuous::is_overtaken(other, &policy.body));
+        |other: &Release| edit.policy(&other.id).is_some_and(|policy| stages::is_limited_behind(other, &policy.body));
     others.filter(|other| is_overtaken(&other.body)).map(|other| other.body.clone()).collect()
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::withdrawal::Withdrawal;
+use tidegate_model::withdrawal::{Withdrawal, rollback_since};
 use tidegate_model::{
-    Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release, Rollout,
-    RolloutState, Stored, Verb,
+    Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release,
+    ReleaseId, Rollout, RolloutState, Stored, Verb,
 };
 
 use crate::commands::{halt, roll_back};
@@ -25,10 +25,16 @@ pub(crate) fn copy_stops(whole: &Edit, command: &Command, part: &mut Edit) -> Ve
     let skipped = if let Command::Rollback(rollback) = command { &rollback.others[..] } else { &[] };
     let skipped: Vec<_> = skipped.iter().filter_map(|id| Some(whole.release(id)?.body.bundle.clone())).collect();
     let changes: Vec<_> = whole.changed().filter(|(_, before, after)| stops(*before, *after, whole.now)).collect();
+    let is_rolled_back = |id: &ReleaseId| {
+        let has_begun = whole.release(id).is_some_and(|it| rollback_since(&it.body.rollout).is_some());
+        matches!(command, Command::Rollback(_)) && has_begun
+    };
     let mut interim = Vec::new();
     // A copy sorts after its origin, whose withdrawal is safe only once the copy is stopped.
     for (name, before, after) in changes.into_iter().rev() {
         match (before, after) {
+            // Its target is stopped too, so its revert offers nothing. A repeated or rejected rollback must still find its devices.
+            (Some(Object::Release(old)), _) if old.body.rollout.revert_to.as_ref().is_some_and(is_rolled_back) => {}
             (Some(Object::Release(old)), Some(Object::Release(new))) => {
                 stop_release(part, old, &new.body, skipped.contains(&old.body.bundle))
             }

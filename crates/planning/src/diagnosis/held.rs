@@ -15,7 +15,11 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         (State::Held, _) => format!("{release} is held: {cause}: {message}"),
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
         // Much of the fleet may run it.
-        (State::Paused, Some(Cause::GateFailed)) if rollout.reason == LATE_TROUBLE => format!("{release}: {message}"),
+        (State::Paused, Some(Cause::GateFailed))
+            if [LATE_TROUBLE, tidegate_machine::ReasonCode::MetricFailed.as_str()].contains(&rollout.reason.as_str()) =>
+        {
+            format!("{release}: {message}")
+        }
         _ if rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::RollbackFailed)) => {
             format!("{release}: {message}")
         }

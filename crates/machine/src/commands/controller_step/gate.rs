@@ -127,7 +127,9 @@ pub(super) fn fail(
     }
     let mut release: Release = context.body().clone();
     if continuous::is_on(edit.before(), &release) {
-        if domain.is_some() || ![LATE_TROUBLE, ReasonCode::MoreSilent.as_str()].contains(&reason) {
+        if domain.is_some()
+            || ![LATE_TROUBLE, ReasonCode::MoreSilent.as_str(), ReasonCode::MetricFailed.as_str()].contains(&reason)
+        {
             return Err(context.illegal("it has completed"));
         }
     } else if reason == LATE_TROUBLE {

@@ -122,6 +122,27 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_that_is_repeated_before_its_review_still_redirects_an_earlier_one() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2 3; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...
+        $ tidegate rollback app --no-wait > out 2>&1";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ for n in 1 2; do tidegate --token-file a rollback app --version 2.0.0 --no-wait > out 2>&1; echo $?; done
+        6
+        6
+        $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out | tail -1)
+        ...
+        approved and executed change [..]
+        $ for n in 2 3; do tidegate --token-file a rollout status app-$n.0.0; done | grep -c 'are offered app-1.0.0'
+        2";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
     let cluster = start().await;
     let steps = "

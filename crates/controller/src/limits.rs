@@ -129,7 +129,7 @@ pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
 /// If installations are slow, a roster is limited for this many deadlines.
-pub const EARLY_DEADLINES: u64 = 4;
+pub const EARLY_DEADLINES: u64 = 2;
 /// It then has at most this multiple of its first slots.
 pub const EARLY_FACTOR: usize = 10;
 /// A shorter time until a rollout finishes is not worth an estimate.

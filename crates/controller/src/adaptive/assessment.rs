@@ -43,8 +43,6 @@ pub(crate) struct Tests {
     has_roster: bool,
     /// After completion, only a significant result fails the gate.
     is_completed: bool,
-    /// Whether deferred devices count as healthy when a test decides to stop. When their window opens, the failures are reported first.
-    expects_deferred: bool,
 }
 
 impl Tests {
@@ -53,14 +51,7 @@ impl Tests {
         let test = stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?;
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
         let failures = Weights::above_usual(test, timing?.learned.unwrap_or_default().failure_rate);
-        Some(Self {
-            failures,
-            strikes,
-            stalls,
-            has_roster: stage.exposure.needs_roster(),
-            is_completed: timing?.is_completed,
-            expects_deferred: timing?.learned.is_some(),
-        })
+        Some(Self { failures, strikes, stalls, has_roster: stage.exposure.needs_roster(), is_completed: timing?.is_completed })
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
@@ -85,7 +76,7 @@ impl Tests {
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
             && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, slices));
-        let others = self.trying(admitted) - admitted.stalled - if self.expects_deferred { admitted.deferred } else { 0 };
+        let others = self.trying(admitted) - admitted.stalled;
         let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
             || is_exhausted && self.is_doubtful(admitted, admitted.missing);
@@ -127,21 +118,16 @@ impl Tests {
     /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.
     pub(super) fn failure(&self, census: &Census, slices: usize) -> Option<Failure> {
         let false_alarms = FALSE_ALARMS / slices as f64;
-        let tried = self.tried(census);
+        let tried = census.started() - census.deferred - census.lost - census.missing;
         if self.failures.stop(census.failed, tried - census.failed, false_alarms) {
             return Some(Failure::Test);
         }
         self.strikes.stop(census.strikes(), self.trying(census) - census.strikes(), false_alarms).then_some(Failure::Strikes)
     }
 
-    /// Offered devices that have an outcome, or may soon have one.
-    fn tried(&self, census: &Census) -> u64 {
-        census.started() - census.lost - census.missing - if self.expects_deferred { 0 } else { census.deferred }
-    }
-
-    /// The same with those that are about to be offered the release.
+    /// Devices that have an outcome, or may soon have one.
     fn trying(&self, census: &Census) -> u64 {
-        self.tried(census) + if self.has_roster { census.waiting } else { 0 }
+        census.started() - census.deferred - census.lost - census.missing + if self.has_roster { census.waiting } else { 0 }
     }
 
     /// Whether the outcomes so far are likelier for a bad release than for a good one.

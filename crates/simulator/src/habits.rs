@@ -55,7 +55,7 @@ pub struct Habits {
     pub skips_weekends: bool,
     /// Whether devices send only checks.
     pub sends_no_events: bool,
-    /// When the devices of [`CUT_REGION`] lose power, from the publication on, and for how long.
+    /// When the devices of one region lose power, from the publication on, and for how long.
     pub power_cut: Option<(Span, Span)>,
     /// Their memory, if they report it.
     pub memory: Option<Memory>,

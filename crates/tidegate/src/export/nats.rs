@@ -6,6 +6,7 @@
 mod connection;
 mod message;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -146,6 +147,14 @@ impl Nats {
         self.connection.publish(messages).await
     }
 
+    /// The events that others stored in place of this batch's unstored messages. They may be the same events, and a retry after the
+    /// stream's duplicate window would store those twice.
+    async fn positions_of_others(&self, stream: &Stream, acks: &[Result<Ack>]) -> Result<BTreeSet<u64>> {
+        let taken = (self.sequence + 1..).zip(acks).filter(|(_, ack)| !matches!(ack, Ok(Ack::Stored)));
+        let positions = try_join_all(taken.map(|(sequence, _)| self.connection.position(stream, sequence))).await?;
+        Ok(positions.into_iter().flatten().collect())
+    }
+
     async fn publish_all(&mut self, events: &[RecordedEvent], written: &mut usize) -> Result {
         let mut pending: Vec<_> = events.iter().map(|recorded| Pending { recorded, is_overtaken: false }).collect();
         let mut conflicts = 0;
@@ -155,16 +164,17 @@ impl Nats {
             let batch: Vec<_> = pending.drain(..pending.len().min(BATCH_MAX)).collect();
             let acks = self.publish(&stream, &batch).await?;
             let last_stored = acks.iter().rposition(|ack| matches!(ack, Ok(Ack::Stored)));
+            let stored_by_others = self.positions_of_others(&stream, &acks[..last_stored.unwrap_or(0)]).await?;
             self.sequence += acks.iter().take_while(|ack| matches!(ack, Ok(Ack::Stored))).count() as u64;
             let mut rejected = Vec::new();
             for (index, (event, ack)) in batch.iter().zip(acks).enumerate() {
                 match ack? {
-                    Ack::Conflict => {
+                    Ack::Conflict if !stored_by_others.contains(&event.recorded.position) => {
                         rejected.push(Pending { is_overtaken: event.is_overtaken || Some(index) < last_stored, ..*event });
                         continue;
                     }
                     Ack::Stored => *written += 1,
-                    Ack::Duplicate => {}
+                    Ack::Conflict | Ack::Duplicate => {}
                 }
                 if rejected.is_empty() {
                     self.contents.checkpoints.advance(&self.filter, event.recorded.position);

@@ -86,6 +86,11 @@ impl Connection {
         label.map_err(|error| Error::local(error, true))
     }
 
+    /// The log position of a message's event; `None` if it was removed, or is no event.
+    pub async fn position(&self, stream: &Stream, sequence: u64) -> Result<Option<u64>> {
+        Ok(found(stream.get_raw_message(sequence).await)?.and_then(|message| message::position(&message.headers)))
+    }
+
     /// Sends messages, given as subject, headers and body, in order. Then waits for all responses.
     pub async fn publish(&self, messages: Vec<(String, HeaderMap, String)>) -> Result<Vec<Result<Ack>>> {
         let (_, jetstream) = self.connected();

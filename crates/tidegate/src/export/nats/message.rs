@@ -36,8 +36,7 @@ impl Label {
     /// `None` for a message that no exporter published.
     pub fn read(headers: &HeaderMap) -> anyhow::Result<Option<Self>> {
         let Some(text) = headers.get(CHECKPOINTS) else {
-            let position = headers.get(POSITION).and_then(|position| position.as_str().parse().ok());
-            return Ok(position.map(|position| Self::Legacy { position }));
+            return Ok(position(headers).map(|position| Self::Legacy { position }));
         };
         let value: Value = serde_json::from_str(text.as_str())?;
         let checkpoints = Checkpoints::from_json(&value)?;
@@ -67,6 +66,11 @@ impl LegacyEnd {
         let other = other.unwrap_or(self);
         Self { sequence: self.sequence.max(other.sequence), position: self.position.max(other.position) }
     }
+}
+
+/// The log position of a message's event.
+pub fn position(headers: &HeaderMap) -> Option<u64> {
+    headers.get(POSITION)?.as_str().parse().ok()
 }
 
 /// The headers of a message that the stream stores only directly after the sequence number `after`, and after `previous`.

@@ -1,7 +1,7 @@
 //! A minimal client for every device protocol, which finds out what a real client would install.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use hyper::Method;
@@ -193,7 +193,12 @@ impl Http<'_> {
     }
 
     async fn send(&mut self, method: Method, path: &str, body: String) -> Result<Value> {
-        let response = self.connection.send(method, path, &self.headers, body, self.timeout).await?;
+        let mut response = self.connection.send(method.clone(), path, &self.headers, body.clone(), self.timeout).await?;
+        // A busy event log refuses writes, and clients retry them. The server has already waited for the log, which paces this loop.
+        let deadline = Instant::now() + self.timeout;
+        while response.status == 429 && method != Method::GET && Instant::now() < deadline {
+            response = self.connection.send(method.clone(), path, &self.headers, body.clone(), self.timeout).await?;
+        }
         // DDI clients just poll again.
         if response.status == 429 && path.split('/').nth(2) == Some("controller") && path.matches('/').count() == 4 {
             return Ok(Value::Null);

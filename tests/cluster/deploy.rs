@@ -502,6 +502,15 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
     check("app-2.0.0").await;
     assert_has(&site.run("rollback app", 0).await.1, &["already being rolled back to app-2.0.0", " back"]);
     assert_has(&site.run("rollback app --version 9.0.0", 2).await.1, &["no published release"]);
+
+    let events = ["succeeded", "crashed", "restarted"]
+        .map(|kind| json!({"event_id": kind, "product": "app", "device": ACTIVE[0], "release": "app-2.0.0", "kind": kind}));
+    site.cluster.device(0).report(&json!(events), TIMEOUT).await.expect("it responds");
+    wait::until("the rollback counts the crashes", TIMEOUT, || async {
+        site.run("rollout status app-3.0.0", 0).await.0.contains("1 failed").then_some(())
+    })
+    .await;
+    assert_has(&site.run(DEPLOY, 1).await.1, &["failing since it was rolled back to it", "only 4 of 5 active targets"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

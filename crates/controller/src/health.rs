@@ -245,11 +245,18 @@ impl Health {
             self.roll_backs.insert((event.product.clone(), bundle.clone(), event.device.clone()));
         }
         match (about, event.kind.is_crash_or_restart()) {
-            (Some(about), is_crash) if !is_crash || about.stage.is_some() => self.record_trial(about, event, seen, at),
+            (Some(about), is_crash) if !is_crash || about.stage.is_some() || self.was_installed_ungated(about, event) => {
+                self.record_trial(about, event, seen, at);
+            }
             (None, true) => self.record_unattributed_crash(event, seen, at),
             (Some(_) | None, _) => {}
         }
         about.is_some_and(|about| about.stage.is_some())
+    }
+
+    /// Whether the device installed the release while no stage was open, as in a rollback, which needs its crashes.
+    fn was_installed_ungated(&self, about: &Attribution, event: &Event) -> bool {
+        self.trial(&about.release, &event.device).is_some_and(|it| it.outcomes.last().is_some_and(|last| last.stage.is_none()))
     }
 
     /// Number of ingested events.

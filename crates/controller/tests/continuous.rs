@@ -190,16 +190,19 @@ fn devices_that_fall_back_from_a_later_release_and_then_crash_do_not_stop_this_o
 }
 
 #[test]
-fn devices_that_crash_after_going_back_halt_the_rollback_and_keep_it_listed() {
-    let mut runner = completed(continuous("r1", |_| {}), 40);
-    runner.act("r2", PUBLISH).reported(0..40, "r2", Succeeded);
-    let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };
-    runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
-    wait(&mut runner, 60).reported(0..40, "r1", Succeeded).reported(0..40, "r1", Crashed).reported(0..40, "r1", Crashed);
-    let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
-    let status = statuses.of(runner.release("r2"), None);
-    assert!(status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete), "{status}");
-    runner.expect("r1", "Completed all -");
+fn devices_that_crash_after_going_back_halt_the_rollback_whatever_gate_the_target_has() {
+    for is_continuous in [true, false] {
+        let mut runner = completed(continuous("r1", |gate| gate.continuous = is_continuous), 40);
+        runner.act("r2", PUBLISH).reported(0..40, "r2", Succeeded);
+        let (release, to) = (release_id("r2"), release_id("r1"));
+        let rollback = Rollback { release, to, others: vec![], acknowledge: false, reason: None };
+        runner.propose("anonymous", Command::Rollback(rollback)).unwrap();
+        wait(&mut runner, 60).reported(0..40, "r1", Succeeded).reported(0..40, "r1", Crashed).reported(0..40, "r1", Crashed);
+        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let status = statuses.of(runner.release("r2"), None);
+        assert!(status.has(Cause::RollbackFailed) && status.has(Cause::RollbackIncomplete), "{is_continuous}: {status}");
+        runner.expect("r1", "Completed all -");
+    }
 }
 
 #[test]

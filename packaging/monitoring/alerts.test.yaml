@@ -69,6 +69,18 @@ tests:
             exp_annotations:
               summary: "The rollout of r1 was paused: too many devices fail"
               action: tidegate rollout status r1; tidegate explain bad-release
+  - name: a completed release fails, and has no gate
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_releases_failing{instance="node-1"}', values: 1x3}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: TidegateReleaseFailing
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: Devices fail on a completed release, which is still offered
+              action: tidegate rollout list; tidegate explain bad-release
   - name: a held rollout raises one alert until it continues
     interval: 1m
     input_series:

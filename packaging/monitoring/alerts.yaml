@@ -114,6 +114,12 @@ groups:
         annotations:
           summary: "The rollout of {{ $labels.release }} was paused: too many devices fail"
           action: "tidegate rollout status {{ $labels.release }}; tidegate explain bad-release"
+      - alert: TidegateReleaseFailing
+        expr: max(tidegate_releases_failing) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Devices fail on a completed release, which is still offered
+          action: tidegate rollout list; tidegate explain bad-release
       - alert: TidegateRolloutHeld
         expr: max by (product, cohort, release, cause) (tidegate_rollout_held) == 1
         for: 5m

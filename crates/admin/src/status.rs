@@ -80,6 +80,7 @@ fn select<'a>(
         (request.all
             || tidegate_model::waitlist::is_watched(catalog, body)
             || statuses.is_rolling_back(body)
+            || statuses.is_failing(body)
             || statuses.stuck_slots(body).is_some())
             && is_of_product(body)
             && caller.sees(Some(&body.product))

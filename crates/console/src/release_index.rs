@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::{Arc, Mutex};
 
-use tidegate_model::{Catalog, ProductId, Release, RolloutState, Stored, Timestamp, withdrawal};
+use tidegate_model::{Catalog, ProductId, Release, RolloutState, Stored, Timestamp, continuous, withdrawal};
 
 type Releases = Vec<Arc<Stored<Release>>>;
 
@@ -13,7 +13,7 @@ pub struct ReleaseIndex {
     /// Drafts, then the most recently published. The next two keep this order.
     pub newest: Releases,
     pub active: Releases,
-    /// Those that are neither completed nor withdrawn, or whose rollback may be unfinished.
+    /// Those that may need attention: unfinished or still offered, or with a rollback that may be unfinished.
     pub open: Releases,
     by_product: Releases,
 }
@@ -42,6 +42,7 @@ impl ReleaseIndex {
         let active = newest.iter().filter(|stored| stored.body.rollout.state == RolloutState::Active).cloned().collect();
         let is_open = |release: &Release| {
             !matches!(release.rollout.state, RolloutState::Completed | RolloutState::RolledBack)
+                || release.rollout.state == RolloutState::Completed && !continuous::is_replaced(catalog, release)
                 || withdrawal::rollback_since(&release.rollout).is_some()
         };
         let open = newest.iter().filter(|stored| is_open(&stored.body)).cloned().collect();

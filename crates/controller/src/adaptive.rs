@@ -1,9 +1,9 @@
 //! The adaptive gate. Every device has one [`Standing`]; a [`Population`] counts them; sequential tests on its slices give the verdict,
-//! and the same tests pace the roster. `docs/reference/rollouts.md` derives the error rates.
+//! and the same tests pace the roster. `docs/reference/gate-details.md` derives the error rates.
 
 mod assessment;
 mod census;
-pub(crate) mod crashes;
+pub(crate) mod control;
 mod learned;
 mod slots;
 mod standing;
@@ -15,4 +15,4 @@ pub(crate) use self::census::{Census, Membership, Population, Scope};
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Standing, Timing};
-pub(crate) use self::summary::{crashes as crash_finding, findings, summary};
+pub(crate) use self::summary::{crashes as crash_finding, findings, outage as outage_finding, summary};

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use tidegate_model::{Span, Timestamp};
 
 use crate::adaptive::End;
-use crate::adaptive::crashes::Counted;
+use crate::adaptive::control::Counted;
 use crate::bucket::round_down;
 use crate::gate_counts::{StageCounts, Tally};
 use crate::health::spans::class as age_class;

@@ -2,7 +2,7 @@
 //!
 //! Unchanged checks are rarely logged. [`Health::awaits_check`] names the few that a gate needs.
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, cadence, waitlist};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist};
 
 use crate::bucket::end_of;
 use crate::event::Sighting;
@@ -10,7 +10,9 @@ use crate::health::facts::SeenFacts;
 use crate::health::tables::Phase;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
-use crate::limits::{CHECKS_LOGGED_PER_DEADLINE, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS};
+use crate::limits::{
+    CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS,
+};
 use crate::rollout_view::RolloutView;
 
 /// What a device's checks say about its attempt at one release.
@@ -39,7 +41,30 @@ impl Contact {
     }
 }
 
+/// The same pseudo-random part of a product's devices on every node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Sample {
+    parts: u32,
+}
+
+impl Sample {
+    pub(crate) fn contains(self, device: &DeviceKey) -> bool {
+        Salt([0; 16]).position(device.as_str()).group(self.parts) == 0
+    }
+}
+
 impl Health {
+    /// From `devices` to twice as many of the product's devices, or all. It changes only when the fleet doubles or halves.
+    pub(crate) fn sample(&self, product: &ProductId, devices: u64) -> Sample {
+        Sample { parts: 1 << (self.usage(product).devices / devices).clamp(1, u32::MAX.into()).ilog2() }
+    }
+
+    /// The devices that may be in the control group for silence.
+    pub(crate) fn control_sample(&self, product: &ProductId) -> Sample {
+        let (min, max) = CONTACT_CONTROL_DEVICES;
+        self.sample(product, (self.usage(product).devices / CONTACT_CONTROL_PART).clamp(min, max))
+    }
+
     /// Whether a sighting is worth recording: the device is new, has changed, has begun to check regularly or was not seen for
     /// `interval_ms`, or a gate awaits it.
     #[must_use]
@@ -78,17 +103,38 @@ impl Health {
         });
         let installing = seen.open_attempts.iter().filter(|open| open.phase == Phase::Installing && !open.is_deferred);
         let signs_of_life = installing.filter_map(|open| {
-            let deadline = watched(&open.release)?.stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
-            Some(last_at.max(open.reported_at)?.plus(Span::from_millis(deadline.as_millis() / CHECKS_LOGGED_PER_DEADLINE)))
+            let stored = catalog.releases().get(&open.release)?;
+            // After completion, only silence after a restart counts.
+            let has_restarted = || self.trial(&open.release, device).is_some_and(|trial| trial.rebooted_at.is_some());
+            (waitlist::is_watched(catalog, &stored.body) || has_restarted() && continuous::is_on(catalog, &stored.body))
+                .then_some(())?;
+            let deadline = RolloutView::of(catalog, stored).stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
+            Some(last_at.max(open.reported_at)?.plus(cadence::log_interval(deadline)))
         });
-        // A device that has not begun to install may wait for days, so its checks are logged ever more rarely.
         let waiting = seen.offered.as_ref().filter(|_| seen.has_pending_offer()).and_then(|release| {
             let deadline = watched(release)?.stage()?.gate.as_ref().filter(|gate| gate.learn)?.deadline?;
-            let (offered_at, last_at) = (seen.offered_at?, last_at.max(seen.offered_at)?);
-            Some(last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2)))
+            Some(next_logged_wait(deadline, seen.offered_at?, last_at))
         });
-        signs_of_life.chain(proof).chain(waiting).chain(self.awaits_metrics(catalog, device, seen)).min()
+        let samples = [self.awaits_control(catalog, device, seen), self.awaits_metrics(catalog, device, seen)];
+        signs_of_life.chain(proof).chain(waiting).chain(samples.into_iter().flatten()).min()
     }
+
+    /// The time from which a rollout needs the next check of a device in its control group.
+    fn awaits_control(&self, catalog: &Catalog, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
+        let checks = seen.checks.filter(|checks| checks.cadence.usual().is_some() && !seen.has_pending_offer())?;
+        let runs = &catalog.releases().get(seen.runs.as_ref()?)?.body;
+        self.control_sample(&runs.product).contains(device).then_some(())?;
+        let watched = std::iter::once(runs).chain(continuous::successors(catalog, runs));
+        let watched = watched.filter(|release| waitlist::is_watched(catalog, release));
+        let intervals = watched.filter_map(|it| cadence::control_interval(it, &catalog.policies().get(&it.id)?.body));
+        Some(checks.last_at.plus(intervals.min()?))
+    }
+}
+
+/// From when the next check of a device with an offer is logged. It may wait for days, so that happens ever more rarely.
+pub(crate) fn next_logged_wait(deadline: Span, offered_at: Timestamp, last_at: Option<Timestamp>) -> Timestamp {
+    let last_at = last_at.map_or(offered_at, |at| at.max(offered_at));
+    last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2))
 }
 
 /// For how long a device may be silent while it installs, judging by its check interval and its earlier installations.

@@ -44,7 +44,7 @@ impl DeviceReports<'_> {
         };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         (counted.stage.is_silent, counted.stage.metrics) = Default::default();
-        if let Some(tests) = Tests::of(stage, ledger.rules().timing) {
+        if let Some(tests) = Tests::of(stage, ledger.rules().timing, ledger.summary().contact) {
             let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
             let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
             counted.stage.adaptive.failure = tests.certain_failure(&summary.population, offered_max, waiting_max);
@@ -101,9 +101,11 @@ impl DeviceReports<'_> {
     pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
-        let mut lines =
-            Tests::of(stage, rules.timing).map(|tests| adaptive::findings(&tests, &summary.population)).unwrap_or_default();
+        let mut lines = Tests::of(stage, rules.timing, summary.contact)
+            .map(|tests| adaptive::findings(&tests, &summary.population))
+            .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
+        lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines
     }

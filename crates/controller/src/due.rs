@@ -196,9 +196,10 @@ impl<'a> Round<'a> {
     fn early_failure(&self, view: &RolloutView<'_>, offered_max: u64) -> Option<StepAction> {
         // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
         let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
-        // The control group for crashes consists of the devices that are still missing.
-        let has_crashes = self.reports.ledgers.get(view.release()).is_some_and(|it| it.summary().crashes.updated.now.crashed > 0);
-        if may_isolate || has_crashes || !is_judged(view) || !needs_counts(view) {
+        // The control group consists of the devices that the ledger still lacks.
+        let is_compared = |it: &crate::ledger::Summary| it.crashes.updated.now.affected + it.silence.updated.now.affected > 0;
+        let needs_control = self.reports.ledgers.get(view.release()).is_some_and(|it| is_compared(it.summary()));
+        if may_isolate || needs_control || !is_judged(view) || !needs_counts(view) {
             return None;
         }
         let counted = self.reports.counted_attempts(view, offered_max);

@@ -101,7 +101,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
     let devices = format!("tidegate device list --known --product {product}");
     let outcomes = format!("tidegate rollout outcomes {release}");
-    let are_missing = census.missing > census.unfinished();
+    let are_missing = census.missing + census.silent > census.unfinished();
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if barred > 0 && view.stage().is_some_and(pacing::is_paced) {

@@ -1,12 +1,17 @@
 //! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{Catalog, Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction, continuous};
+use tidegate_model::{
+    Catalog, Evidence, LATE_TROUBLE, Outcomes, Release, RolloutState, SequentialTest, StageState, StepAction, continuous,
+};
 
 use crate::ages;
 use crate::failure::Failure;
 use crate::gate_counts::{StageCounts, Tally};
-use crate::limits::LATE_FALSE_ALARMS;
+use crate::health::Health;
+use crate::health::index::min_key;
+use crate::health::totals::add_totals;
+use crate::limits::{FALSE_ALARMS, LATE_FALSE_ALARMS};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::rollout_view::RolloutView;
@@ -18,6 +23,23 @@ pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32,
     let passed = rollout.stage_index.saturating_add(u32::from(rollout.stage_state == StageState::Passed));
     let stages = (0..passed).zip(&view.policy.stages);
     stages.filter_map(|(index, stage)| Some((index, stage.gate.as_ref()?.sequential_test?)))
+}
+
+/// Whether a completed release that is still offered would fail the test of its last gate, although that no longer runs.
+pub(crate) fn fails_unmonitored(catalog: &Catalog, health: &Health, release: &Release) -> bool {
+    let rollout = &release.rollout;
+    if rollout.state != RolloutState::Completed || release.disabled || continuous::is_replaced(catalog, release) {
+        return false;
+    }
+    let stages = catalog.policies().get(&release.id).into_iter().flat_map(|policy| &policy.body.stages);
+    let Some(test) = stages.rev().find_map(|stage| stage.gate.as_ref()?.sequential_test) else { return false };
+    let mut total = Outcomes::default();
+    health.outcomes(&release.id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
+    let since = rollout.stage_settled_at.max(rollout.stage_opened_at).max(rollout.acknowledged_at);
+    let mut failures = health.failed_trials.range((release.id.clone(), min_key())..).take_while(|((of, _), _)| *of == release.id);
+    Weights::of(test).stop(total.failed, total.succeeded + total.running, FALSE_ALARMS)
+        && !continuous::is_monitored(catalog, release)
+        && failures.any(|(_, (_, at))| Some(*at) > since)
 }
 
 /// The failure step due to passed stages, if any. The threshold rises with the number of devices, to correct for repeated tests.

@@ -20,7 +20,7 @@ pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
 use crate::adaptive::Population;
-use crate::adaptive::crashes::{Comparison, Counted};
+use crate::adaptive::control::{Comparison, ContactBaseline, Counted};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
@@ -63,6 +63,12 @@ pub(crate) struct Summary {
     pub(crate) crashes: Comparison,
     /// Which of its own count as failures.
     pub(crate) counted_crashes: Counted,
+    /// Its silent devices, and the overdue ones of its control group.
+    pub(crate) silence: Comparison,
+    /// Whether its own count as failures.
+    pub(crate) counted_silence: Counted,
+    /// What its silent and missing devices are measured against.
+    pub(crate) contact: ContactBaseline,
     /// The comparisons of device metrics.
     pub(crate) metrics: Vec<Finding>,
     /// The releases on which the control group has crashed or reported metrics, and whether each was stopped and so is left out.

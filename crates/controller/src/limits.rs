@@ -98,8 +98,16 @@ pub const PRESENCE_PERIODS: u64 = 2;
 pub const PRESENCE_LAG: Span = Span::from_secs(10);
 /// A device that checks regularly is overdue after this many of its usual intervals.
 pub const OVERDUE_INTERVALS: u64 = 3;
-/// Unchanged checks of an installing device that are logged within one deadline.
-pub const CHECKS_LOGGED_PER_DEADLINE: u64 = 3;
+/// The control group for silence has one in this many devices of a product, within the next two limits, or up to twice as many.
+pub const CONTACT_CONTROL_PART: u64 = 32;
+/// Its least and its greatest size.
+pub const CONTACT_CONTROL_DEVICES: (u64, u64) = (100, 1_000);
+/// A gate that learns holds a rollout whose devices lose contact this many times as often as is tolerated or usual.
+pub const LOST_CONTACT_FACTOR: f64 = 3.0;
+/// One of them is overdue after this many of its usual intervals, so that an outage shows there first.
+pub const CONTROL_OVERDUE_INTERVALS: u64 = 2;
+/// After this many it is gone. Only those make a loss of contact usual, because the others mostly return.
+pub const CONTROL_GONE_INTERVALS: u64 = 5;
 /// Deadlines after which an adaptive gate no longer expects a stalled device to finish.
 pub const LOST_AFTER_DEADLINES: u64 = 5;
 /// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.
@@ -129,7 +137,7 @@ pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
 /// If installations are slow, a roster is limited for this many deadlines.
-pub const EARLY_DEADLINES: u64 = 2;
+pub const EARLY_DEADLINES: u64 = 4;
 /// It then has at most this multiple of its first slots.
 pub const EARLY_FACTOR: usize = 10;
 /// A shorter time until a rollout finishes is not worth an estimate.
@@ -210,7 +218,7 @@ pub const QUERY_MISSES_MAX: u32 = 3;
 pub const METRIC_AGES: u32 = 5;
 /// Beyond this many attempts at a release, only for the devices on its roster.
 pub const METRIC_DEVICES_MAX: u64 = 10_000;
-/// About how many of the other devices have their metrics logged once per soak.
+/// From one to two times this many of the other devices have their metrics logged once per soak.
 pub const METRIC_CONTROL_DEVICES: u64 = 500;
 /// A metric fails a gate if it is this many standard errors beyond its limit.
 pub const METRIC_FAIL_ERRORS: f64 = 4.0;

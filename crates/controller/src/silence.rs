@@ -7,7 +7,7 @@ use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
 use crate::bucket::round_up;
 use crate::health::Seen;
-use crate::limits::{COMPARISON_FALSE_ALARMS, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+use crate::limits::{COMPARISON_FALSE_ALARMS, CONTROL_GONE_INTERVALS, SILENCE_BUCKETS, SILENT_AFTER_MAX};
 use crate::rollout_view::RolloutView;
 
 /// After how long a device of a product counts as silent.
@@ -55,7 +55,8 @@ impl Group {
 
 impl Silence {
     /// `None` without a sequential test, or if admission was not random: testers or a fault domain may go offline together.
-    pub(crate) fn of(product: &Product, view: &RolloutView<'_>) -> Option<Self> {
+    /// `check_interval` is zero unless the gate has learned it.
+    pub(crate) fn of(product: &Product, view: &RolloutView<'_>, check_interval: Span) -> Option<Self> {
         let is_tested = view.stage()?.gate.as_ref()?.sequential_test.is_some();
         let is_randomized = |stage: &Stage| {
             stage.selector.is_everybody() && stage.domains.is_none() && !matches!(stage.exposure, Exposure::Tags(_))
@@ -64,7 +65,8 @@ impl Silence {
         let is_comparable = view.policy.stages.iter().take(reached).all(is_randomized);
         let (activated_at, acknowledged_at) = (view.rollout().activated_at?, view.rollout().acknowledged_at);
         let release = view.release().id.clone();
-        (is_tested && is_comparable).then(|| Self { release, after: silent_after(product), activated_at, acknowledged_at })
+        let after = silent_after(product).max(check_interval.times(CONTROL_GONE_INTERVALS));
+        (is_tested && is_comparable).then_some(Self { release, after, activated_at, acknowledged_at })
     }
 
     pub(crate) fn was_offered(&self, seen: &Seen) -> bool {

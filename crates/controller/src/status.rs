@@ -176,6 +176,12 @@ impl Statuses {
         release.next.is_none() && withdrawal::is_halted(&release.rollout) || self.health.as_ref().is_some_and(has_devices)
     }
 
+    /// Whether devices fail on a completed release, and no gate is left to stop it.
+    #[must_use]
+    pub fn is_failing(&self, release: &Release) -> bool {
+        self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
+    }
+
     /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.
     #[must_use]
     pub fn stuck_slots(&self, release: &Release) -> Option<tidegate_model::HoldId> {

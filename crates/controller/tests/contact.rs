@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::EventKind::{self, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::presence::Tracking;
-use tidegate_model::{HeldCause, Span};
+use tidegate_model::{HeldCause, Policy, Span};
 
 use crate::adaptive::built_in;
 use crate::support::{HOUR, Runner, after, key, os, release_id};
@@ -38,12 +38,24 @@ struct Fleet {
     /// The script of each device that was offered the release, and when.
     offered: BTreeMap<usize, (Script, u64)>,
     logged_checks: usize,
+    /// Whether a device has no power at this time.
+    is_cut: fn(usize, u64) -> bool,
 }
 
 impl Fleet {
     fn new(size: usize) -> Self {
-        let runner = Runner::with(built_in());
-        Self { runner, size, interval: 2 * STEP, is_regular: true, secs: 0, offered: BTreeMap::new(), logged_checks: 0 }
+        Self::with(built_in(), size)
+    }
+
+    fn learning(size: usize) -> Self {
+        let mut policy = built_in();
+        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+        Self::with(policy, size)
+    }
+
+    fn with(policy: Policy, size: usize) -> Self {
+        let (runner, offered, is_cut) = (Runner::with(policy), BTreeMap::new(), |_, _| false);
+        Self { runner, size, interval: 2 * STEP, is_regular: true, secs: 0, offered, logged_checks: 0, is_cut }
     }
 
     /// `script` gets the number of earlier offers.
@@ -51,7 +63,8 @@ impl Fleet {
         for _ in 0..hours * HOUR / STEP {
             if self.secs.is_multiple_of(self.interval) {
                 let offered = self.runner.offered(self.size, "r1");
-                for device in 0..self.size {
+                let (is_cut, secs) = (self.is_cut, self.secs);
+                for device in (0..self.size).filter(|device| !is_cut(*device, secs)) {
                     let is_offered = offered.contains(&device) && !self.is_updated(device);
                     if self
                         .done(device)
@@ -221,6 +234,57 @@ fn prompt_successes_do_not_outvote_slow_failures() {
         .runner
         .expect("r1", "Paused canary - GATE_FAILED");
     assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
+}
+
+#[test]
+fn silence_in_an_outage_holds_the_rollout_and_otherwise_pauses_it() {
+    const IS_INTERRUPTED: Script =
+        &[(0, Act::Report(Rebooting)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline), (9 * HOUR, Act::Report(Succeeded))];
+    let script = |turn| if turn < 5 { IS_INTERRUPTED } else { SUCCEEDS };
+    Fleet::learning(100).play(8, script).runner.expect("r1", "Paused canary - GATE_FAILED");
+
+    let mut fleet = Fleet { is_cut: |device, secs| device % 2 == 0 && (HOUR..10 * HOUR).contains(&secs), ..Fleet::learning(100) };
+    assert_eq!(fleet.play(8, script).held(), Some(HeldCause::NoReports));
+    assert!(fleet.status().contains("possible outage"), "{}", fleet.status());
+    fleet.play(20, script).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_release_that_cuts_off_three_in_a_hundred_is_held() {
+    let mut fleet = Fleet::learning(2_000);
+    fleet.play(20, |turn| if turn % 33 == 32 { IS_CUT_OFF } else { SUCCEEDS });
+    assert!(fleet.offered.len() <= 1_300 && fleet.held().is_some(), "{}: {}", fleet.offered.len(), fleet.status());
+}
+
+#[test]
+fn the_control_group_is_logged_only_during_a_rollout() {
+    let mut fleet = Fleet::learning(60);
+    fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    let logged = fleet.logged_checks;
+    assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
+}
+
+#[test]
+fn a_device_that_checks_after_rebooting_may_wait_for_a_lock() {
+    const WAITS: Script = &[(0, Act::Report(Rebooting)), (9 * HOUR, Act::Report(Succeeded))];
+    Fleet::learning(20).play(48, |_| WAITS).runner.expect("r1", COMPLETED);
+    // If it has fallen back instead, it earns no slot.
+    let mut fleet = Fleet::learning(300);
+    assert!(fleet.play(48, |_| &[(0, Act::Report(Rebooting))]).held().is_some());
+    assert_eq!(fleet.offered.len(), 10);
+}
+
+#[test]
+fn a_device_that_defers_before_it_has_begun_yields_its_slot() {
+    const DECLINES: Script = &[(0, Act::Report(Deferred))];
+    const DEFERS_LATER: Script = &[(0, Act::Report(Installing)), (STEP, Act::Report(Deferred))];
+    let mut fleet = Fleet::learning(100);
+    fleet.play(1, |_| DECLINES);
+    let first: Vec<usize> = fleet.offered.keys().copied().collect();
+    fleet.play(3, |_| DEFERS_LATER);
+    let offered = fleet.runner.offered(100, "r1");
+    assert!(offered.len() == 10 && !offered.iter().any(|device| first[..].contains(device)), "{first:?} {offered:?}");
+    assert_eq!(fleet.play(12, |_| SUCCEEDS).runner.offered(100, "r1"), offered, "those that have begun keep theirs");
 }
 
 fn usual(gaps: &[u64]) -> Option<u64> {

@@ -212,3 +212,18 @@ fn a_rollback_whose_target_has_failed_late_points_further_back() {
     let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Chosen(&release_id("r1")), false);
     assert_eq!(plan, Err(rollback::Refusal::Failing(release_id("r1"))));
 }
+
+#[test]
+fn late_failures_of_a_release_without_a_continuous_gate_only_alert() {
+    let mut runner = completed(continuous("r1", |gate| gate.continuous = false), 40);
+    let command = |runner: &Runner| {
+        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        let status = statuses.of(runner.release("r1"), None);
+        assert!(status.is_offered());
+        status.has(Cause::Failing).then(|| status.command().unwrap())
+    };
+    assert_eq!(command(runner.reported(0..1, "r1", RolledBackLocally)), None);
+    runner.reported(1..10, "r1", RolledBackLocally).expect("r1", "Completed all -");
+    assert_eq!(command(&runner).as_deref(), Some("tidegate rollback os --version r1"));
+    assert_eq!(command(runner.act("r2", PUBLISH).act_because("r2", Verb::Complete, "test")), None);
+}

@@ -24,6 +24,19 @@ pub fn repeat_interval(soak: Span) -> Span {
     Span::from_millis(soak.as_millis() / 6)
 }
 
+/// How often the unchanged checks of a device are logged while a gate with this deadline needs signs of life from it.
+#[must_use]
+pub fn log_interval(deadline: Span) -> Span {
+    Span::from_millis(deadline.as_millis() / 3)
+}
+
+/// The [`log_interval`] of a release's control group; `None` unless the gate of the current stage learns.
+#[must_use]
+pub fn control_interval(release: &Release, policy: &Policy) -> Option<Span> {
+    let gate = policy.stages.get(release.rollout.stage_index as usize)?.gate.as_ref().filter(|gate| gate.learn)?;
+    gate.deadline.map(log_interval)
+}
+
 /// An estimate of a device's check interval. It follows a longer gap at once, and forgets it within a few checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cadence {

@@ -3,7 +3,7 @@
 //! Such a check matters for two reasons. It refreshes the time at which the device was last seen. And during a rollout it can prove a
 //! device, or imply a success or a rollback, because of events and checks that went to other nodes and edges.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use tidegate_eligibility::{Request, Snapshot};
@@ -64,23 +64,25 @@ impl SightingIntervals {
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
-        let in_rollout: BTreeSet<_> =
-            releases().filter(|it| waitlist::is_watched(catalog, it)).map(|it| (&it.product, &it.cohort)).collect();
+        let mut in_rollout = BTreeMap::new();
+        for release in releases().filter(|it| waitlist::is_watched(catalog, it)) {
+            let control = catalog.policies().get(&release.id).and_then(|it| cadence::control_interval(release, &it.body));
+            let interval = in_rollout.entry((&release.product, &release.cohort)).or_insert(SIGHTING_REPEAT_SHORT);
+            *interval = control.map_or(*interval, |control| control.min(*interval));
+        }
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
-            let is_watched = in_rollout.contains(&(&release.product, &release.cohort));
-            let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
+            let watched = in_rollout.get(&(&release.product, &release.cohort)).copied();
+            let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release));
+            let contact = contact.chain(watched).min();
             let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| continuous::is_on(catalog, release));
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);
                 suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
                 suppression.interval = contact.map_or(suppression.interval, |contact| contact.min(suppression.interval));
                 suppression.with_metrics = suppression.with_metrics.into_iter().chain(with_metrics).min();
-                if is_watched {
-                    suppression.interval = suppression.interval.min(SIGHTING_REPEAT_SHORT);
-                }
             }
         }
         Self { source, products }

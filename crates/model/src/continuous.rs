@@ -11,10 +11,15 @@ fn has_gate(release: &Release, policy: &Policy) -> bool {
 /// Whether the release has completed, and its gate still runs. That ends when a later release completes, unless that is withdrawn.
 #[must_use]
 pub fn is_on(catalog: &Catalog, release: &Release) -> bool {
-    let takes_over = |later: &Release| later.rollout.was_completed && later.rollout.state != RolloutState::RolledBack;
     release.rollout.state == RolloutState::Completed
         && catalog.policies().get(&release.id).is_some_and(|policy| has_gate(release, &policy.body))
-        && !successors(catalog, release).any(takes_over)
+        && !is_replaced(catalog, release)
+}
+
+/// Whether a later release has completed, and was not withdrawn.
+#[must_use]
+pub fn is_replaced(catalog: &Catalog, release: &Release) -> bool {
+    successors(catalog, release).any(|later| later.rollout.was_completed && later.rollout.state != RolloutState::RolledBack)
 }
 
 /// The later releases on its path.

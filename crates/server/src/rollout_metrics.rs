@@ -51,6 +51,7 @@ struct Samples {
     by_status: BTreeMap<State, u64>,
     held: BTreeMap<HeldCause, u64>,
     gate_failed: u64,
+    failing: u64,
 }
 
 /// The latest sample of one rollout.
@@ -87,11 +88,13 @@ impl RolloutMetrics {
 
 impl Samples {
     fn of<'a>(releases: impl Iterator<Item = &'a Release>, statuses: &Statuses) -> Self {
+        let mut failing = 0;
+        let releases = releases.inspect(|release| failing += u64::from(statuses.is_failing(release)));
         let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state));
         let mut ranked: Vec<_> =
             in_progress.map(|release| statuses.of(release, None)).map(|status| (Attention::of(&status), status)).collect();
         ranked.sort_by_key(|(attention, status)| (*attention, status.is_offered()));
-        let mut samples = Self::default();
+        let mut samples = Self { failing, ..Self::default() };
         for (attention, status) in ranked {
             *samples.by_status.entry(status.state()).or_default() += 1;
             *samples.by_state.entry(status.release.rollout.state.as_str()).or_default() += 1;
@@ -114,6 +117,8 @@ impl Samples {
         encoder
             .encode_descriptor("tidegate_rollouts_gate_failed", help, None, MetricType::Gauge)?
             .encode_gauge(&self.gate_failed)?;
+        let help = "Completed releases on which devices fail, and that no gate can stop";
+        encoder.encode_descriptor("tidegate_releases_failing", help, None, MetricType::Gauge)?.encode_gauge(&self.failing)?;
         let mut family = |name: &str, help: &str, label: &str, counts: &[(&str, Option<&u64>)]| {
             let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             counts

@@ -177,7 +177,9 @@ impl<'a> Devices<'a> {
 
     fn add(&mut self, cluster: &mut Cluster, member: Member, now: Timestamp) {
         let (fleet, random) = (self.fleet, &mut self.random);
-        let age = if member.is_absent { ABSENT_FOR } else { random.between(Span::ZERO, fleet.check_interval) };
+        let published_for = now.since(cluster.rollout().rollout().activated_at.unwrap_or(now));
+        let age =
+            if member.is_absent { published_for.plus(ABSENT_FOR) } else { random.between(Span::ZERO, fleet.check_interval) };
         let first_check = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(age.as_millis()));
         let defect = if random.happens(fleet.groups[member.group].failing.unwrap_or(Ppm::NOBODY)) {
             Some(Defect::Fault)
@@ -224,7 +226,9 @@ impl<'a> Devices<'a> {
             is_admitted: false,
             is_reported: false,
         });
-        self.schedule_check(self.devices.len() - 1, first_check.plus(SIGHTING_REFRESH).max(now), Action::Refresh);
+        let index = self.devices.len() - 1;
+        let next = self.awaited_check(cluster, index).unwrap_or(first_check.plus(SIGHTING_REFRESH));
+        self.schedule_check(index, next.max(now), Action::Refresh);
     }
 
     /// Schedules the device's first regular check after `after`, unless an earlier one is scheduled.
@@ -254,6 +258,7 @@ impl<'a> Devices<'a> {
             && self.offers[*group].admits(cluster.rollout().rollout(), key, *position)
             && !(device.attempts > 0 && offers::is_backed_off(cluster, key, now));
         let (is_updated, has_attempts_left) = (device.state == State::Updated, device.attempts < ATTEMPTS_MAX);
+        let is_outdated = device.state == State::Outdated;
         device.quiet_checks = device.quiet_checks.saturating_add(1);
         let is_quiet = device.quiet_checks >= QUIET_CHECKS_MAX;
         let age = is_updated.then(|| now.since(device.updated_at));
@@ -264,7 +269,9 @@ impl<'a> Devices<'a> {
         } else if !is_quiet {
             self.schedule_check(index, now, Action::Check);
         } else if let Some(from) = self.awaited_check(cluster, index) {
-            self.schedule_check(index, from.max(now), Action::Check);
+            // The checks of the control group never end, so they must not keep the agenda busy.
+            let is_control = memory.is_none() && age.map_or(is_outdated, |age| age > self.fleet.period.times(2));
+            self.schedule_check(index, from.max(now), if is_control { Action::Refresh } else { Action::Check });
         } else {
             self.schedule_check(index, now.plus(SIGHTING_REFRESH), Action::Refresh);
         }

@@ -87,7 +87,8 @@ impl<'a> Simulation<'a> {
         let has_most = totals.created == fleet.devices() && 100 * totals.updated >= FINISHED_PERCENT * totals.willing;
         match view.rollout().state {
             RolloutState::Active | RolloutState::Completed if fleet.habits.is_typical => {
-                if has_most {
+                // The gate may still stop a bad release before its last devices.
+                if has_most && (totals.harmed == 0 || view.rollout().state == RolloutState::Completed) {
                     return Some(Ending::Everybody);
                 }
             }

@@ -5,10 +5,11 @@
 
 use tidegate_model::Stage;
 
+use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
-use crate::limits::{FALSE_ALARMS, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
-use crate::sequential::Weights;
+use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
+use crate::sequential::{Weights, fraction};
 
 /// What the tests say about a stage or cell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,6 +40,9 @@ pub(crate) struct Tests {
     failures: Weights,
     strikes: Weights,
     stalls: Weights,
+    /// For silent and missing devices, under a gate that learns.
+    lost_contact: Option<Weights>,
+    just_updated: u64,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
     /// After completion, only a significant result fails the gate.
@@ -47,11 +51,15 @@ pub(crate) struct Tests {
 
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
-    pub(crate) fn of(stage: &Stage, timing: Option<Timing>) -> Option<Self> {
-        let test = stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?;
+    pub(crate) fn of(stage: &Stage, timing: Option<Timing>, contact: ContactBaseline) -> Option<Self> {
+        let (test, timing) = (stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?, timing?);
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
-        let failures = Weights::above_usual(test, timing?.learned.unwrap_or_default().failure_rate);
-        Some(Self { failures, strikes, stalls, has_roster: stage.exposure.needs_roster(), is_completed: timing?.is_completed })
+        let failures = Weights::above_usual(test, timing.learned.unwrap_or_default().failure_rate);
+        let usual = fraction(test.tolerate).max(contact.gone.at_least());
+        let lost_contact =
+            timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
+        let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
+        Some(Self { failures, strikes, stalls, lost_contact, just_updated: contact.just_updated, has_roster, is_completed })
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
@@ -72,6 +80,8 @@ impl Tests {
             && is_conclusive
             && admitted.proven > 0
             && !is_worse
+            && !self.misses_many(admitted, 1)
+            && !self.may_lose_contact(admitted)
             && !self.is_doubtful(admitted, admitted.missing)
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
@@ -145,10 +155,19 @@ impl Tests {
         unknown > 0 && self.failures.sum(census.failed + unknown, census.healthy()) > 0.0
     }
 
-    /// Whether the slice would fail if its missing devices had. They may return, as after a power cut, so they only hold the rollout.
+    /// Whether the slice would fail if its missing devices had, or clearly more of its devices lose contact than of others. They may
+    /// return, as after a power cut, so they only hold the rollout.
     fn misses_many(&self, census: &Census, slices: usize) -> bool {
-        let (bad, others) = (census.failed + census.missing, census.healthy() + census.pending());
-        census.missing > 0 && self.failures.stop(bad, others, FALSE_ALARMS / slices as f64)
+        let (others, false_alarms) = (census.healthy() + census.pending(), FALSE_ALARMS / slices as f64);
+        census.missing > 0 && self.failures.stop(census.failed + census.missing, others, false_alarms)
+            || self.lost_contact.is_some_and(|test| test.stop(census.silent + census.missing, others, false_alarms))
+    }
+
+    /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
+    fn may_lose_contact(&self, census: &Census) -> bool {
+        let older = census.healthy().saturating_sub(self.just_updated);
+        census.pending() + self.just_updated > 0
+            && self.lost_contact.is_some_and(|test| test.sum(census.silent + census.missing, older) > 0.0)
     }
 
     /// Whether most admitted devices are blocked, and those that this stage has proven are too few to conclude anything. The proof of
@@ -161,7 +180,7 @@ impl Tests {
     pub(super) fn brakes(&self, census: &Census) -> bool {
         let awaits_stalled = self.is_doubtful(census, census.stalled)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
-        self.is_suspect(census) || awaits_stalled || self.stalls_often(census, 1)
+        self.is_suspect(census) || self.may_lose_contact(census) || awaits_stalled || self.stalls_often(census, 1)
     }
 
     /// Whether too many devices do not finish, or are missing.

@@ -25,6 +25,8 @@ pub(crate) struct Learned {
     pub(crate) failure_rate: f64,
     /// Whether many earlier installations were never finished, as when users decide.
     pub(crate) leaves_unfinished: bool,
+    /// Whether its devices report that they have begun an update.
+    pub(crate) reports_progress: bool,
     /// The attributes by which devices are sliced, besides the model.
     pub(crate) attributes: [Option<Name>; SLICED_ATTRIBUTES_MAX],
 }
@@ -54,7 +56,14 @@ impl Habits {
         });
         let measured = health.check_intervals(&product.id).and_then(|intervals| intervals.percentile(50));
         let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
-        Self { without_history: Learned { check_interval, attributes, ..Learned::default() }, history: history.collect() }
+        let reports_progress = health.attempted_releases(&product.id).any(|id| {
+            health.trials(id).is_some_and(|trials| trials.durations.percentile(100) > Some(Span::ZERO))
+                || health.outcomes(id).values().any(|outcomes| outcomes.running > 0)
+        });
+        Self {
+            without_history: Learned { check_interval, reports_progress, attributes, ..Learned::default() },
+            history: history.collect(),
+        }
     }
 
     /// What the gate of `release` learns.
@@ -83,7 +92,8 @@ impl Learned {
             is_near(self.check_interval, before.check_interval)
                 && is_near(self.install, before.install)
                 && (self.failure_rate - before.failure_rate).abs() < 0.005
-                && (self.leaves_unfinished, self.attributes) == (before.leaves_unfinished, before.attributes)
+                && (self.leaves_unfinished, self.reports_progress) == (before.leaves_unfinished, before.reports_progress)
+                && self.attributes == before.attributes
         };
         before.filter(is_similar).unwrap_or(self)
     }

@@ -38,7 +38,7 @@ impl<'a> Slots<'a> {
             stage,
             ledger,
             population: &ledger.summary().population,
-            tests: Tests::of(stage, ledger.rules().timing)?,
+            tests: Tests::of(stage, ledger.rules().timing, ledger.summary().contact)?,
             now,
         })
     }
@@ -172,7 +172,7 @@ impl<'a> Slots<'a> {
             .view
             .opened_at()
             .filter(|_| !pacing::continues_pace(&self.view.policy, self.view.rollout().stage_index as usize))?;
-        Some(opened_at.plus(self.ledger.rules().slow_install()?.times(EARLY_DEADLINES)))
+        Some(opened_at.plus(self.ledger.rules().slow_failures()?.times(EARLY_DEADLINES)))
     }
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {

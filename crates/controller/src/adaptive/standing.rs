@@ -1,10 +1,10 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, Span, Timestamp, cadence, waitlist};
+use tidegate_model::{Catalog, InstallMode, Span, Timestamp, cadence, waitlist};
 
 use super::Learned;
 use crate::bucket::end_of;
-use crate::contact::Contact;
+use crate::contact::{Contact, next_logged_wait};
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
@@ -31,7 +31,7 @@ pub(crate) enum Standing {
     Soaking,
     /// It has run the release for the soak time. The proof is weak unless it has checked since.
     Proven { is_weak: bool },
-    /// It is overdue for its check after the soak, or during an installation that may only be slow.
+    /// It is overdue for its check after the soak, or during an installation that may only be slow or is not reported.
     Missing,
     /// It crashed once while it was soaking.
     Crashed,
@@ -74,6 +74,8 @@ pub(crate) struct Timing {
     configured: Span,
     /// `None` unless the gate learns.
     pub(crate) learned: Option<Learned>,
+    /// Whether users decide when to install the release.
+    needs_user: bool,
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
     /// The time for which an installing device may be silent; `None` while its reports may be refused.
@@ -113,6 +115,7 @@ impl Timing {
             deadline,
             configured,
             learned,
+            needs_user: view.release().install_mode != InstallMode::Auto,
             is_completed: gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none(),
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
@@ -131,6 +134,21 @@ impl Timing {
     /// The deadline, if earlier installations have made it more than twice as long.
     pub(crate) fn slow_install(&self) -> Option<Span> {
         (with_margin(self.learned?.install?) > self.configured.times(2)).then_some(self.deadline)
+    }
+
+    /// The deadline, if it is that long and a failure may take longer still to show: installations are slow, or nothing reports them.
+    pub(crate) fn slow_failures(&self) -> Option<Span> {
+        let is_unreported = !self.learned?.reports_progress && self.deadline > self.configured.times(2);
+        self.slow_install().or(is_unreported.then_some(self.deadline))
+    }
+
+    /// Whether the device was not offered the release, or waits without having begun. Its slot can then go to another.
+    pub(crate) fn needs_offer(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> bool {
+        let would_report = self.learned.is_some_and(|learned| learned.reports_progress || trial.is_some_and(|it| it.is_deferred));
+        let has_begun = trial.is_some_and(|trial| trial.reported_at.is_some() || !trial.outcomes.is_empty());
+        let timeline = self.timeline(trial, offer, contact);
+        let is_deferred = || timeline.iter().flatten().any(|(_, standing)| *standing == Standing::Deferred);
+        timeline[0] == Some((None, Standing::Waiting)) || would_report && !has_begun && is_deferred()
     }
 
     /// The window in which crashes are compared with the control group.
@@ -174,8 +192,12 @@ impl Timing {
         let Some(overdue_after) = contact.overdue_after.filter(|_| contact.runs_release && !self.is_completed) else {
             return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
         };
-        let delivery = cadence::repeat_interval(self.soak).plus(PRESENCE_LAG);
-        self.silence.map(|_| (Some(end_of(soaked_at.max(self.opened_at), overdue_after.plus(delivery))), Standing::Missing))
+        self.silence.map(|_| (Some(self.missing_at(soaked_at.max(self.opened_at), overdue_after)), Standing::Missing))
+    }
+
+    /// When a device is missing whose check is awaited from `soaked_at` on.
+    pub(crate) fn missing_at(&self, soaked_at: Timestamp, overdue_after: Span) -> Timestamp {
+        end_of(soaked_at, overdue_after.plus(cadence::repeat_interval(self.soak)).plus(PRESENCE_LAG))
     }
 
     fn covers(&self, moment: Moment) -> bool {
@@ -243,8 +265,10 @@ impl Timing {
         // After completion, the checks of a device that waits are not logged.
         let silence = self.silence.filter(|_| !self.is_completed || trial.rebooted_at.is_some());
         let Some(silence) = silence else { return always(Standing::InProgress) };
-        // A device that still checks waits for a window, a lock or its user. After a restart, it may have fallen back instead.
-        let checked_at = contact.last_at.filter(|at| *at > reported_at && trial.rebooted_at.is_none());
+        // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead, which
+        // is certain only if installations are known to be quick.
+        let may_be_slow = self.learned.is_some_and(|learned| learned.install.is_none()) || self.slow_install().is_some();
+        let checked_at = contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || may_be_slow));
         let quiet_since = checked_at.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
@@ -256,7 +280,8 @@ impl Timing {
             Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))),
             Standing::Stalled { is_download_error: false },
         );
-        let deferred = self.deferred_at(began_at, checked_at).map(|at| (Some(at), Standing::Deferred));
+        let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished);
+        let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), Standing::Deferred));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
         let missing = (missing_at < silent_at).then_some((Some(missing_at), Standing::Missing));
@@ -278,9 +303,11 @@ impl Timing {
         }
     }
 
-    /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then.
+    /// From when a device counts as waiting by choice, if it has checked in the second half of the time until then. In a fleet
+    /// that reports no progress, this is all that a failure would show, so it does only if its user decides.
     fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
-        let wait = self.deadline.times(if self.learned?.leaves_unfinished { 1 } else { LOST_AFTER_DEADLINES });
+        let learned = self.learned.filter(|learned| learned.reports_progress || self.needs_user)?;
+        let wait = self.deadline.times(if learned.leaves_unfinished { 1 } else { LOST_AFTER_DEADLINES });
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
 
@@ -290,6 +317,13 @@ impl Timing {
         if let Some(at) = self.deferred_at(since, contact.last_at) {
             timeline[1].take_if(|(from, _)| *from >= Some(at));
             timeline[2] = Some((Some(at), Standing::Deferred));
+        }
+        // In a fleet that reports no progress, it may have installed the release.
+        let is_unreported = self.learned.is_some_and(|learned| !learned.reports_progress) && !self.is_completed;
+        if let Some(overdue_after) = contact.overdue_after.filter(|_| is_unreported && self.silence.is_some()) {
+            let at = end_of(next_logged_wait(self.configured, since, contact.last_at), overdue_after.plus(PRESENCE_LAG));
+            timeline.iter_mut().for_each(|step| _ = step.take_if(|(from, _)| *from >= Some(at)));
+            timeline[4] = Some((Some(at), Standing::Missing));
         }
         timeline
     }

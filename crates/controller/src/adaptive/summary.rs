@@ -2,7 +2,7 @@
 
 use tidegate_model::Span;
 
-use super::crashes::{Comparison, Counted};
+use super::control::{Comparison, Counted};
 use super::{Census, Population, Tests};
 use crate::limits::MODEL_ATTRIBUTE;
 
@@ -74,10 +74,21 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
 pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -> Option<String> {
     let (own, control) = (comparison.updated.now, comparison.control());
     let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
-    (own.crashed > 0 && control.crashed > 0).then(|| {
+    (own.affected > 0 && control.affected > 0).then(|| {
         format!(
             "crashed within {window}: {} of {} updated devices, and {} of {} on earlier releases{verdict}",
-            own.crashed, own.devices, control.crashed, control.devices
+            own.affected, own.devices, control.affected, control.devices
+        )
+    })
+}
+
+/// Says so if the control group explains the silent devices.
+pub(crate) fn outage(comparison: &Comparison, counted: Counted) -> Option<String> {
+    let (silent, control) = (comparison.updated.now.affected, comparison.control());
+    (silent > 0 && counted == Counted::None).then(|| {
+        format!(
+            "possible outage: {} of {} sampled devices that are not updating have stopped checking too, so the {silent} that are silent since installing count as missing",
+            control.affected, control.devices
         )
     })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
-use crate::adaptive::crashes::Counted;
+use crate::adaptive::control::Counted;
 use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::limits::{COMPARISON_ATTRIBUTES, SLICED_ATTRIBUTES_MAX};
@@ -35,6 +35,10 @@ pub(super) enum Entry {
     NotUpdated { crashed_on: Option<Label> },
     /// It runs the release: overall, or in a slice. It may have crashed on the previous one within the window before its update.
     Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool },
+    /// It is in the control group for silence, overall or in a slice, and runs this release.
+    Idle { slice: Option<Label>, runs: Label, presence: Presence },
+    /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
+    JustUpdated,
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
     /// It is an active target without an offer, and is blocked or the last stage has passed.
@@ -47,6 +51,14 @@ pub(super) enum Entry {
     MissedSlot,
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
+}
+
+/// Whether a device of the control group keeps checking.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Presence {
+    Punctual,
+    Overdue,
+    Gone,
 }
 
 /// A device's attempt in the current stage.
@@ -96,9 +108,11 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn standing(self, counted: Counted) -> Standing {
-        let counts = counted == Counted::All || counted == Counted::Recent && self.is_crashing;
-        self.by_crashes.filter(|_| counts).unwrap_or(self.without_crashes)
+    /// If the control group explains its silence, it may return like the others.
+    pub(super) fn standing(self, crashes: Counted, silence: Counted) -> Standing {
+        let counts = crashes == Counted::All || crashes == Counted::Recent && self.is_crashing;
+        let standing = self.by_crashes.filter(|_| counts).unwrap_or(self.without_crashes);
+        if standing == Standing::Silent && silence == Counted::None { Standing::Missing } else { standing }
     }
 }
 
@@ -121,9 +135,13 @@ impl Entry {
         match self {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
+            // This one can also end a hold.
+            Self::Idle { slice, presence, .. } => period.from.filter(|_| slice.is_none() && presence == Presence::Gone),
             // These change together with another entry, or only matter at the next crash.
             Self::InSlice { .. } | Self::UnstartedInSlice(_) | Self::NotUpdated { .. } | Self::Updated { .. } => None,
-            Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present => period.until,
+            Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present | Self::JustUpdated => {
+                period.until
+            }
             Self::Registered
             | Self::RosterMember { .. }
             | Self::Member { .. }

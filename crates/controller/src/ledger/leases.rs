@@ -14,9 +14,9 @@ use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 /// The state of a device whose slot may be reassigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Slot {
-    /// It is on the roster, and has not been offered the release.
+    /// It is on the roster, and cannot install the release without another offer.
     Leased,
-    /// It lost its slot without an offer.
+    /// It lost its slot in that state.
     Dismissed,
     /// It lost its slot, but has the release after all.
     Returning,

@@ -15,13 +15,14 @@ use tidegate_model::missing_files::required;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
     Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
-    Stage, Timestamp, continuous, pacing, update_slots, waitlist,
+    Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
 };
 
 use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
 use crate::adaptive::{End, Learned, Timing};
 use crate::bucket::end_of;
+use crate::contact::Sample;
 use crate::event::Ending;
 use crate::fleet::{Fleet, Known};
 use crate::health::trial::{Baseline, Trial};
@@ -47,12 +48,14 @@ pub(crate) struct DeviceRow<'a> {
 pub(crate) struct Rules {
     pub(crate) product: ProductId,
     pub(crate) cohort: CohortId,
-    release: ReleaseId,
+    pub(super) release: ReleaseId,
     pub(super) stage: Stage,
     /// When the stage opened, and its [period](Self::period). Only leases and presence depend on this.
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
     pub(crate) timing: Option<Timing>,
+    /// The devices whose checks are logged to tell an outage from a fault, and how often.
+    pub(super) control: Option<(Sample, Span)>,
     /// Its limits on device metrics.
     pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
@@ -139,6 +142,9 @@ impl Rules {
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), period),
             timing,
+            control: cadence::control_interval(release, &view.policy)
+                .filter(|_| timing.is_some() && !is_completed)
+                .map(|interval| (health.control_sample(&release.product), interval)),
             metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),
             cohort: release.cohort.clone(),
@@ -151,7 +157,7 @@ impl Rules {
             download_deadline: deadline.and_then(|deadline| Some(download_deadline(catalog, release, deadline)?.max(limit?))),
             tested: late::tests(view).map(|(index, _)| index).collect(),
             isolated: isolation::held(catalog, &release.id),
-            silence: Silence::of(product, view),
+            silence: Silence::of(product, view, check_interval),
         })
     }
 
@@ -182,9 +188,9 @@ impl Rules {
         Some(interval.times(2).plus(self.learned()?.install.unwrap_or(interval)))
     }
 
-    /// See [`Timing::slow_install`].
-    pub(crate) fn slow_install(&self) -> Option<Span> {
-        self.timing?.slow_install()
+    /// See [`Timing::slow_failures`].
+    pub(crate) fn slow_failures(&self) -> Option<Span> {
+        self.timing?.slow_failures()
     }
 
     pub(crate) fn crash_window(&self) -> Span {

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
 
-use super::entry::{Attempt, Entry, Group, Label, Labels};
+use super::entry::{Attempt, Entry, Group, Label, Labels, Presence, State};
 use super::{Rules, Summary};
-use crate::adaptive::crashes::Counted;
+use crate::adaptive::control::Counted;
 use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
-use crate::limits::SITE_FAILURES_MAX;
+use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
 
@@ -23,6 +23,7 @@ pub(super) fn of(
 ) -> Summary {
     let mut sums = Sums { rules, labels, summary: Summary::default() };
     let counted_crashes = sums.compare_crashes(catalog, entries.clone());
+    let counted_silence = sums.compare_silence(catalog, entries.clone());
     let mut site_failures = BTreeMap::new();
     let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
         site_hour.map_or(devices, |site_hour| {
@@ -52,7 +53,7 @@ pub(super) fn of(
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
-                let standing = state.standing(counted_crashes);
+                let standing = state.standing(counted_crashes, counted_silence);
                 let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
                 let tried = devices * u64::from(!standing.is_uncounted());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
@@ -64,10 +65,10 @@ pub(super) fn of(
                 sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InSlice { slice, state } => {
-                sums.summary.population.add_trait(labels.text(slice), state.standing(counted_crashes), devices);
+                sums.summary.population.add_trait(labels.text(slice), state.standing(counted_crashes, counted_silence), devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
-            Entry::NotUpdated { .. } | Entry::Updated { .. } => {}
+            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
@@ -78,6 +79,7 @@ pub(super) fn of(
             Entry::Unstarted(slices) => {
                 sums.summary.unstarted.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices);
             }
+            Entry::JustUpdated => sums.summary.contact.just_updated = devices,
             Entry::Present => sums.summary.present = devices,
             Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
@@ -118,6 +120,10 @@ pub(super) fn is_stopped(catalog: &Catalog, release: &str) -> bool {
     })
 }
 
+fn tolerated(rules: &Rules) -> f64 {
+    rules.gate().and_then(|gate| gate.sequential_test).map_or(0.0, |test| fraction(test.tolerate))
+}
+
 struct Sums<'a> {
     rules: &'a Rules,
     labels: &'a Labels,
@@ -136,16 +142,49 @@ impl Sums<'_> {
                 crashes.not_updated.add(devices, is_usual(crashed_on));
             } else if let Entry::Updated { slice, crashed_on, is_crashing } = entry {
                 let counts = match slice {
-                    Some(slice) => crashes.slices.entry(labels.text(slice).to_owned()).or_default(),
+                    Some(slice) => crashes.slice(labels.text(slice)),
                     None => &mut crashes.updated,
                 };
                 counts.before.add(devices, is_usual(crashed_on));
                 counts.now.add(devices, is_crashing);
             }
         }
-        let tolerated = self.rules.gate().and_then(|gate| gate.sequential_test).map_or(0.0, |test| fraction(test.tolerate));
-        *counted_crashes = crashes.counted(tolerated, self.rules.is_completed() && !self.rules.has_failed_late);
+        *counted_crashes = crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late);
         *counted_crashes
+    }
+
+    fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
+        let (Summary { silence, contact, baseline, counted_silence, .. }, labels) = (&mut self.summary, self.labels);
+        let mut is_usual = |runs: &str| {
+            // Nodes forward the unchanged checks only of the rollout's own cohort.
+            catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
+                && !*baseline.entry(runs.to_owned()).or_insert_with(|| is_stopped(catalog, runs))
+        };
+        let has_started = |state: State| state.without_crashes != Standing::Waiting;
+        let is_silent = |state: State| state.without_crashes == Standing::Silent;
+        for (entry, devices) in entries.take_while(|_| self.rules.control.is_some()) {
+            match entry {
+                Entry::Idle { slice: Some(slice), runs, presence } if is_usual(labels.text(runs)) => {
+                    silence.slice(labels.text(slice)).before.add(devices, presence != Presence::Punctual);
+                }
+                Entry::Idle { slice: None, runs, presence } if is_usual(labels.text(runs)) => {
+                    silence.not_updated.add(devices, presence != Presence::Punctual);
+                    let is_updated = labels.text(runs) == self.rules.release.as_str();
+                    contact.gone.add(devices * u64::from(!is_updated), presence == Presence::Gone);
+                }
+                Entry::Standing { slices, state, .. } if has_started(state) => {
+                    silence.updated.now.add(devices, is_silent(state));
+                    let model = slices.model.map(|model| format!("{MODEL_ATTRIBUTE} {}", labels.text(model)));
+                    model.into_iter().for_each(|model| silence.slice(&model).now.add(devices, is_silent(state)));
+                }
+                Entry::InSlice { slice, state } if has_started(state) => {
+                    silence.slice(labels.text(slice)).now.add(devices, is_silent(state));
+                }
+                _ => {} // No other entry says whether a device is in contact.
+            }
+        }
+        *counted_silence = silence.counted(tolerated(self.rules), false);
+        *counted_silence
     }
 
     fn attempt(&mut self, attempt: Attempt, devices: u64) {

@@ -1,7 +1,7 @@
 //! Which unchanged checks are logged for their metrics: a few for each updated device, and those of a sample of the others.
 
 use tidegate_model::metrics::soak;
-use tidegate_model::{Catalog, DeviceKey, Salt, Span, Timestamp, continuous, waitlist};
+use tidegate_model::{Catalog, DeviceKey, Span, Timestamp, continuous, waitlist};
 
 use crate::health::{Health, Seen};
 use crate::limits::{METRIC_AGES, METRIC_CONTROL_DEVICES, METRIC_DEVICES_MAX};
@@ -20,8 +20,7 @@ impl Health {
             age < soak.times(1 << METRIC_AGES) && is_sampled && continuous::is_monitored(catalog, runs)
         });
         let control = || {
-            let parts = u32::try_from(self.usage(&runs.product).devices / METRIC_CONTROL_DEVICES).unwrap_or(u32::MAX).max(1);
-            let is_sampled = Salt([0; 16]).position(device.as_str()).group(parts) == 0;
+            let is_sampled = self.sample(&runs.product, METRIC_CONTROL_DEVICES).contains(device);
             let later = continuous::successors(catalog, runs).take_while(|_| is_sampled);
             let soak = later.filter(|later| waitlist::is_watched(catalog, later)).find_map(|later| soak(catalog, later))?;
             Some(metrics.latest()?.at.plus(soak))

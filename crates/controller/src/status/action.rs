@@ -84,6 +84,7 @@ impl Status<'_> {
             // `undo` would also widen a partial revert to all devices.
             _ if self.has(Cause::RevertBlocked) => (self.release.rollout.revert_share == Ppm::EVERYBODY).then_some(Action::Undo),
             _ if self.has(Cause::RollbackIncomplete) => Some(Action::Undo),
+            Cause::Completed if self.has(Cause::Failing) => Some(Action::Undo),
             Cause::NotPublished | Cause::PublishFailed => Some(Action::Publish),
             Cause::Paused | Cause::OriginPaused => Some(Action::Resume),
             Cause::Disabled => Some(Action::Enable),
@@ -120,6 +121,7 @@ impl Status<'_> {
             | Cause::AwaitingOutcomes
             | Cause::Completing
             | Cause::Completed
+            | Cause::Failing
             | Cause::Waitlist
             | Cause::WaitlistOnline
             | Cause::Overtaken
@@ -149,7 +151,7 @@ impl Status<'_> {
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
             Action::Undo => {
-                let id = if self.state() == State::Withdrawn { self.release.id.as_str() } else { id };
+                let id = if matches!(self.state(), State::Withdrawn | State::Completed) { self.release.id.as_str() } else { id };
                 format!("rollback {} --version {id}", self.release.product)
             }
             Action::Review => format!("change approve {}", self.proposal?),

@@ -118,6 +118,8 @@ named_enum! {
         Completing = "COMPLETING",
         /// It is completed.
         Completed = "COMPLETED",
+        /// Devices have failed since, and its gate is not continuous, so it is still offered.
+        Failing = "FAILING",
         /// Targets that were offline or blocked at its last gate wait for a slot.
         Waitlist = "WAITLIST",
         /// Some of them are online.
@@ -172,7 +174,7 @@ impl Cause {
     /// Whether it keeps the release from some or all of the devices that the stages admit.
     #[must_use]
     pub fn limits_offers(self) -> bool {
-        self.stops_offers() || self.is_exception() && self != Self::Critical
+        self.stops_offers() || self.is_exception() && !matches!(self, Self::Critical | Self::Failing)
     }
 
     /// Whether it affects only some devices.
@@ -237,7 +239,7 @@ impl Cause {
             | Self::CopyNotReverted
             | Self::DowngradeNotSigned
             | Self::RollbackIncomplete => State::Withdrawn,
-            Self::Completed => State::Completed,
+            Self::Completed | Self::Failing => State::Completed,
         }
     }
 

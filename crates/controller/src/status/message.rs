@@ -127,6 +127,7 @@ impl Status<'_> {
                 rollout.dismissed.len()
             ),
             Cause::WaitlistOnline => "Some of them are online.".into(),
+            Cause::Failing => "Too many devices have failed since. Its gate has ended, so it is still offered.".into(),
             Cause::Overtaken => format!("It continues behind {id}, until that has finished."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),

@@ -30,6 +30,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
         (Cause::DeadEnd, release.dead_end),
         (Cause::ReportsUnavailable, (inputs.is_withheld)(&inputs.catalog, release)),
         (Cause::Waitlist, waitlist::of(release, &status.policy).is_some() || waitlist::is_carried(release, &status.policy)),
+        (Cause::Failing, inputs.is_failing(release)),
         (Cause::NeedsUser, release.install_mode != InstallMode::Auto),
     ];
     let mut conditions = inputs.restrictions().on(&inputs.catalog, release);

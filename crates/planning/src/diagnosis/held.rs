@@ -20,7 +20,11 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         {
             format!("{release}: {message}")
         }
-        _ if rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::RollbackFailed)) => {
+        _ if rollout
+            .conditions
+            .iter()
+            .any(|it| matches!(Cause::parse(&it.cause), Some(Cause::RollbackFailed | Cause::Failing))) =>
+        {
             format!("{release}: {message}")
         }
         _ => return None, // It progresses, or waits for an operator by design.

@@ -4,8 +4,10 @@ use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::{Offer, Scope, Standing, Timing};
+use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::event::Ending;
+use crate::health::trial::Trial;
 use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
 use crate::ledger::leases::{Slot, Turn};
 use crate::limits::MODEL_ATTRIBUTE;
@@ -32,6 +34,11 @@ impl Rules {
             self.crash_entries(timing, row, labels, emit);
         }
         let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
+        if is_member
+            && matches!(timeline, [Some((_, Standing::Waiting)), ..] | [_, Some((_, Standing::Proven { is_weak: false })), ..])
+        {
+            self.idle_entries(row, labels, emit);
+        }
         let slot = self.slot(row);
         if slot == Some(Slot::Dismissed) && self.is_present(row) && !row.is_blocked() {
             emit(Entry::MissedSlot, Period::ALWAYS);
@@ -50,6 +57,11 @@ impl Rules {
         let by_crashes = row.trial.filter(|_| !has_moved_on).and_then(|trial| timing.after_crashes(trial));
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
+        }
+        let overdue_after =
+            row.known.seen.and_then(Contact::overdue_after).filter(|_| self.control.is_some() && scope != Scope::Outside);
+        if let Some((since, overdue_after)) = row.trial.and_then(Trial::healthy_since).zip(overdue_after) {
+            emit(Entry::JustUpdated, Period::until(Some(timing.missing_at(end_of(since, timing.soak), overdue_after))));
         }
         let slices = self.slices_of(row, labels);
         let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };
@@ -99,8 +111,7 @@ impl Rules {
         {
             return None;
         }
-        let is_waiting = self.timing?.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release))[0]
-            == Some((None, Standing::Waiting));
+        let is_waiting = self.timing?.needs_offer(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
         match (row.is_on_roster, is_waiting) {
             (true, true) => Some(Slot::Leased),
             (true, false) => None,

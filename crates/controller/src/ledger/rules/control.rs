@@ -1,4 +1,4 @@
-//! The slices of a device, and how it counts in the comparisons of crashes and metrics.
+//! The slices of a device, and how it counts in the comparisons of crashes, silence and metrics.
 
 use tidegate_model::{DeviceFacts as _, ReleaseId, Span, Timestamp};
 
@@ -6,8 +6,10 @@ use super::{DeviceRow, Rules};
 use crate::adaptive::Timing;
 use crate::bucket::{end_of, round_up};
 use crate::health::index::Name;
-use crate::ledger::entry::{Entry, Label, Labels, Period, Traits};
-use crate::limits::{MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+use crate::ledger::entry::{Entry, Label, Labels, Period, Presence, Traits};
+use crate::limits::{
+    CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SIGHTING_LAG, SILENCE_BUCKETS, SILENT_AFTER_MAX,
+};
 use crate::metrics::Contribution;
 
 /// The name of the slices by previous release.
@@ -37,6 +39,29 @@ impl Rules {
         traits
     }
 
+    fn compared_slices(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> impl Iterator<Item = Label> + use<> {
+        let model = row.known.attribute(MODEL_ATTRIBUTE).map(|model| labels.intern_pair(MODEL_ATTRIBUTE, model));
+        self.traits_of(row, labels).into_iter().chain([model]).flatten()
+    }
+
+    /// A device that is not updating is in the control group for silence, if it is sampled and has checked since the stage opened.
+    pub(super) fn idle_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
+        let Some(((sample, log_interval), seen)) = self.control.zip(row.known.seen) else { return };
+        let Some((checks, runs)) = seen.checks.zip(seen.runs.as_ref()) else { return };
+        let Some(usual) = checks.cadence.usual() else { return };
+        if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !sample.contains(row.known.key) {
+            return;
+        }
+        let after = |intervals| Some(end_of(checks.last_at, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG)));
+        let (overdue_at, gone_at, runs) =
+            (after(CONTROL_OVERDUE_INTERVALS), after(CONTROL_GONE_INTERVALS), labels.intern(runs.as_str()));
+        for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
+            emit(Entry::Idle { slice, runs, presence: Presence::Punctual }, Period::until(overdue_at));
+            emit(Entry::Idle { slice, runs, presence: Presence::Overdue }, Period { from: overdue_at, until: gone_at });
+            emit(Entry::Idle { slice, runs, presence: Presence::Gone }, Period { from: gone_at, until: None });
+        }
+    }
+
     /// Until when the device's last crash on the release is recent.
     pub(super) fn crashing_until(timing: &Timing, row: &DeviceRow<'_>) -> Option<Timestamp> {
         row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
@@ -55,9 +80,7 @@ impl Rules {
         if seen.runs.as_ref() == Some(&self.release) || crashing_until.is_some() {
             let had_crashed = seen.history.crashed_before.is_some_and(|before| before <= window);
             let crashed_on = (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| previous(labels)).flatten();
-            let model = row.known.attribute(MODEL_ATTRIBUTE).map(|model| labels.intern_pair(MODEL_ATTRIBUTE, model));
-            let slices = self.traits_of(row, labels).into_iter().chain([model]).flatten().map(Some);
-            for slice in slices.chain([None::<Label>]) {
+            for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
                 for (period, is_crashing) in Period::ALWAYS.split(crashing_until) {
                     emit(Entry::Updated { slice, crashed_on, is_crashing }, period);
                 }
@@ -83,8 +106,7 @@ impl Rules {
             return Some(Contribution { metrics, slices: None, baseline });
         }
         self.acknowledged.is_none_or(|(at, _)| at < since).then(|| {
-            let model = row.known.attribute(MODEL_ATTRIBUTE).map(|model| labels.intern_pair(MODEL_ATTRIBUTE, model));
-            let slices = self.traits_of(row, labels).into_iter().chain([model]).flatten();
+            let slices = self.compared_slices(row, labels);
             let slices = Some(slices.map(|slice| labels.text(slice).to_owned()).collect());
             Contribution { metrics, slices, baseline: seen.history.previous.as_ref().map_or("", ReleaseId::as_str) }
         })

@@ -24,7 +24,11 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
         ) => Some(rollout.cause.clone()),
         (Some(_), _) => {
             let mut causes = rollout.conditions.iter().map(|condition| &condition.cause);
-            causes.find(|cause| matches!(Cause::parse(cause), Some(Cause::RollbackFailed | Cause::RollbackIncomplete))).cloned()
+            causes
+                .find(|cause| {
+                    matches!(Cause::parse(cause), Some(Cause::RollbackFailed | Cause::RollbackIncomplete | Cause::Failing))
+                })
+                .cloned()
         }
     }
 }

@@ -69,6 +69,8 @@ pub enum Wait {
     /// A stage or domain has no device that could prove the release.
     Devices,
     FailedGate,
+    /// Admitted devices report no outcome.
+    Reports,
     /// Devices run a higher version, and nobody has sent them back.
     Revert,
 }
@@ -313,6 +315,11 @@ impl Oracle {
         let cohort = || fleet.iter().filter(|device| journal.cohort_of(device) == release.cohort);
         let can_prove =
             |device: &&Device| device.is_online() && device.runs <= release.version && journal.is_meant_for(release, device);
+        // A device that has moved on can never confirm that the release worked. That fails the gate, or holds one that learns.
+        let has_lost_outcome = fleet.iter().any(|device| {
+            let has_left = device.runs != release.version || !device.is_online();
+            has_left && self.lost_outcomes.contains(&(device.index, release.version))
+        });
         let is_true = |wait: &Wait| match wait {
             Wait::Stopped => release.is_stopped() || journal.is_restored,
             Wait::Superseded => {
@@ -323,11 +330,7 @@ impl Oracle {
             Wait::Revert => fleet.iter().any(|device| device.runs > release.version),
             Wait::Pin => cohort().any(|device| journal.is_pinned(device)),
             Wait::FailedGate if self.lost_reverts.contains(&release.version) => true,
-            // A device that has moved on can never confirm that the release worked.
-            Wait::FailedGate => fleet.iter().any(|device| {
-                let has_left = device.runs != release.version || !device.is_online();
-                has_left && self.lost_outcomes.contains(&(device.index, release.version))
-            }),
+            Wait::FailedGate | Wait::Reports => has_lost_outcome,
             Wait::Devices if release.ring == Ring::Racks => {
                 cohort().filter(can_prove).map(|device| device.site).collect::<BTreeSet<_>>().len() < 3
             }

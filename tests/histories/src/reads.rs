@@ -98,6 +98,7 @@ fn wait_for(cause: Cause) -> Option<Wait> {
         Cause::TargetsStranded => Some(Wait::Revert),
         Cause::Pinned => Some(Wait::Pin),
         Cause::NoDevices | Cause::NoOffers => Some(Wait::Devices),
+        Cause::NoReports => Some(Wait::Reports),
         _ => None, // Nothing else may keep a good release from a device for ever.
     }
 }

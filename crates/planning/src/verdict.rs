@@ -52,7 +52,7 @@ impl Absence {
             Some(Reason::HoldBackoff) => Self::Failed,
             Some(Reason::HoldFreeze | Reason::HoldSafeguard) => Self::Blocked,
             Some(Reason::OfferOverride | Reason::UpToDateOverride | Reason::OverrideUnavailable) => Self::HeldBack,
-            Some(reason) if reason.is_hold() => Self::HeldBack,
+            Some(reason) if reason.is_hold() => by_version.unwrap_or(Self::HeldBack),
             // A device may refuse a revert, or be too broken to check, so the offer of one does not count.
             Some(reason) if reason.is_offer() && reason != Reason::OfferRevert => Self::Pending,
             Some(
@@ -118,6 +118,14 @@ mod tests {
         let all_failed = Outcomes { succeeded: 0, failed: 5 };
         assert_eq!(Outcomes::default().merge(all_failed, None), all_failed);
         assert_eq!(Outcomes { succeeded: 5, failed: 0 }.merge(all_failed, Some(5)), all_failed);
+    }
+
+    #[test]
+    fn a_hold_does_not_excuse_a_device_on_a_higher_version() {
+        for by_version in [Absence::Stranded, Absence::Ahead] {
+            assert_eq!(Absence::of(Some(Reason::HoldWindow), Some(by_version)), by_version);
+        }
+        assert_eq!(Absence::of(Some(Reason::HoldWindow), None), Absence::HeldBack);
     }
 
     #[test]

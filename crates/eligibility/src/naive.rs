@@ -281,7 +281,8 @@ impl<'c> Device<'c> {
         };
         let entries = linked.iter().copied().filter(|release| enters(&release.body)).collect();
         let entry = || find(self.cohort?.body.entry_release.as_ref()?.as_str());
-        self.lowest(entries).or_else(entry).map(|first| (None, Some(first)))
+        let copy = || Some((Some(find(&format!("{}@{}", self.request.release?, self.cohort?.body.id))?), None));
+        self.lowest(entries).or_else(entry).map(|first| (None, Some(first))).or_else(copy)
     }
 
     /// The release at which a bundle places a device.

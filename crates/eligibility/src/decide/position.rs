@@ -66,5 +66,10 @@ pub(super) fn locate(
         return enters(node, By::Version);
     }
     let entry = cohort.stored.body.entry_release.as_ref().map(|id| id.as_str());
-    entry.and_then(|id| graph.by_release(KeyHash::of(id), id)).map_or(GraphPosition::default(), |node| enters(node, By::Entry))
+    if let Some(node) = entry.and_then(|id| graph.by_release(KeyHash::of(id), id)) {
+        return enters(node, By::Entry);
+    }
+    // A device does not learn that its environment has got a cohort, and keeps naming the release that was copied there.
+    let copy = release.map(|(id, _)| format!("{id}@{}", cohort.stored.body.id));
+    copy.and_then(|id| graph.by_release(KeyHash::of(&id), &id)).map_or(GraphPosition::default(), |node| at(node, By::Release))
 }

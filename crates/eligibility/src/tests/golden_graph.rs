@@ -127,6 +127,21 @@ fn g_19_a_device_on_its_overrides_bundle_is_up_to_date() {
 }
 
 #[test]
+fn a_device_that_names_only_a_release_of_another_cohort_is_at_its_copy() {
+    let mut world = World::graph();
+    world.cohort("prod", |_| {});
+    for (id, bundle, next) in [("r4@prod", "b4", Some("r15")), ("r15", "b5", None)] {
+        world.release(id, |release| {
+            (release.cohort, release.bundle, release.next) =
+                (CohortId::new("prod").unwrap(), bundle_id(bundle), next.map(release_id));
+        });
+    }
+    world.device("dev-1", |device| device.cohort = Some(CohortId::new("prod").unwrap()));
+    world.expect(&on("r4"), after(0), Reason::OfferLatest, "r15");
+    world.expect(&on("r3"), after(0), Reason::PositionUnknown, "");
+}
+
+#[test]
 fn g_21_a_device_that_moved_is_placed_by_its_bundle() {
     let mut world = World::graph();
     world.cohort("beta", |_| {});

@@ -501,6 +501,8 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
     check("app-3.0.0").await;
     check("app-2.0.0").await;
     assert_has(&site.run("rollback app", 0).await.1, &["already being rolled back to app-2.0.0", " back"]);
+    assert_has(&site.run("rollback app --bake 1h --for 2s", 5).await.1, &["watching them for 1h"]);
+    assert_has(&site.run("rollback app --bake 1s", 0).await.1, &["watching them for 1s"]);
     assert_has(&site.run("rollback app --version 9.0.0", 2).await.1, &["no published release"]);
 
     let events = ["succeeded", "crashed", "restarted"]

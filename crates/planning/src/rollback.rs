@@ -150,6 +150,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
                 Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => "; its own rollout is unchanged",
                 Some(other) if other.rollout.gate_failed => ", although its gate has failed",
                 Some(other) if other.rollout.state == RolloutState::Paused => "; to go back to it instead, resume it first",
+                Some(other) if tidegate_model::withdrawal::is_superseded_healthy(other) => {
+                    "; its gates have passed only for some devices, so to go back to it instead, name it with --to"
+                }
                 Some(_) | None => "",
             };
             format!("{id} is skipped, and any devices that run it keep it{instead}; to send those back too: tidegate rollback {product} --version {id}")

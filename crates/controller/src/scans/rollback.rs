@@ -92,7 +92,7 @@ impl Return {
             }
             Self::Offline => Some("is offline"),
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
-            Self::Failed => Some("refused the old version, or that failed on it"),
+            Self::Failed => Some("has failed on the old version, or refused it"),
             Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
             Self::Epoch => Some("has run a higher security epoch, so it needs a fix"),
             Self::Blocked => Some("is not offered the old version"),

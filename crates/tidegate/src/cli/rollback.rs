@@ -61,6 +61,9 @@ pub struct Rollback {
     /// Exit with 5 if the devices are not back after this time, e.g. 2h; by default there is no timeout
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
     pub max_wait: Option<String>,
+    /// Once the devices are back, watch them for this long, e.g. 10m, and exit with 1 if the old version fails
+    #[arg(long, value_name = "DURATION", conflicts_with = "no_wait")]
+    pub bake: Option<String>,
     /// Exit when the rollback has begun, without waiting for the devices
     #[arg(long)]
     pub no_wait: bool,

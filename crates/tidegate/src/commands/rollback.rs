@@ -19,12 +19,14 @@ use crate::confirm;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, print, text};
+use crate::time;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
+    let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);
     let is_asked = !arguments.yes && confirm::is_interactive();
     // Counting a large fleet takes a moment, which only a person who is asked has.
@@ -78,7 +80,7 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
             change::approved(client, id).await?;
             awaited = None;
         }
-        follow(client, &request, &target, timeout.is_some(), (&mut last, &mut named)).await
+        follow(client, &request, &target, (timeout.is_some(), bake.unwrap_or_default()), (&mut last, &mut named)).await
     };
     let ending = tokio::select! {
         result = finished => Ok(result?),
@@ -92,7 +94,11 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
         report(output, &plan, Some(progress));
     }
     match (ending, awaited) {
-        (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome),
+        (Ok(()), _) => last.as_ref().map_or(Ok(()), Progress::outcome).inspect(|()| {
+            if bake.is_none() {
+                note("the cluster keeps watching them; to wait for that too, repeat the command with --bake DURATION");
+            }
+        }),
         (Err(_), Some((id, message))) => Err(Failure::AwaitsReview(id, message)),
         (Err(why), None) => Err(Failure::TimedOut(format!(
             "{why}, but the rollback of {} continues; repeat the command to follow it",
@@ -149,10 +155,10 @@ async fn follow(
     client: &Client,
     request: &RollbackRequest,
     target: &str,
-    has_deadline: bool,
+    (has_deadline, bake): (bool, Span),
     (last, named): (&mut Option<Progress>, &mut String),
 ) -> Outcome {
-    let (mut shown, mut retries_end) = (String::new(), None);
+    let (mut shown, mut retries_end, mut baking_since) = (String::new(), None, None);
     loop {
         let line = match dry_run(client, request, true).await {
             Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
@@ -183,7 +189,15 @@ async fn follow(
                 *named = progress.to_string();
                 note(format!("waiting up to {} for failed devices to retry", Span::from_secs(within.as_secs().max(1))));
             }
-            if within.is_zero() || *retries_end.get_or_insert(Instant::now() + within) <= Instant::now() {
+            if progress.outcome().is_ok() && bake > Span::ZERO {
+                let since = baking_since.get_or_insert_with(|| {
+                    note(format!("watching them for {bake}"));
+                    Instant::now()
+                });
+                if since.elapsed() >= Duration::from(bake) {
+                    return Ok(());
+                }
+            } else if within.is_zero() || *retries_end.get_or_insert(Instant::now() + within) <= Instant::now() {
                 return Ok(());
             }
         }

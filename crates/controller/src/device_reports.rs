@@ -1,14 +1,16 @@
 //! What the ledgers say about each rollout at one instant.
 
-use tidegate_model::{Catalog, Exposure, Ppm, StepAction, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, StepAction, Timestamp};
 
-use crate::adaptive::{self, Slots, Tests};
+use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests, Timing};
+use crate::contact::Contact;
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
 use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::Ledgers;
+use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::roster;
@@ -105,9 +107,26 @@ impl DeviceReports<'_> {
             .map(|tests| adaptive::findings(&tests, &summary.population))
             .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
+        let Census { missing, silent, .. } = summary.population.admitted;
+        lines.extend(rules.timing.filter(|_| missing + silent > 0).and_then(|timing| self.name_missing(rollout, &timing)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines
+    }
+
+    /// Names some of the missing and silent devices, from the roster if there is one.
+    fn name_missing(&self, rollout: &RolloutView<'_>, timing: &Timing) -> Option<String> {
+        let (release, roster) = (rollout.release(), &rollout.rollout().admitted);
+        let attempted = self.health.attempts(&release.id).take_while(|_| roster.is_empty()).map(|(key, _)| key);
+        let is_missing = |key: &DeviceKey| {
+            let (seen, trial) = (self.health.device(&release.product, key), self.health.trial(&release.id, key));
+            let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
+            let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
+            matches!(standing, Standing::Missing | Standing::Silent)
+        };
+        let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);
+        let names: Vec<_> = found.take(MISSING_NAMES_MAX).map(|key| key.to_string()).collect();
+        (!names.is_empty()).then(|| format!("missing or silent devices include {}", names.join(", ")))
     }
 
     /// Counts the new problems, if the gate fails on them. Codes and their stored reporters are bounded, so this needs no ledger.

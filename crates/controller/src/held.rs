@@ -110,7 +110,11 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if are_missing {
-        (HeldCause::NoReports, "devices have stopped checking since they began to update", format!("{devices} --runs {release}"))
+        (
+            HeldCause::NoReports,
+            "devices have stopped checking since they began to update",
+            format!("tidegate rollout status {release}"),
+        )
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {

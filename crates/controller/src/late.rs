@@ -2,7 +2,7 @@
 
 use tidegate_machine::ReasonCode;
 use tidegate_model::{
-    Catalog, Evidence, LATE_TROUBLE, Outcomes, Release, RolloutState, SequentialTest, StageState, StepAction, continuous,
+    Catalog, Evidence, LATE_TROUBLE, Outcomes, Release, RolloutState, SequentialTest, Stage, StageState, StepAction, continuous,
 };
 
 use crate::ages;
@@ -63,6 +63,8 @@ pub(crate) fn failure(catalog: &Catalog, view: &RolloutView<'_>, counted: &Stage
     let is_over = view.rollout().stage_state == StageState::Passed || view.rollout().was_completed;
     let of_adaptive = (has_failed && is_over).then(|| counted.stage.against());
     let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
+    // The test that failed may have been of a few devices only.
+    let stage = if is_over && view.stage().is_some_and(Stage::is_adaptive) { counted.stage.against() } else { stage };
     let evidence = Evidence { stage, ..Evidence::default() };
     // This reason starts no automatic rollback.
     let is_silence = counted.stage.adaptive.failure == Some(Failure::Silence) && of_stage.is_none() && by_age().is_none();

@@ -176,6 +176,10 @@ pub const INDEX_COMMON_DEVICES: u32 = 4_096;
 pub const INDEX_NAMES_MAX: usize = 64;
 /// Values of one attribute that are counted. Others are always indexed.
 pub const INDEX_VALUES_MAX: usize = 1_024;
+/// Missing and silent devices that a status names.
+pub const MISSING_NAMES_MAX: usize = 10;
+/// The devices that it reads to find them.
+pub const MISSING_SEARCH_MAX: usize = 2_000;
 /// Rows that one step of a query reads.
 pub const QUERY_STEP_ROWS: usize = 4_096;
 /// Devices that a search lists. It counts the others.

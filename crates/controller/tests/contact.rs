@@ -138,7 +138,10 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
         assert!(fleet.status().contains(&format!("{canaries} missing")), "{}", fleet.status());
         let message = fleet.runner.release("r1").rollout.held().unwrap().message;
         assert!(message.contains("tidegate rollback os --version r1") && !message.contains("advance"), "{message}");
-        assert_eq!(fleet.runner.explain("r1").counts.succeeded, 0);
+        let counts = fleet.runner.explain("r1").counts;
+        assert_eq!((counts.attempted, counts.succeeded), (canaries as u64, 0));
+        let named = fleet.runner.explain("r1").waits.into_iter().find(|line| line.starts_with("missing or silent")).unwrap();
+        assert!(fleet.offered.keys().all(|device| named.split([' ', ',']).any(|key| key == format!("d{device}"))), "{named}");
         let Runner { state, health, now, .. } = &fleet.runner;
         let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
@@ -267,7 +270,11 @@ fn the_control_group_is_logged_only_during_a_rollout() {
 #[test]
 fn a_device_that_checks_after_rebooting_may_wait_for_a_lock() {
     const WAITS: Script = &[(0, Act::Report(Rebooting)), (9 * HOUR, Act::Report(Succeeded))];
-    Fleet::learning(20).play(48, |_| WAITS).runner.expect("r1", COMPLETED);
+    for has_quick_history in [false, true] {
+        let mut fleet = Fleet::learning(20);
+        fleet.runner.reported(0..usize::from(has_quick_history), "r0", Succeeded);
+        fleet.play(48, |_| WAITS).runner.expect("r1", COMPLETED);
+    }
     // If it has fallen back instead, it earns no slot.
     let mut fleet = Fleet::learning(300);
     assert!(fleet.play(48, |_| &[(0, Act::Report(Rebooting))]).held().is_some());

@@ -265,10 +265,10 @@ impl Timing {
         // After completion, the checks of a device that waits are not logged.
         let silence = self.silence.filter(|_| !self.is_completed || trial.rebooted_at.is_some());
         let Some(silence) = silence else { return always(Standing::InProgress) };
-        // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead, which
-        // is certain only if installations are known to be quick.
-        let may_be_slow = self.learned.is_some_and(|learned| learned.install.is_none()) || self.slow_install().is_some();
-        let checked_at = contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || may_be_slow));
+        // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead. A gate
+        // that learns then leaves it stalled, and any other takes it to be silent.
+        let checked_at =
+            contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || self.learned.is_some()));
         let quiet_since = checked_at.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
@@ -361,7 +361,7 @@ impl Standing {
 
     /// Whether it counts neither as an outcome nor as an attempt in progress.
     pub(crate) const fn is_uncounted(self) -> bool {
-        matches!(self, Self::Waiting | Self::Deferred | Self::Missing)
+        matches!(self, Self::Waiting | Self::Deferred)
     }
 
     /// The same as [`Self::ending`], if a strike counts as a failure.

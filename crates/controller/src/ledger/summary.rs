@@ -225,7 +225,7 @@ impl Sums<'_> {
         });
         let (is_overdue, is_new_failure) = (standing == Standing::Silent, standing != Standing::Acknowledged);
         self.attempt(Attempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
-        if ending.is_none() {
+        if ending.is_none() && standing != Standing::Missing {
             self.in_progress(group, devices);
         }
     }

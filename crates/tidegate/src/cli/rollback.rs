@@ -58,7 +58,7 @@ pub struct Rollback {
     /// Continue a rollback that was halted because the old version failed too
     #[arg(long)]
     pub acknowledge: bool,
-    /// Exit with 5 if the devices are not back after this time, e.g. 2h; by default there is no timeout
+    /// Exit with 5 if the wait, including --bake, takes longer than this, e.g. 2h; by default there is no timeout
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
     pub max_wait: Option<String>,
     /// Once the devices are back, watch them for this long, e.g. 10m, and exit with 1 if the old version fails

@@ -57,7 +57,7 @@ impl Progress {
                 "the rollback continues for {}; each is offered the old version when it checks",
                 plural(offline as usize, "offline device")
             ))),
-            (stuck, _) => Err(Failure::Refused(format!("{} did not go back", plural(stuck as usize, "device")))),
+            (stuck, _) => Err(Failure::Refused(format!("{} did not go back, or failed there", plural(stuck as usize, "device")))),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Step 7: locates the device in the graph.
 
 use tidegate_model::Product;
+use tidegate_model::limits::ID_BYTES_MAX;
 
 use crate::compiled::CohortView;
 use crate::table::KeyHash;
@@ -70,6 +71,17 @@ pub(super) fn locate(
         return enters(node, By::Entry);
     }
     // A device does not learn that its environment has got a cohort, and keeps naming the release that was copied there.
-    let copy = release.map(|(id, _)| format!("{id}@{}", cohort.stored.body.id));
-    copy.and_then(|id| graph.by_release(KeyHash::of(&id), &id)).map_or(GraphPosition::default(), |node| at(node, By::Release))
+    release.and_then(|(id, _)| copy_of(id, cohort)).map_or(GraphPosition::default(), |node| at(node, By::Release))
+}
+
+/// The node of `RELEASE@COHORT`. A decision must not allocate.
+#[cold]
+fn copy_of(release: &str, cohort: &CohortView) -> Option<usize> {
+    let (mut buffer, mut length) = ([0; ID_BYTES_MAX], 0);
+    for part in [release, "@", cohort.stored.body.id.as_str()] {
+        buffer.get_mut(length..length + part.len())?.copy_from_slice(part.as_bytes());
+        length += part.len();
+    }
+    let id = std::str::from_utf8(&buffer[..length]).ok()?;
+    cohort.graph.by_release(KeyHash::of(id), id)
 }

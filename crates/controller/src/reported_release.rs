@@ -9,6 +9,7 @@ use crate::event::Sighting;
 use crate::fleet::Known;
 use crate::health::Seen;
 use crate::health::facts::SeenFacts;
+use crate::limits::SAME_BUNDLE_RELEASES_MAX;
 
 /// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +45,10 @@ impl ReportedRelease<'_> {
             // As in a decision, the same bundle places the device in its own cohort.
             (Some(named), _) => {
                 let is_copy = |other: &Release| other.bundle == named.body.bundle && other.cohort != named.body.cohort;
-                of_product().filter(|stored| is_copy(&stored.body)).chain([named]).collect()
+                let copies: Vec<_> =
+                    of_product().filter(|stored| is_copy(&stored.body)).take(SAME_BUNDLE_RELEASES_MAX + 1).collect();
+                let is_searched = copies.len() <= SAME_BUNDLE_RELEASES_MAX;
+                copies.into_iter().filter(|_| is_searched).chain([named]).collect()
             }
             _ if !self.bundle.is_empty() => of_product().filter(|stored| stored.body.bundle.as_str() == self.bundle).collect(),
             (None, normalized) => {

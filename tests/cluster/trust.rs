@@ -134,6 +134,9 @@ async fn a_rollback_that_is_repeated_before_its_review_still_redirects_an_earlie
         $ for n in 1 2; do tidegate --token-file a rollback app --version 2.0.0 --no-wait > out 2>&1; echo $?; done
         6
         6
+        $ tidegate --token-file a rollback app --no-wait > plain 2>&1; echo $?; grep -c 'own rollback awaits review' plain
+        6
+        1
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out | tail -1)
         ...
         approved and executed change [..]

@@ -62,6 +62,10 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     let proposal = match done {
         Ok(RollbackResponse { refusal: Some(refusal), release, .. }) => {
             report_refused(client, output, &plan).await;
+            if let Some(review::Awaited { release: target, change, .. }) = review::of_target(client, &release).await {
+                let message = format!("{release} went back to {target}, whose own rollback awaits review as change {change}");
+                return Err(Failure::AwaitsReview(change, message));
+            }
             return Err(Failure::Refused(format!(
                 "NO_ROLLBACK: {release} is stopped, but no device is sent back now: {refusal}"
             )));

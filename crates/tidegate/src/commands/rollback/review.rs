@@ -35,3 +35,10 @@ pub async fn awaiting_review(client: &Client, product: Option<&ProductId>) -> Ve
     }
     awaited
 }
+
+/// The one that changes the revert target of a release.
+pub async fn of_target(client: &Client, release: &str) -> Option<Awaited> {
+    let read = client.get(&ObjectRef::Release(ReleaseId::new(release).ok()?), Consistency::Linearizable).await.ok()?;
+    let target = Release::of(&read.value)?.body.rollout.revert_to.clone()?;
+    awaiting_review(client, None).await.into_iter().find(|awaited| awaited.release == target)
+}

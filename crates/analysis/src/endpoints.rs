@@ -7,11 +7,10 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use serde::Deserialize;
 use tidegate_controller::limits::QUERY_TIMEOUT;
+use tidegate_http::hosts_file::{self, FileError};
 use tidegate_http::{Client, Config, Url};
 use tidegate_platform::Platform;
 
-/// Maximum file size.
-const BYTES_MAX: u64 = 1024 * 1024;
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(QUERY_TIMEOUT.as_millis());
 
 /// The endpoints that policies may name.
@@ -24,16 +23,6 @@ pub(crate) struct Endpoint {
     /// The products whose policies may name it; `None` for all.
     pub(crate) products: Option<Vec<String>>,
     ca: Option<PathBuf>,
-}
-
-/// Why the file cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {rule}")]
-pub struct FileError {
-    /// File and line, or file and endpoint.
-    pub place: String,
-    /// What is wrong.
-    pub rule: String,
 }
 
 #[derive(Deserialize)]
@@ -63,8 +52,7 @@ impl Endpoints {
         let Some(path) = path else { return Ok(Self::default()) };
         let file = path.display().to_string();
         let failed = |rule: String| FileError { place: file.clone(), rule };
-        let bytes = platform.vfs.read_bounded(path, BYTES_MAX).map_err(|error| failed(format!("cannot be read: {error}")))?;
-        let text = String::from_utf8(bytes).map_err(|_| failed("must be UTF-8".to_owned()))?;
+        let text = hosts_file::read(&*platform.vfs, path)?;
         let with_client = |(name, endpoint): (String, Endpoint)| {
             let ca = endpoint.ca.as_ref().map(|ca| path.parent().unwrap_or(path).join(ca));
             match Client::new(Config { ca, ..Config::new(TIMEOUT) }, platform) {
@@ -77,11 +65,7 @@ impl Endpoints {
 }
 
 fn parse(file: &str, text: &str) -> Result<BTreeMap<String, Endpoint>, FileError> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let raw: RawFile = toml::from_str(text).map_err(|error| {
-        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-        FileError { place: format!("{file}:{}", before.split('\n').count()), rule: error.message().replace('\n', " ") }
-    })?;
+    let raw: RawFile = hosts_file::parse(file, text)?;
     let mut endpoints = BTreeMap::new();
     for RawEndpoint { name, url, headers, products, ca } in raw.endpoint {
         let failed = |rule: String| FileError { place: format!("{file}: endpoint {name:?}"), rule };

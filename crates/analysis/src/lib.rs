@@ -7,5 +7,5 @@ mod endpoints;
 mod query;
 mod service;
 
-pub use endpoints::{Endpoints, FileError};
+pub use endpoints::Endpoints;
 pub use service::Analysis;

@@ -6,6 +6,7 @@
 mod client;
 mod error;
 mod guard;
+pub mod hosts_file;
 mod proxy;
 mod request;
 mod resolver;

@@ -4,10 +4,8 @@ use std::path::{Path, PathBuf};
 
 use ipnet::IpNet;
 use serde::Deserialize;
-use tidegate_http::{Guard, Url};
+use tidegate_http::{Guard, Url, hosts_file};
 use tidegate_platform::Vfs;
-
-const BYTES_MAX: u64 = 1024 * 1024;
 
 /// The identity providers of a node.
 #[derive(Clone, Default, Deserialize)]
@@ -51,12 +49,9 @@ impl ProviderFile {
     /// # Errors
     /// The place and the rule. It never quotes a line, which may hold a secret.
     pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<Self, String> {
-        let name = path.display();
-        let text = vfs.read_text(path, BYTES_MAX).map_err(|error| format!("{name}: cannot be read: {error}"))?;
-        let mut file: Self = toml::from_str(&text).map_err(|error| {
-            let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
-            format!("{name}:{line}: {}", error.message().replace('\n', " "))
-        })?;
+        let name = path.display().to_string();
+        let parsed = hosts_file::read(vfs, path).and_then(|text| hosts_file::parse(&name, &text));
+        let mut file: Self = parsed.map_err(|error| error.to_string())?;
         file.networks = Guard::parse(&file.allow).map_err(|rule| format!("{name}: {rule}"))?.allowed;
         for (index, Provider { issuer, .. }) in file.providers.iter().enumerate() {
             let is_repeated = file.providers[..index].iter().any(|other| other.issuer == *issuer);

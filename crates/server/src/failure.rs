@@ -19,7 +19,7 @@ pub enum StartFailure {
     Webhooks(#[from] FileError),
     /// The file with the Prometheus endpoints cannot be used.
     #[error("cannot use prometheus.file")]
-    Prometheus(#[from] tidegate_analysis::FileError),
+    Prometheus(#[source] FileError),
     /// The file with the identity providers cannot be used.
     #[error("cannot use auth.providers: {0}")]
     Providers(String),

@@ -61,7 +61,7 @@ impl Services {
     pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &Arc<L>) -> Result<Self, StartFailure> {
         let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
-        let endpoints = Endpoints::read(config.prometheus_file.as_deref(), &platform)?;
+        let endpoints = Endpoints::read(config.prometheus_file.as_deref(), &platform).map_err(StartFailure::Prometheus)?;
         let providers = crate::networks::providers(config, &platform).map_err(StartFailure::Providers)?;
         let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
         let home =

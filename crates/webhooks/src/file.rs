@@ -5,14 +5,13 @@ use std::path::{Path, PathBuf};
 use http::Uri;
 use ipnet::IpNet;
 use serde::Deserialize;
+use tidegate_http::hosts_file::{self, FileError};
 use tidegate_http::{Guard, Url};
 use tidegate_platform::Vfs;
 
 use crate::event::RolloutEvent;
 use crate::signature::Secret;
 
-/// Maximum file size.
-const BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum number of webhooks.
 const WEBHOOKS_MAX: usize = 100;
 /// The event type for batches of install events.
@@ -63,16 +62,6 @@ pub enum Format {
     Text,
 }
 
-/// Why the file cannot be used.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {rule}")]
-pub struct FileError {
-    /// File and line, or file and webhook.
-    pub place: String,
-    /// What is wrong.
-    pub rule: String,
-}
-
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawFile {
@@ -101,11 +90,7 @@ impl Webhooks {
     /// # Errors
     /// It is unreadable or invalid.
     pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<Self, FileError> {
-        let name = path.display().to_string();
-        let failed = |rule: String| FileError { place: name.clone(), rule };
-        let bytes = vfs.read_bounded(path, BYTES_MAX).map_err(|error| failed(format!("cannot be read: {error}")))?;
-        let text = String::from_utf8(bytes).map_err(|_| failed("must be UTF-8".to_owned()))?;
-        Self::parse(&name, &text)
+        Self::parse(&path.display().to_string(), &hosts_file::read(vfs, path)?)
     }
 
     /// Parses a file; `name` appears in errors.
@@ -113,12 +98,7 @@ impl Webhooks {
     /// # Errors
     /// It is invalid.
     pub fn parse(name: &str, text: &str) -> Result<Self, FileError> {
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let raw: RawFile = toml::from_str(text).map_err(|error| {
-            let begin = error.span().map_or(0, |span| span.start.min(text.len()));
-            let line = text.as_bytes()[..begin].iter().filter(|byte| **byte == b'\n').count() + 1;
-            FileError { place: format!("{name}:{line}"), rule: error.message().replace('\n', " ") }
-        })?;
+        let raw: RawFile = hosts_file::parse(name, text)?;
         let failed = |rule: String| FileError { place: name.to_owned(), rule };
         let allow = Guard::parse(&raw.allow).map_err(failed)?.allowed;
         if raw.webhooks.len() > WEBHOOKS_MAX {

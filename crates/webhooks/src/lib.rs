@@ -17,4 +17,5 @@ mod send;
 mod signature;
 
 pub use dispatcher::Dispatcher;
-pub use file::{FileError, Webhooks};
+pub use file::Webhooks;
+pub use tidegate_http::hosts_file::FileError;

@@ -71,6 +71,6 @@ pub use metrics::{MetricComparison, MetricVerdict, format_metric};
 pub use missing_files::{FilePresence, missing_file_holds};
 pub use queries::{DueQuery, Series, has_query};
 pub use quota::{Shedding, quota_percent};
-pub use reported_release::{ReleaseMatches, ReportedRelease};
+pub use reported_release::{ReleaseFinder, ReportedRelease};
 pub use retention::{expired_attempts, inactive_devices};
 pub use rollout_view::RolloutView;

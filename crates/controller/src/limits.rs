@@ -44,8 +44,6 @@ pub const HOLDS_MAX: usize = 1_000;
 pub const COMMANDS_MAX: usize = 1_024;
 /// Assumed delay of a sighting without a timestamp, and the longest margin between an outcome and a check that overrules it.
 pub const SIGHTING_DELAY_MAX: Span = Span::from_secs(10 * 60);
-/// Releases of other cohorts with the bundle of a named release. With more, a check counts for the named one, whatever its cohort.
-pub const SAME_BUNDLE_RELEASES_MAX: usize = 32;
 /// Successor releases searched to detect a local rollback.
 pub const STEPS_BACK_MAX: usize = 1_000;
 /// Attributes that define the control group for crashes and silence.

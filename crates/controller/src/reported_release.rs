@@ -1,15 +1,15 @@
 //! Finds the release that a check names.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, ProductId, Release, ReleaseId, Timestamp, VersionText};
+use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Timestamp, VersionText};
 
 use crate::event::Sighting;
 use crate::fleet::Known;
 use crate::health::Seen;
 use crate::health::facts::SeenFacts;
-use crate::limits::SAME_BUNDLE_RELEASES_MAX;
 
 /// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,65 +22,78 @@ pub struct ReportedRelease<'a> {
     pub version: &'a str,
 }
 
-/// The releases that a report may mean.
-pub struct ReleaseMatches<'c> {
+/// Resolves the reports of a batch. It reads all releases at most once for each bundle or version.
+pub struct ReleaseFinder<'c> {
     catalog: &'c Catalog,
-    /// The named one first, then the newest.
-    releases: Vec<&'c Release>,
-    /// Set if there are several.
-    membership: Option<Membership<'c>>,
-    /// Whether they are known to be the same software.
-    is_one_bundle: bool,
+    /// `None` for a product with one cohort.
+    memberships: BTreeMap<&'c ProductId, Option<Membership<'c>>>,
+    /// The published releases of some software, newest first.
+    releases: BTreeMap<(&'c ProductId, Software), Vec<&'c Release>>,
 }
 
-impl ReportedRelease<'_> {
-    /// Resolves by release id, else by bundle, else by version in any spelling. Reads all releases.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Software {
+    Bundle(String),
+    Version(String),
+}
+
+impl<'c> ReleaseFinder<'c> {
+    /// For the releases of this catalog.
     #[must_use]
-    pub fn matches<'c>(self, catalog: &'c Catalog, product: &ProductId) -> ReleaseMatches<'c> {
-        let stored = catalog.products().get(product).map(|stored| &stored.body);
-        let named = catalog.releases().get(self.release).filter(|release| release.body.product == *product);
-        let normalized = || VersionText::new(self.version).ok()?.normalized(stored?.version_scheme);
-        let of_product = || catalog.releases().values().filter(|stored| stored.body.product == *product && stored.body.linked);
-        let mut found: Vec<_> = match (named, normalized()) {
-            // As in a decision, the same bundle places the device in its own cohort.
-            (Some(named), _) => {
-                let is_copy = |other: &Release| other.bundle == named.body.bundle && other.cohort != named.body.cohort;
-                let copies: Vec<_> =
-                    of_product().filter(|stored| is_copy(&stored.body)).take(SAME_BUNDLE_RELEASES_MAX + 1).collect();
-                let is_searched = copies.len() <= SAME_BUNDLE_RELEASES_MAX;
-                copies.into_iter().filter(|_| is_searched).chain([named]).collect()
-            }
-            _ if !self.bundle.is_empty() => of_product().filter(|stored| stored.body.bundle.as_str() == self.bundle).collect(),
-            (None, normalized) => {
-                let spellings = [self.version, normalized.as_ref().map_or(self.version, VersionText::as_str)];
-                of_product()
-                    .filter(|stored| version_of(catalog, &stored.body).is_some_and(|own| spellings.contains(&own)))
-                    .collect()
-            }
-        };
-        found.sort_by_key(|stored| Reverse((stored.body.id.as_str() == self.release, stored.created)));
-        ReleaseMatches {
-            catalog,
-            membership: stored.filter(|_| found.len() > 1).map(|product| Membership::of(catalog, product)),
-            is_one_bundle: found.len() == 1 || named.is_some() || !self.bundle.is_empty(),
-            releases: found.into_iter().map(|stored| &stored.body).collect(),
+    pub fn new(catalog: &'c Catalog) -> Self {
+        Self { catalog, memberships: BTreeMap::new(), releases: BTreeMap::new() }
+    }
+
+    /// The release that a device runs: by id, else by bundle, else by version in any spelling. Software that was promoted has a
+    /// release in each cohort, and as in a decision, that of the device's cohort counts.
+    pub fn find(&mut self, reported: ReportedRelease<'_>, sighting: &Sighting) -> Option<ReleaseId> {
+        let product = &self.catalog.products().get(&sighting.product)?.body;
+        let named = self.catalog.releases().get(reported.release).map(|stored| &stored.body);
+        let named = named.filter(|release| release.product == product.id);
+        let cohort = self.cohort(product, sighting);
+        if let Some(named) = named.filter(|named| cohort.is_none_or(|cohort| named.cohort == *cohort)) {
+            return Some(named.id.clone());
         }
+        let software = match named.map_or(reported.bundle, |named| named.bundle.as_str()) {
+            "" => Software::Version(reported.version.to_owned()),
+            bundle => Software::Bundle(bundle.to_owned()),
+        };
+        let is_bundle = matches!(software, Software::Bundle(_));
+        let releases = self.releases.entry((&product.id, software));
+        let releases = releases.or_insert_with_key(|(_, software)| software.releases(self.catalog, product));
+        // Releases with the same version may have different bundles.
+        let first = |found: &mut dyn Iterator<Item = &'c Release>| found.next().filter(|_| is_bundle || found.next().is_none());
+        let own = first(&mut releases.iter().copied().filter(|release| Some(&release.cohort) == cohort));
+        own.or(named).or_else(|| first(&mut releases.iter().copied())).map(|release| release.id.clone())
+    }
+
+    /// `None` if the product has only one cohort, or the device is in none.
+    fn cohort(&mut self, product: &'c Product, sighting: &Sighting) -> Option<&'c CohortId> {
+        let catalog = self.catalog;
+        let membership = self.memberships.entry(&product.id).or_insert_with(|| {
+            let has_several = catalog.cohorts().keys().filter(|(of, _)| *of == product.id).nth(1).is_some();
+            has_several.then(|| Membership::of(catalog, product))
+        });
+        let membership = membership.as_ref()?;
+        let record = catalog.devices().get(&(sighting.product.clone(), sighting.device.clone())).map(|stored| &stored.body);
+        let seen = Seen::new(Timestamp::default(), SeenFacts::of(sighting));
+        membership.cohort(record, &Known { key: &sighting.device, record, seen: Some(&seen) })
     }
 }
 
-impl ReleaseMatches<'_> {
-    /// The release that a device runs. A version that was promoted has one in each cohort, and that of the device's cohort counts.
-    #[must_use]
-    pub fn of(&self, sighting: &Sighting) -> Option<ReleaseId> {
-        let in_cohort = self.membership.as_ref().and_then(|membership| {
-            let record =
-                self.catalog.devices().get(&(sighting.product.clone(), sighting.device.clone())).map(|stored| &stored.body);
-            let seen = Seen::new(Timestamp::default(), SeenFacts::of(sighting));
-            let cohort = membership.cohort(record, &Known { key: &sighting.device, record, seen: Some(&seen) })?;
-            let mut own = self.releases.iter().filter(|release| release.cohort == *cohort);
-            own.next().filter(|_| self.is_one_bundle || own.next().is_none())
-        });
-        in_cohort.or(self.releases.first().filter(|_| self.is_one_bundle)).map(|release| release.id.clone())
+impl Software {
+    fn releases<'c>(&self, catalog: &'c Catalog, product: &Product) -> Vec<&'c Release> {
+        let published = catalog.releases().values().filter(|stored| stored.body.product == product.id && stored.body.linked);
+        let mut found: Vec<_> = match self {
+            Self::Bundle(bundle) => published.filter(|stored| stored.body.bundle.as_str() == bundle).collect(),
+            Self::Version(version) => {
+                let normalized = VersionText::new(version).ok().and_then(|text| text.normalized(product.version_scheme));
+                let spellings = [version.as_str(), normalized.as_ref().map_or(version.as_str(), VersionText::as_str)];
+                published.filter(|stored| version_of(catalog, &stored.body).is_some_and(|own| spellings.contains(&own))).collect()
+            }
+        };
+        found.sort_by_key(|stored| Reverse(stored.created));
+        found.into_iter().map(|stored| &stored.body).collect()
     }
 }
 

@@ -3,7 +3,8 @@
 use proptest::prelude::*;
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{
-    Attribution, DeviceFilter, Event, EventKind, Finished, Health, ReportedRelease, Sighting, count_versions, known_devices,
+    Attribution, DeviceFilter, Event, EventKind, Finished, Health, ReleaseFinder, ReportedRelease, Sighting, count_versions,
+    known_devices,
 };
 use tidegate_model::{Cohort, Gate, Outcomes, ReleaseId, ReleaseSpec, Span, Spec, Timestamp};
 
@@ -200,7 +201,7 @@ fn a_reported_release_resolves_by_id_bundle_or_version() {
     let sighting =
         Sighting { product: os(), device: crate::support::key("d1"), attributes, tags, runs: None, offered: None, timing: None };
     let found = |release, bundle, version| {
-        ReportedRelease { release, bundle, version }.matches(runner.state.catalog(), &os()).of(&sighting)
+        ReleaseFinder::new(runner.state.catalog()).find(ReportedRelease { release, bundle, version }, &sighting)
     };
     assert_eq!(found("r0", "", ""), Some(release_id("r0")));
     assert_eq!(found("gone", "b1", ""), Some(release_id("r1")));
@@ -211,14 +212,19 @@ fn a_reported_release_resolves_by_id_bundle_or_version() {
 #[test]
 fn a_device_that_names_a_release_of_another_cohort_runs_that_bundle_in_its_own() {
     let mut runner = Runner::new();
-    let prod = Cohort { rules: vec![of_env("prod")], ..cohort("prod") };
-    let copy = ReleaseSpec { id: release_id("copy"), cohort: prod.id.clone(), ..release(0) };
-    runner.apply(vec![Spec::Cohort(prod), Spec::Release(Box::new(ReleaseSpec { adopt: true, ..copy }))]);
-    for (env, named, runs) in [("prod", "r0", "copy"), ("test", "r0", "r0"), ("test", "copy", "r0")] {
+    for env in (0..40).map(|number| format!("site-{number}")) {
+        let cohort = Cohort { rules: vec![of_env(&env)], ..cohort(&env) };
+        let copy = ReleaseSpec { id: release_id(&format!("r0-{env}")), cohort: cohort.id.clone(), ..release(0) };
+        runner.apply(vec![Spec::Cohort(cohort), Spec::Release(Box::new(ReleaseSpec { adopt: true, ..copy }))]);
+    }
+    let mut releases = ReleaseFinder::new(runner.state.catalog());
+    for (env, named, runs) in
+        [("site-3", "r0", "r0-site-3"), ("site-39", "r0-site-3", "r0-site-39"), ("test", "r0", "r0"), ("test", "r0-site-3", "r0")]
+    {
         let (attributes, device) = ([("env".to_owned(), env.to_owned())].into(), key("d1"));
         let sighting =
             Sighting { product: os(), device, attributes, tags: Default::default(), runs: None, offered: None, timing: None };
         let reported = ReportedRelease { release: named, ..ReportedRelease::default() };
-        assert_eq!(reported.matches(runner.state.catalog(), &os()).of(&sighting), Some(release_id(runs)), "{env} {named}");
+        assert_eq!(releases.find(reported, &sighting), Some(release_id(runs)), "{env} {named}");
     }
 }

@@ -1,9 +1,7 @@
 //! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
-use std::collections::BTreeMap;
-
 use tidegate_controller::{
-    CellProgress, CheckTiming, Event, EventKind, Progress, ReleaseMatches, ReportedRelease, Sighting, StageProgress,
+    CellProgress, CheckTiming, Event, EventKind, Progress, ReleaseFinder, ReportedRelease, Sighting, StageProgress,
 };
 use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Span, Timestamp};
@@ -92,23 +90,20 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog, at
 
 /// Converts the sightings of one batch.
 pub(crate) struct SightingReader<'a> {
-    catalog: &'a Catalog,
     at: Timestamp,
-    /// Cached, because most devices report the same few versions and a lookup scans all releases.
-    found: BTreeMap<(ProductId, String, String, String), ReleaseMatches<'a>>,
+    releases: ReleaseFinder<'a>,
 }
 
 impl<'a> SightingReader<'a> {
     pub(crate) fn new(catalog: &'a Catalog, at: Timestamp) -> Self {
-        Self { catalog, at, found: BTreeMap::new() }
+        Self { at, releases: ReleaseFinder::new(catalog) }
     }
 
     /// `None` if an id is invalid.
     pub(crate) fn read(&mut self, sighting: wire::Sighting) -> Option<TimedSighting> {
         let product = ProductId::new(&sighting.product).ok()?;
-        let wire::Sighting { release, bundle, version, .. } = &sighting;
-        let matches = self.found.entry((product.clone(), release.clone(), bundle.clone(), version.clone()));
-        let matches = matches.or_insert_with(|| ReportedRelease { release, bundle, version }.matches(self.catalog, &product));
+        let (release, bundle, version) = (&sighting.release, &sighting.bundle, &sighting.version);
+        let reported = ReportedRelease { release, bundle, version };
         let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
         let (checked_at, interval) =
             (check_time(sighting.checked_at_ms, self.at), sighting.check_interval_ms.map(Span::from_millis));
@@ -122,7 +117,7 @@ impl<'a> SightingReader<'a> {
             timing: checked_at.map(|at| CheckTiming { at, interval }),
         };
         let checked_at = checked_at.filter(|_| names_software);
-        Some(TimedSighting { sighting: Sighting { runs: matches.of(&sighting), ..sighting }, checked_at })
+        Some(TimedSighting { sighting: Sighting { runs: self.releases.find(reported, &sighting), ..sighting }, checked_at })
     }
 }
 

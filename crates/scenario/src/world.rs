@@ -5,7 +5,7 @@
 
 use thiserror::Error;
 use tidegate_controller::status::{Counters, Statuses};
-use tidegate_controller::{Controller, Event, Health, ReportedRelease, Sighting};
+use tidegate_controller::{Controller, Event, Health, ReleaseFinder, ReportedRelease, Sighting};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
@@ -91,7 +91,7 @@ impl World {
 
     /// Records a check with the outcome that it implies.
     pub(crate) fn sight_live(&mut self, mut sighting: Sighting, reported: ReportedRelease<'_>) {
-        sighting.runs = reported.matches(self.state.catalog(), &sighting.product).of(&sighting);
+        sighting.runs = ReleaseFinder::new(self.state.catalog()).find(reported, &sighting);
         let inferred = self.health.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
         self.sight(&sighting);
         inferred.iter().for_each(|event| self.ingest(event));

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
-use tidegate_controller::{CheckTiming, Controller, Event, EventKind, Health, Outage, ReportedRelease, Series, Sighting};
+use tidegate_controller::{
+    CheckTiming, Controller, Event, EventKind, Health, Outage, ReleaseFinder, ReportedRelease, Series, Sighting,
+};
 use tidegate_eligibility::{Decision, Reason, Request, Snapshot, Stamp, compile};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};

@@ -16,7 +16,7 @@ struct Ending {
     state: RolloutState,
     updated: usize,
     status: String,
-    /// The checks that were logged although nothing but their metric had changed.
+    /// The checks that were logged after the rollout although nothing but their metric had changed.
     samples: usize,
 }
 
@@ -46,7 +46,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
                 timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(HOUR / 2)) }),
             };
             if runner.health.is_informative(runner.state.catalog(), &sighting, runner.now, u64::MAX) {
-                samples += usize::from(age.is_some());
+                samples += usize::from(age.is_some() && runner.release("r1").rollout.was_completed);
                 runner.health.record_sighting(&sighting, runner.now);
             }
             if sighting.offered.is_some() {
@@ -106,7 +106,7 @@ fn growing_memory_holds_the_rollout_until_it_levels_off_or_passes_the_limit() {
     let Ending { state, updated, samples, .. } =
         play(metrics::MEMORY, &[], |_, _, age| 1e8 * (0.5 + 0.1 * age.unwrap_or(5.0).min(5.0)));
     assert_eq!((state, updated), (RolloutState::Completed, DEVICES));
-    assert!(samples <= 7 * DEVICES, "{samples} checks were logged");
+    assert!((1..=7 * DEVICES).contains(&samples), "{samples} checks were logged");
 }
 
 #[test]

@@ -186,14 +186,18 @@ pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
 fn series_out(series: &MetricSeries) -> storage::DeviceMetric {
     let mut stored = storage::DeviceMetric::default();
     (stored.name, stored.before) = (series.name.clone(), series.before);
-    (stored.at_ms, stored.values) = series.earlier.iter().chain(&series.latest).map(|it| (it.at.as_millis(), it.value)).unzip();
+    // Without an earlier sample, the next one keeps its place.
+    let samples = [series.earlier.or(series.next_earlier), series.next_earlier, series.latest].into_iter().flatten();
+    (stored.at_ms, stored.values) = samples.map(|it| (it.at.as_millis(), it.value)).unzip();
     stored
 }
 
 fn series_in(stored: storage::DeviceMetric) -> MetricSeries {
     let sample = |(at, value)| Sample { at: Timestamp::from_millis(at), value };
     let mut samples = stored.at_ms.into_iter().zip(stored.values).map(sample).rev();
-    MetricSeries { name: stored.name, before: stored.before, latest: samples.next(), earlier: samples.next() }
+    let (latest, earlier, next_earlier) = (samples.next(), samples.next_back(), samples.next());
+    let earlier = earlier.filter(|earlier| Some(*earlier) != next_earlier);
+    MetricSeries { name: stored.name, before: stored.before, earlier, next_earlier, latest }
 }
 
 fn sighting_out(sighting: Sighting) -> storage::SeenDevice {

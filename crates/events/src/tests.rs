@@ -406,7 +406,7 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         metrics: Metrics::default(),
     };
     let [earlier, latest] = [2, 3].map(|value| Some(Sample { at: at(2), value }));
-    let series = vec![MetricSeries { name: "load".to_owned(), before: Some(-1), earlier, latest }];
+    let series = vec![MetricSeries { name: "load".to_owned(), before: Some(-1), earlier, next_earlier: None, latest }];
     let with_metrics = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
     for (name, history) in [("event-state-history-v1.bin", history), ("event-state-metrics-v1.bin", with_metrics)] {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
@@ -418,6 +418,23 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         for stored in [frozen(name, || records_of(state.clone())), records_of(state.clone())] {
             assert!(read(stored, CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
         }
+    }
+}
+
+#[test]
+fn every_combination_of_metric_samples_is_read_from_a_snapshot() {
+    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
+    let [first, second, latest] = [1, 2, 3].map(|value| Some(Sample { at: at(value), value: value as i64 }));
+    for (earlier, next_earlier) in [(None, None), (first, None), (None, second), (first, second)] {
+        let series = vec![MetricSeries { name: "load".to_owned(), before: None, earlier, next_earlier, latest }];
+        let history = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
+        let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
+        let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
+        let seen =
+            SeenRow { product, device, at: at(4), attributes, tags, runs, offered, offered_at, crashed_at, checks, history };
+        let mut state = LogState::default();
+        state.health.restore(HealthRow::Seen(seen.clone())).unwrap();
+        assert!(read(records_of(state), CLUSTER).unwrap().0.rows().any(|row| row == HealthRow::Seen(seen.clone())));
     }
 }
 

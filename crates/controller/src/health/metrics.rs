@@ -21,6 +21,8 @@ pub struct MetricSeries {
     pub before: Option<i64>,
     /// A sample from when the release was at most two thirds as old as at `latest`.
     pub earlier: Option<Sample>,
+    /// The sample that will replace `earlier`, unless that is `latest`. So frequent samples leave the two far enough apart.
+    pub next_earlier: Option<Sample>,
     /// Its last sample on the current release.
     pub latest: Option<Sample>,
 }
@@ -39,7 +41,8 @@ impl Metrics {
     pub(super) fn record_update(&mut self, at: Timestamp) {
         self.since = self.since.map(|_| at);
         for series in &mut self.series {
-            (series.before, series.earlier) = (series.latest.take().map(|sample| sample.value), None);
+            series.before = series.latest.take().map(|sample| sample.value);
+            (series.earlier, series.next_earlier) = (None, None);
         }
     }
 
@@ -49,8 +52,9 @@ impl Metrics {
             let index = self.series.iter().position(|series| series.name == name);
             let new = || MetricSeries { name: name.to_owned(), ..MetricSeries::default() };
             let mut series = index.map_or_else(new, |index| self.series.remove(index));
-            let is_spaced = |latest: &Sample| at.since(since).times(2) >= latest.at.since(since).times(3);
-            series.earlier = series.latest.replace(Sample { at, value }).filter(is_spaced).or(series.earlier);
+            let is_spaced = |sample: &mut Sample| at.since(since).times(2) >= sample.at.since(since).times(3);
+            series.next_earlier = series.next_earlier.or(series.latest.replace(Sample { at, value }));
+            series.earlier = series.next_earlier.take_if(is_spaced).or(series.earlier);
             // The metric that was reported longest ago makes room.
             self.series.drain(..(self.series.len() + 1).saturating_sub(METRICS_MAX));
             self.series.push(series);
@@ -69,6 +73,6 @@ impl Metrics {
 
     /// For the quota.
     pub(super) fn bytes(&self) -> usize {
-        self.series.iter().map(|series| series.name.len() + 5 * size_of::<i64>()).sum()
+        self.series.iter().map(|series| series.name.len() + 7 * size_of::<i64>()).sum()
     }
 }

@@ -972,7 +972,7 @@ pub struct DeviceMetric {
     /// Its last value on the previous release.
     #[prost(sint64, optional, tag = "2")]
     pub before: ::core::option::Option<i64>,
-    /// Up to two samples on the current release, oldest first.
+    /// Up to three samples on the current release, oldest first. Of three, the first repeats the second if there is no earlier one.
     #[prost(int64, repeated, tag = "3")]
     pub at_ms: ::prost::alloc::vec::Vec<i64>,
     #[prost(sint64, repeated, tag = "4")]

@@ -38,40 +38,47 @@ pub(crate) enum Message {
     /// An install event, dated by the device's clock.
     Event { id: u64, kind: EventKind, at: Timestamp },
     /// A check, dated by the node that answered it.
-    Sighting { is_updated: bool, is_offered: bool, at: Timestamp, memory: Option<u64> },
+    Sighting { is_updated: bool, is_offered: bool, is_refresh: bool, at: Timestamp, memory: Option<u64> },
 }
 
 /// Actions in order of time, then of scheduling.
 #[derive(Default)]
 pub(crate) struct Agenda {
-    queue: BinaryHeap<Reverse<(Timestamp, u64, usize, Action)>>,
+    queue: Queue,
+    /// The same for each [`Action::Refresh`] and its arrival.
+    refreshes: Queue,
     scheduled: u64,
-    /// Queued actions other than [`Action::Refresh`].
-    pending: usize,
 }
+
+type Queue = BinaryHeap<Reverse<(Timestamp, u64, usize, Action)>>;
 
 impl Agenda {
     pub(crate) fn push(&mut self, at: Timestamp, device: usize, action: Action) {
         self.scheduled += 1;
-        self.pending += usize::from(action != Action::Refresh);
-        self.queue.push(Reverse((at, self.scheduled, device, action)));
+        let is_refresh = matches!(action, Action::Refresh | Action::Arrive(Message::Sighting { is_refresh: true, .. }));
+        let queue = if is_refresh { &mut self.refreshes } else { &mut self.queue };
+        queue.push(Reverse((at, self.scheduled, device, action)));
     }
 
     /// Removes the next action, if it is due by `until`.
     pub(crate) fn pop(&mut self, until: Timestamp) -> Option<(Timestamp, usize, Action)> {
-        self.next_at().filter(|at| *at <= until)?;
-        let Reverse((at, _, device, action)) = self.queue.pop()?;
-        self.pending -= usize::from(action != Action::Refresh);
-        Some((at, device, action))
+        let queue = if self.refreshes.peek() > self.queue.peek() { &mut self.refreshes } else { &mut self.queue };
+        queue.peek().filter(|Reverse((at, ..))| *at <= until)?;
+        queue.pop().map(|Reverse((at, _, device, action))| (at, device, action))
     }
 
+    /// When a device next does more than refresh its sighting.
     pub(crate) fn next_at(&self) -> Option<Timestamp> {
         self.queue.peek().map(|Reverse((at, ..))| *at)
     }
 
+    pub(crate) fn next_refresh_at(&self) -> Option<Timestamp> {
+        self.refreshes.peek().map(|Reverse((at, ..))| *at)
+    }
+
     /// True if devices have nothing left to do but refresh their sightings.
     pub(crate) fn is_idle(&self) -> bool {
-        self.pending == 0
+        self.queue.is_empty()
     }
 }
 

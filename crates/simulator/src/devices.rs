@@ -246,8 +246,8 @@ impl<'a> Devices<'a> {
 
     fn check(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
         let device = &mut self.devices[index];
-        if device.next_check.take_if(|(at, _)| *at == now).is_none() || matches!(device.state, State::Installing | State::Silent)
-        {
+        let Some((_, action)) = device.next_check.take_if(|(at, _)| *at == now) else { return };
+        if matches!(device.state, State::Installing | State::Silent) {
             return;
         }
         if self.fleet.misses_check(now, &mut self.random) {
@@ -263,7 +263,8 @@ impl<'a> Devices<'a> {
         let is_quiet = device.quiet_checks >= QUIET_CHECKS_MAX;
         let age = is_updated.then(|| now.since(device.updated_at));
         let memory = self.fleet.habits.memory.map(|memory| memory.sample(index, age, &mut self.random));
-        self.send(cluster, index, Message::Sighting { is_updated, is_offered, at: now, memory }, now);
+        let is_refresh = action == Action::Refresh && !is_offered;
+        self.send(cluster, index, Message::Sighting { is_updated, is_offered, is_refresh, at: now, memory }, now);
         if is_offered && has_attempts_left {
             self.attempt(cluster, index, now);
         } else if !is_quiet {
@@ -271,7 +272,9 @@ impl<'a> Devices<'a> {
         } else if let Some(from) = self.awaited_check(cluster, index) {
             // The checks of the control group never end, so they must not keep the agenda busy.
             let is_control = memory.is_none() && age.map_or(is_outdated, |age| age > self.fleet.period.times(2));
-            self.schedule_check(index, from.max(now), if is_control { Action::Refresh } else { Action::Check });
+            let refresh_at = now.plus(SIGHTING_REFRESH);
+            let action = if is_control || refresh_at < from { Action::Refresh } else { Action::Check };
+            self.schedule_check(index, from.clamp(now, refresh_at), action);
         } else {
             self.schedule_check(index, now.plus(SIGHTING_REFRESH), Action::Refresh);
         }

@@ -10,6 +10,8 @@ pub(crate) const DURATION_MAX: Span = Span::from_days(366);
 pub(crate) const TICKS_PER_PERIOD: u64 = 30;
 /// Once this many devices are reached, it runs a third as often, so that a pass reads several reports of a device at once.
 pub(crate) const REACHED_FOR_LONG_TICKS: u64 = 200;
+/// While the devices of a typical fleet only refresh their sightings, it runs at most this often in the time that one update takes.
+pub(crate) const IDLE_TICKS_PER_UPDATE: u64 = 24;
 /// A rollout that makes no progress for this many bake periods counts as waiting.
 pub(crate) const IDLE_PERIODS_MAX: u64 = 12;
 /// Attempts after which a device ignores further offers.

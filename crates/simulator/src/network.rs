@@ -103,16 +103,18 @@ impl Inbox {
                 health.ingest(catalog, &event, now);
                 Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
             }
-            Message::Sighting { is_updated, is_offered, at, memory } => {
+            Message::Sighting { is_updated, is_offered, at, memory, .. } => {
                 let sighting = &mut self.sightings[group];
                 sighting.attributes.extend(memory.map(|bytes| ([metrics::PREFIX, metrics::MEMORY].concat(), bytes.to_string())));
                 sighting.device = key.clone();
                 sighting.runs = Some(if is_updated { &cluster.release } else { &cluster.previous }.clone());
                 sighting.offered = is_offered.then(|| cluster.release.clone());
+                // Without its time and with an unlimited interval, only a change is informative.
+                sighting.timing = None;
+                let is_change = health.is_informative(catalog, sighting, now, u64::MAX);
                 sighting.timing = Some(CheckTiming { at, interval: Some(self.check_interval) });
                 let implied = health.reconcile(catalog, sighting, Some(at), now);
-                // With an unlimited interval, only a change or a check that the gate awaits is informative.
-                let is_change = implied.is_some() || health.is_informative(catalog, sighting, now, u64::MAX);
+                let is_change = is_change || implied.is_some();
                 let tracking = catalog.releases().get(&cluster.release).and_then(|release| Tracking::of(catalog, &release.body));
                 let refresh = Tracking::refresh_age(tracking, SIGHTING_REFRESH, now);
                 if is_change || health.is_informative(catalog, sighting, now, refresh.as_millis()) {

@@ -31,6 +31,8 @@ pub(crate) struct Member {
 pub(crate) struct Population {
     strata: Vec<Stratum>,
     keys: Keys,
+    /// Devices that exist from the start. A gate sees a late fault first on the lowest positions of the whole fleet.
+    pool_min: u64,
 }
 
 /// The active or the absent devices of one group.
@@ -63,7 +65,8 @@ impl Population {
             let stratum = |is_absent, left| Stratum { group: index, is_absent, created: 0, left, from: 0.0 };
             strata.extend([stratum(false, group.devices), stratum(true, own)]);
         }
-        Self { strata, keys: Keys { salt, issued: 0 } }
+        let is_late = fleet.habits.is_typical && fleet.fault.after > Some(fleet.period);
+        Self { strata, keys: Keys { salt, issued: 0 }, pool_min: if is_late { SPARE_DEVICES.1 } else { 0 } }
     }
 
     /// Creates the devices that the rollout needs now.
@@ -79,7 +82,8 @@ impl Population {
         }
         let Some(stage) = view.stage().filter(|_| rollout.state == RolloutState::Active) else { return members };
         let slots = (rollout.admitted.len() + rollout.dismissed.len()) as u64;
-        self.top_up(|group| stage.selector.matches(&groups[group]), pool_size(stage, slots), random, &mut members);
+        let pool = pool_size(stage, slots).max(self.pool_min);
+        self.top_up(|group| stage.selector.matches(&groups[group]), pool, random, &mut members);
         for (index, reached) in reached_stages(stages, rollout).enumerate() {
             let share = |group: usize| {
                 let group = &groups[group];

@@ -6,7 +6,9 @@ use tidegate_model::{CellState, Exposure, Held, HeldCause, Policy, RolloutState,
 use crate::cluster::{Cluster, SimulationError};
 use crate::devices::Devices;
 use crate::fleet::Fleet;
-use crate::limits::{DURATION_MAX, FINISHED_PERCENT, IDLE_PERIODS_MAX, REACHED_FOR_LONG_TICKS, TICKS_PER_PERIOD};
+use crate::limits::{
+    DURATION_MAX, FINISHED_PERCENT, IDLE_PERIODS_MAX, IDLE_TICKS_PER_UPDATE, REACHED_FOR_LONG_TICKS, TICKS_PER_PERIOD,
+};
 use crate::report::{Ending, Point, Report};
 
 /// When every simulation begins.
@@ -159,7 +161,10 @@ impl<'a> Simulation<'a> {
         }
         let view = self.cluster.rollout();
         let ramp = view.stage().and_then(|stage| view.release().next_step_at(&stage.exposure, self.now));
-        let others = [action, ramp, self.manual_timers_end(), self.cluster.next_due(self.now)];
+        let idle_until = self.now.plus(Span::from_millis(fleet.update_max().as_millis() / IDLE_TICKS_PER_UPDATE));
+        let timers = [self.devices.agenda.next_refresh_at(), self.cluster.next_due(self.now)];
+        let timers = timers.into_iter().flatten().min().map(|at| if fleet.habits.is_typical { at.max(idle_until) } else { at });
+        let others = [action, ramp, self.manual_timers_end(), timers];
         others.into_iter().flatten().fold(self.gives_up_at(), Timestamp::min).max(soonest)
     }
 

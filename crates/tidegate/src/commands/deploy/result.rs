@@ -65,7 +65,7 @@ async fn read(
     let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, absence(device, reason))).collect();
     let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
     let (failing, failing_count) = failing_after_rollback(client, &catalog, release, &running, absent.len(), selector).await;
-    let lines = rows.iter().map(|(device, reason, absence)| describe(device, reason, *absence));
+    let lines = rows.iter().map(|(device, reason, absence)| describe(device, reason, *absence, release));
     (failing.iter().map(|key| format!("failed: {key} (runs it, and has been failing since it was rolled back to it)")))
         .chain(lines)
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
@@ -177,7 +177,7 @@ async fn reasons(client: &Client, catalog: &Catalog, release: &Release, devices:
     Ok(reasons)
 }
 
-fn describe(device: &KnownDevice, reason: &str, absence: Absence) -> String {
+fn describe(device: &KnownDevice, reason: &str, absence: Absence, release: &Release) -> String {
     let (key, runs) = (&device.key, if device.runs.is_empty() { "no known release" } else { &device.runs });
     match (absence, device.seen_at_ms) {
         (Absence::Failed, _) => format!("failed: {key} (runs {runs})"),
@@ -193,6 +193,12 @@ fn describe(device: &KnownDevice, reason: &str, absence: Absence) -> String {
             "absent: {key} (switched off, or on a version that the cluster does not know; last recorded {})",
             Timestamp::from_millis(at)
         ),
+        (Absence::Pending, Some(at)) if release.rollout.activated_at.is_some_and(|since| since <= Timestamp::from_millis(at)) => {
+            format!(
+                "not finished: {key} (runs {runs}, and has checked during the rollout; last recorded {})",
+                Timestamp::from_millis(at)
+            )
+        }
         (Absence::Pending, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
         (Absence::Pending, None) => format!("absent: {key} (never seen)"),
     }

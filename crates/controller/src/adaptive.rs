@@ -15,4 +15,6 @@ pub(crate) use self::census::{Census, Membership, Population, Scope};
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Standing, Timing};
-pub(crate) use self::summary::{crashes as crash_finding, findings, outage as outage_finding, summary};
+pub(crate) use self::summary::{
+    crashes as crash_finding, findings, lost_proven as lost_proven_finding, outage as outage_finding, summary,
+};

@@ -11,7 +11,8 @@ use crate::health::tables::Phase;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{
-    CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS,
+    CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN,
+    ROLLBACK_SILENCE_INSTALLS,
 };
 use crate::rollout_view::RolloutView;
 
@@ -53,16 +54,37 @@ impl Sample {
     }
 }
 
+/// The devices whose unchanged checks are logged during a rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ContactSamples {
+    control: Sample,
+    canaries: Sample,
+}
+
+impl ContactSamples {
+    /// `salt` is that of the rollout, if the device runs its release.
+    pub(crate) fn contains(self, device: &DeviceKey, salt: Option<Salt>) -> bool {
+        self.control.contains(device) || self.seniority(device, salt) > 0
+    }
+
+    /// The lowest positions join a roster first, so a fault that takes time shows there first. This is 1 for the sampled ones, and one
+    /// more for each first quarter of those, up to [`CANARY_GROUPS`].
+    pub(crate) fn seniority(self, device: &DeviceKey, salt: Option<Salt>) -> usize {
+        let Some(position) = salt.map(|salt| salt.position(device.as_str()).0) else { return 0 };
+        (0..CANARY_GROUPS).take_while(|group| position <= (u64::MAX / u64::from(self.canaries.parts)) >> (2 * group)).count()
+    }
+}
+
 impl Health {
     /// From `devices` to twice as many of the product's devices, or all. It changes only when the fleet doubles or halves.
     pub(crate) fn sample(&self, product: &ProductId, devices: u64) -> Sample {
         Sample { parts: 1 << (self.usage(product).devices / devices).clamp(1, u32::MAX.into()).ilog2() }
     }
 
-    /// The devices that may be in the control group for silence.
-    pub(crate) fn control_sample(&self, product: &ProductId) -> Sample {
+    pub(crate) fn contact_samples(&self, product: &ProductId) -> ContactSamples {
         let (min, max) = CONTACT_CONTROL_DEVICES;
-        self.sample(product, (self.usage(product).devices / CONTACT_CONTROL_PART).clamp(min, max))
+        let control = self.sample(product, (self.usage(product).devices / CONTACT_CONTROL_PART).clamp(min, max));
+        ContactSamples { control, canaries: self.sample(product, min) }
     }
 
     /// Whether a sighting is worth recording: the device is new, has changed, has begun to check regularly or was not seen for
@@ -119,12 +141,14 @@ impl Health {
         signs_of_life.chain(proof).chain(waiting).chain(samples.into_iter().flatten()).min()
     }
 
-    /// The time from which a rollout needs the next check of a device in its control group.
+    /// The time from which a rollout needs the next check of a sampled device.
     fn awaits_control(&self, catalog: &Catalog, device: &DeviceKey, seen: &Seen) -> Option<Timestamp> {
         let checks = seen.checks.filter(|checks| checks.cadence.usual().is_some() && !seen.has_pending_offer())?;
         let runs = &catalog.releases().get(seen.runs.as_ref()?)?.body;
-        self.control_sample(&runs.product).contains(device).then_some(())?;
-        let watched = std::iter::once(runs).chain(continuous::successors(catalog, runs));
+        let samples = self.contact_samples(&runs.product);
+        samples.contains(device, runs.rollout.salt).then_some(())?;
+        let later = continuous::successors(catalog, runs).take_while(|_| samples.contains(device, None));
+        let watched = std::iter::once(runs).chain(later);
         let watched = watched.filter(|release| waitlist::is_watched(catalog, release));
         let intervals = watched.filter_map(|it| cadence::control_interval(it, &catalog.policies().get(&it.id)?.body));
         Some(checks.last_at.plus(intervals.min()?))

@@ -109,6 +109,7 @@ impl DeviceReports<'_> {
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
         lines.extend(rules.timing.filter(|_| missing + silent > 0).and_then(|timing| self.name_missing(rollout, &timing)));
+        lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines

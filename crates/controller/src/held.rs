@@ -4,11 +4,12 @@
 use tidegate_model::{Held, HeldCause, Lack, Timestamp, pacing};
 
 use crate::adaptive;
+use crate::adaptive::control::Counted;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::judge::{self, GateTarget};
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
@@ -38,6 +39,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
         let is_empty = counts.known == 0 && target.begins_at(view).is_some_and(|at| at.plus(view.period()) <= now);
         match target.verdict(view, &counts, now) {
+            _ if counts.adaptive.loses_proven => true,
             _ if counts.awaits_blocked => false,
             // A device that checks rarely may take many bakes to prove its success.
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
@@ -51,8 +53,8 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     };
     let targets = automatic_targets(view);
     let target = targets.iter().find(is_held)?;
-    let barred = reports.ledgers.get(view.release()).map_or(0, |ledger| ledger.summary().barred);
-    Some(describe(view, target, &counted.of(target.domain), barred))
+    let summary = reports.ledgers.get(view.release()).map(Ledger::summary);
+    Some(describe(view, target, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
 }
 
 /// Whether all devices that began are proven, and others have a slot.
@@ -95,26 +97,27 @@ fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTar
     Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(unblocked_at.map(|at| at.plus(pace.times(2))))
 }
 
-fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, barred: u64) -> Held {
+fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, summary: &Summary) -> Held {
     let (release, product) = (&view.release().id, &view.release().product);
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
     let devices = format!("tidegate device list --known --product {product}");
     let outcomes = format!("tidegate rollout outcomes {release}");
-    let are_missing = census.missing + census.silent > census.unfinished();
+    let lost_proven = summary.lost_proven.as_ref().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms));
+    let are_missing = lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
-    } else if barred > 0 && view.stage().is_some_and(pacing::is_paced) {
+    } else if summary.barred > 0 && view.stage().is_some_and(pacing::is_paced) {
         let problem = "unregistered devices cannot join registered ones on the roster until you raise cluster_version to 8";
         (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
+    } else if let Some(problem) = &lost_proven {
+        (HeldCause::NoReports, problem.as_str(), outcomes)
+    } else if are_missing && summary.counted_silence == Counted::None {
+        (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {
-        (
-            HeldCause::NoReports,
-            "devices have stopped checking since they began to update",
-            format!("tidegate rollout status {release}"),
-        )
+        (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {

@@ -20,7 +20,7 @@ pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
 use crate::adaptive::Population;
-use crate::adaptive::control::{Comparison, ContactBaseline, Counted};
+use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
@@ -69,6 +69,8 @@ pub(crate) struct Summary {
     pub(crate) counted_silence: Counted,
     /// What its silent and missing devices are measured against.
     pub(crate) contact: ContactBaseline,
+    /// The slice, if any, and the numbers behind [`ContactBaseline::loses_proven`].
+    pub(crate) lost_proven: Option<(Option<String>, Arms)>,
     /// The comparisons of device metrics.
     pub(crate) metrics: Vec<Finding>,
     /// The releases on which the control group has crashed or reported metrics, and whether each was stopped and so is left out.

@@ -100,8 +100,10 @@ pub const PRESENCE_LAG: Span = Span::from_secs(10);
 pub const OVERDUE_INTERVALS: u64 = 3;
 /// The control group for silence has one in this many devices of a product, within the next two limits, or up to twice as many.
 pub const CONTACT_CONTROL_PART: u64 = 32;
-/// Its least and its greatest size.
+/// Its least and its greatest size. The least is also the number of first canaries that are watched after their proof.
 pub const CONTACT_CONTROL_DEVICES: (u64, u64) = (100, 1_000);
+/// These are also tested without the later devices, which would outvote them: all, their first quarter, and the first quarter of that.
+pub const CANARY_GROUPS: usize = 3;
 /// A gate that learns holds a rollout whose devices lose contact this many times as often as is tolerated or usual.
 pub const LOST_CONTACT_FACTOR: f64 = 3.0;
 /// One of them is overdue after this many of its usual intervals, so that an outage shows there first.
@@ -139,7 +141,9 @@ pub const SILENT_DEADLINES_MAX: u64 = 6;
 /// If installations are slow, a roster is limited for this many deadlines.
 pub const EARLY_DEADLINES: u64 = 4;
 /// It then has at most this multiple of its first slots.
-pub const EARLY_FACTOR: usize = 10;
+pub const EARLY_FACTOR: u64 = 10;
+/// Until it is clear that few of its devices stall, it grows by this fraction, and waits for their outcomes.
+pub const ROUND_PART: u64 = 2;
 /// A shorter time until a rollout finishes is not worth an estimate.
 pub const ESTIMATE_MIN: Span = Span::from_secs(30 * 60);
 /// While all its canaries wait like that, it may admit one in this many known devices.

@@ -5,6 +5,7 @@
 
 use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
+use crate::adaptive::control::Arms;
 use crate::bucket::round_up;
 use crate::health::Seen;
 use crate::limits::{COMPARISON_FALSE_ALARMS, CONTROL_GONE_INTERVALS, SILENCE_BUCKETS, SILENT_AFTER_MAX};
@@ -22,35 +23,6 @@ pub(crate) struct Silence {
     after: Span,
     activated_at: Timestamp,
     acknowledged_at: Option<Timestamp>,
-}
-
-/// A comparison group.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Group {
-    /// All, and those that were offered the release.
-    devices: [u64; 2],
-    /// Of these, silent ones.
-    silent: [u64; 2],
-}
-
-impl Group {
-    pub(crate) fn add(&mut self, was_offered: bool, is_silent: bool, devices: u64) {
-        for (counted, devices) in [(&mut self.devices, devices), (&mut self.silent, devices * u64::from(is_silent))] {
-            counted[0] += devices;
-            counted[1] += devices * u64::from(was_offered);
-        }
-    }
-
-    /// The group's log-likelihood ratio.
-    fn weight(self) -> f64 {
-        let [all, offered] = self.devices;
-        if offered == all {
-            return 0.0;
-        }
-        let share = offered as f64 / all as f64;
-        let [silent, silent_offered] = self.silent.map(|count| count as f64);
-        silent_offered * libm::log(2.0) - silent * libm::log(1.0 + share)
-    }
 }
 
 impl Silence {
@@ -82,8 +54,8 @@ impl Silence {
 }
 
 /// True if clearly more devices fell silent with the release than without it.
-pub(crate) fn is_worse(groups: impl Iterator<Item = Group>) -> bool {
-    groups.map(Group::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
+pub(crate) fn is_worse(groups: impl Iterator<Item = Arms>) -> bool {
+    groups.map(Arms::evidence).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
 }
 
 #[cfg(test)]
@@ -96,7 +68,9 @@ mod tests {
     /// often. Returns the hour of detection.
     fn play(seed: u64, times: f64) -> Option<u64> {
         let salt = Salt(u128::from(seed).to_be_bytes());
-        let mut kind = Group { devices: [1_000, 100], silent: [0, 0] };
+        let mut arms = Arms::default();
+        arms.add(true, 100, false);
+        arms.add(false, 900, false);
         let mut is_silent = vec![false; 1_000];
         (0..240).find(|hour| {
             for (number, is_silent) in is_silent.iter_mut().enumerate().filter(|(_, is_silent)| !**is_silent) {
@@ -104,11 +78,10 @@ mod tests {
                 let chance = 2_000.0 * if was_offered { times } else { 1.0 };
                 if f64::from(drawn) < chance {
                     *is_silent = true;
-                    kind.silent[0] += 1;
-                    kind.silent[1] += u64::from(was_offered);
+                    if was_offered { &mut arms.updated } else { &mut arms.control }.affected += 1;
                 }
             }
-            kind.weight() >= -libm::log(COMPARISON_FALSE_ALARMS)
+            is_worse([arms].into_iter())
         })
     }
 

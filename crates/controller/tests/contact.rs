@@ -260,6 +260,26 @@ fn a_release_that_cuts_off_three_in_a_hundred_is_held() {
 }
 
 #[test]
+fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return() {
+    const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline), (12 * HOUR, Act::GoOnline)];
+    let mut fleet = Fleet::learning(2_000);
+    assert_eq!(fleet.play(10, |_| DIES_LATER).held(), Some(HeldCause::NoReports), "{}", fleet.status());
+    assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
+    let message = fleet.runner.release("r1").rollout.held().unwrap().message;
+    assert!(message.contains("stopped checking after the release worked on them, and 0 of"), "{message}");
+    fleet.play(16, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn an_outage_that_hits_proven_devices_and_others_alike_holds_nothing() {
+    let mut fleet = Fleet { is_cut: |device, secs| device % 4 == 0 && secs >= 2 * HOUR, ..Fleet::learning(2_000) };
+    for _ in 0..8 {
+        assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status());
+    }
+    assert!(fleet.offered.len() > 130, "{}", fleet.offered.len());
+}
+
+#[test]
 fn the_control_group_is_logged_only_during_a_rollout() {
     let mut fleet = Fleet::learning(60);
     fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);

@@ -6,6 +6,8 @@ use tidegate_model::{Catalog, Command, ControllerStep, Evidence, StageState, Ste
 pub enum Fault {
     /// Checks are no evidence, so time alone proves a device
     TimeProves,
+    /// Devices that were cut off after their proof seem to keep checking
+    LostDevicesSeemOnline,
     /// An edge that is cut off keeps answering from its snapshot
     EdgeNeverExpires,
     /// A recall does not reach the snapshot that answers checks

@@ -18,6 +18,14 @@ pub fn history(seed: u64) -> History {
             build.quality = Quality::Bloats;
         }
     }
+    for step in &mut history.steps {
+        if let Step::Deploy { ring: Ring::Stable, build, .. } = step
+            && matches!(build.quality, Quality::Bricks | Quality::CutsOff)
+            && dice.percent(50)
+        {
+            build.quality = Quality::CutsOffLater;
+        }
+    }
     history
 }
 

@@ -158,6 +158,8 @@ pub enum Quality {
     BricksSilently,
     /// Devices report success, and never check again.
     CutsOff,
+    /// The same, but only after the check that proves them.
+    CutsOffLater,
     RollsBack,
     /// Devices report a failure, and stay unhealthy until they install something else.
     BreaksService,

@@ -41,6 +41,7 @@ fn rare_histories_with_rollbacks_violate_no_property() {
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
     for (fault, property) in [
         (Fault::TimeProves, Property::Pacing),
+        (Fault::LostDevicesSeemOnline, Property::Pacing),
         (Fault::EdgeNeverExpires, Property::Agreement),
         (Fault::SnapshotMissesRecall, Property::Stops),
         (Fault::OffersWhileBlind, Property::FailsClosed),

@@ -11,12 +11,14 @@ use crate::capacity::Capacity;
 use crate::cluster::{Cluster, time_of};
 use crate::device::{self, Device, Life, Offer, Response, Version};
 use crate::fault::Fault;
-use crate::history::{History, Quality, Step, Tick};
+use crate::history::{BAKE_TICKS, History, Quality, Step, Tick};
 use crate::oracle::{Oracle, Property, Verdict};
 use crate::setup;
 
 /// After the last step, a bad release has at least this long to spread.
 const SPREAD_TICKS: Tick = 12;
+/// A device that has not checked for this long is overdue.
+const OVERDUE_TICKS: Tick = 3;
 /// A good release has this long to arrive.
 const ARRIVAL_TICKS: Tick = 600;
 
@@ -150,9 +152,11 @@ impl World<'_> {
             // Only the first version is sure to be a baseline for the memory.
             let is_healthy = |device: &&Device| match self.builds[&device.runs] {
                 Quality::LeaksMemory => false,
+                Quality::CutsOffLater if self.has_clearly_lost_canaries(device.runs) => false,
                 quality => device.is_online() && (quality != Quality::Bloats || device.previous != Version::default()),
             };
-            self.fleet.iter().filter(is_healthy).for_each(|device| self.oracle.note_running(device, self.now));
+            let healthy: Vec<_> = self.fleet.iter().filter(is_healthy).collect();
+            healthy.into_iter().for_each(|device| self.oracle.note_running(device, self.now));
             let mut responses = Vec::new();
             let verdict = (0..self.fleet.len()).try_for_each(|index| self.wake(index, &mut responses));
             self.log_offers(&responses);
@@ -167,6 +171,17 @@ impl World<'_> {
         self.run_controller()
     }
 
+    /// Whether ten proven devices are overdue, while many more that have never been offered anything keep checking.
+    fn has_clearly_lost_canaries(&self, version: Version) -> bool {
+        let journal = &self.oracle.journal;
+        let [release] = &journal.releases[..] else { return false };
+        let targets = || self.fleet.iter().filter(|device| journal.is_meant_for(release, device));
+        let is_overdue = |device: &&Device| device.runs == version && device.runs_since + BAKE_TICKS + OVERDUE_TICKS <= self.now;
+        let is_control = |device: &&Device| device.life == Life::Idle && device.runs == Version::default();
+        let is_undisturbed = self.edge_cut_until + self.refusing_until == 0 && !journal.is_restored && !release.is_widened;
+        is_undisturbed && targets().filter(is_overdue).count() >= 10 && targets().filter(is_control).count() >= 25
+    }
+
     fn run_controller(&mut self) -> Verdict {
         self.cluster.run_until(time_of(self.now))?;
         self.cluster.finished().for_each(|(release, by_env)| self.oracle.note_finished(release, by_env, self.now));
@@ -176,7 +191,18 @@ impl World<'_> {
     fn wake(&mut self, index: usize, responses: &mut Vec<(usize, Response)>) -> Verdict {
         let device = &mut self.fleet[index];
         match device.life.clone() {
+            Life::Bricked
+                if self.cluster.fault == Some(Fault::LostDevicesSeemOnline)
+                    && self.builds[&device.runs] == Quality::CutsOffLater =>
+            {
+                self.cluster.check(device);
+                return Ok(());
+            }
             Life::NotShipped | Life::Bricked => return Ok(()),
+            Life::Idle if self.builds[&device.runs] == Quality::CutsOffLater && self.now > device.runs_since + BAKE_TICKS => {
+                device.life = Life::Bricked;
+                return Ok(());
+            }
             Life::Installing(offer) => {
                 self.finish_installation(index, &offer);
                 return Ok(());
@@ -206,7 +232,8 @@ impl World<'_> {
         let device = &mut self.fleet[index];
         device.life = Life::Idle;
         match (self.builds[&offer.version], index) {
-            (quality @ (Quality::Good | Quality::LeaksMemory | Quality::Bloats), _) | (quality @ Quality::WorksOnBench, 0) => {
+            (quality @ (Quality::Good | Quality::LeaksMemory | Quality::Bloats | Quality::CutsOffLater), _)
+            | (quality @ Quality::WorksOnBench, 0) => {
                 self.cluster.memory_growth.insert(offer.version.to_string(), f64::from(quality == Quality::LeaksMemory));
                 let memory = if quality == Quality::Bloats { 10_u64.pow(offer.version.minor.min(12)) } else { 1 };
                 (device.previous, device.memory) = (device.runs, device.memory.as_ref().map(|_| memory.to_string()));

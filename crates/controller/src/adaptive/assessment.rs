@@ -21,6 +21,8 @@ pub(crate) struct Assessment {
     pub(crate) is_sufficient: bool,
     /// Whether clearly too many devices do not finish, or are missing.
     pub(crate) is_stalled: bool,
+    /// Whether that is because proven devices have stopped checking.
+    pub(crate) loses_proven: bool,
     /// The admitted devices.
     pub(crate) census: Census,
 }
@@ -42,7 +44,7 @@ pub(crate) struct Tests {
     stalls: Weights,
     /// For silent and missing devices, under a gate that learns.
     lost_contact: Option<Weights>,
-    just_updated: u64,
+    contact: ContactBaseline,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
     /// After completion, only a significant result fails the gate.
@@ -59,7 +61,7 @@ impl Tests {
         let lost_contact =
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
-        Some(Self { failures, strikes, stalls, lost_contact, just_updated: contact.just_updated, has_roster, is_completed })
+        Some(Self { failures, strikes, stalls, lost_contact, contact, has_roster, is_completed })
     }
 
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
@@ -80,6 +82,7 @@ impl Tests {
             && is_conclusive
             && admitted.proven > 0
             && !is_worse
+            && !self.contact.loses_proven
             && !self.misses_many(admitted, 1)
             && !self.may_lose_contact(admitted)
             && !self.is_doubtful(admitted, admitted.missing)
@@ -87,10 +90,12 @@ impl Tests {
             && is_mature(current)
             && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, slices));
         let others = self.trying(admitted) - admitted.stalled;
-        let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
+        let loses_proven = self.contact.loses_proven;
+        let is_stalled = loses_proven
+            || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
             || is_exhausted && self.is_doubtful(admitted, admitted.missing);
-        Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, census: *admitted }
+        Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, loses_proven, census: *admitted }
     }
 
     /// The failure that remains even if devices without an attempt are still to be added: at most `offered_max` with an offer, and
@@ -165,9 +170,13 @@ impl Tests {
 
     /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
     fn may_lose_contact(&self, census: &Census) -> bool {
-        let older = census.healthy().saturating_sub(self.just_updated);
-        census.pending() + self.just_updated > 0
-            && self.lost_contact.is_some_and(|test| test.sum(census.silent + census.missing, older) > 0.0)
+        census.pending() + self.contact.just_updated > 0
+            && self.lost_contact.is_some_and(|test| test.sum(census.silent + census.missing, self.long_healthy(census)) > 0.0)
+    }
+
+    /// The healthy devices that have had the release for as long as it takes to miss one. Newer ones must not outvote the missed ones.
+    fn long_healthy(&self, census: &Census) -> u64 {
+        census.healthy().saturating_sub(self.contact.just_updated)
     }
 
     /// Whether most admitted devices are blocked, and those that this stage has proven are too few to conclude anything. The proof of
@@ -180,7 +189,13 @@ impl Tests {
     pub(super) fn brakes(&self, census: &Census) -> bool {
         let awaits_stalled = self.is_doubtful(census, census.stalled)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
-        self.is_suspect(census) || self.may_lose_contact(census) || awaits_stalled || self.stalls_often(census, 1)
+        let loses_contact = self.contact.loses_proven || self.may_lose_contact(census);
+        self.is_suspect(census) || loses_contact || awaits_stalled || self.stalls_often(census, 1)
+    }
+
+    /// Whether some devices have not finished, and too few others have to rule out that this is common.
+    pub(super) fn may_stall_often(&self, census: &Census) -> bool {
+        census.unfinished() > 0 && !self.stalls.pass(census.unfinished(), self.long_healthy(census))
     }
 
     /// Whether too many devices do not finish, or are missing.

@@ -1,12 +1,12 @@
-//! Whether crashes or silent devices count against a release, given how common they are in the fleet anyway.
+//! Compares the crashes and the lost contact of updated devices with those of a control group.
 //!
 //! For crashes, all shares are of one window. The control group consists of the devices that are not updated yet, and of the updated
-//! ones just before their update. For silence, it is a sample of the devices that are not updating. So it exists at every point of a
-//! rollout.
+//! ones just before their update. For lost contact, it is a sample of the devices that are not updating. So it exists at every point
+//! of a rollout.
 
 use std::collections::BTreeMap;
 
-use crate::limits::FALSE_ALARMS;
+use crate::limits::{CANARY_GROUPS, FALSE_ALARMS};
 
 /// The affected devices that count as failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,6 +49,70 @@ pub(crate) struct ContactBaseline {
     pub(crate) gone: Share,
     /// Healthy devices that are newer than any lost one can be. They must not outvote those.
     pub(crate) just_updated: u64,
+    /// Whether clearly more proven devices are overdue than devices that are not updated.
+    pub(crate) loses_proven: bool,
+}
+
+/// The updated devices and their control group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Arms {
+    pub(crate) updated: Share,
+    pub(crate) control: Share,
+}
+
+/// The sampled devices that are overdue, proven or not updated: overall, and in each slice.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Overdue {
+    slices: BTreeMap<Option<String>, Arms>,
+    /// The proven devices that got the release first, in ever smaller groups.
+    pub(crate) canaries: [Share; CANARY_GROUPS],
+}
+
+/// The log-likelihood ratio of one affected device, between twice the control group's rate and the same rate. `share` of all
+/// devices are updated.
+pub(crate) fn evidence(share: f64, is_updated: bool) -> f64 {
+    // libm rounds identically on all platforms.
+    libm::log(if is_updated { 2.0 } else { 1.0 } / (1.0 + share))
+}
+
+impl Arms {
+    pub(crate) fn add(&mut self, is_updated: bool, devices: u64, is_affected: bool) {
+        if is_updated { &mut self.updated } else { &mut self.control }.add(devices, is_affected);
+    }
+
+    fn updated_share(self) -> f64 {
+        self.updated.devices as f64 / (self.updated.devices + self.control.devices).max(1) as f64
+    }
+
+    /// The [`evidence`] of all affected devices.
+    pub(crate) fn evidence(self) -> f64 {
+        let of = |arm: Share, is_updated| arm.affected as f64 * evidence(self.updated_share(), is_updated);
+        of(self.updated, true) + of(self.control, false)
+    }
+
+    /// Whether more of the affected devices are updated ones than even twice the control group's rate explains.
+    fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
+        let (share, Share { devices, affected }) = (self.updated_share(), self.updated);
+        let of_affected = Share { devices: affected + self.control.affected, affected };
+        affected as f64 > tolerated * devices as f64 && of_affected.exceeds(2.0 * share / (1.0 + share), false_alarms)
+    }
+}
+
+impl Overdue {
+    pub(crate) fn arms(&mut self, slice: Option<&str>) -> &mut Arms {
+        self.slices.entry(slice.map(str::to_owned)).or_default()
+    }
+
+    /// Of the slices in which the proven devices do clearly worse, the one with the highest share. No name stands for all devices.
+    pub(crate) fn worst(&self, tolerated: f64) -> Option<(Option<&str>, Arms)> {
+        let all = self.slices.get(&None).copied().unwrap_or_default();
+        let overall = self.canaries.map(|updated| Arms { updated, ..all }).into_iter().chain([all]);
+        let overall = overall.map(|arms| (None, arms, CANARY_GROUPS + 1));
+        let slices = self.slices.iter().filter_map(|(name, arms)| Some((Some(name.as_deref()?), *arms, self.slices.len())));
+        let worse = slices.chain(overall).filter(|(_, arms, tests)| arms.is_worse(tolerated, FALSE_ALARMS / *tests as f64));
+        let worst = worse.max_by_key(|(_, Arms { updated, .. }, _)| (10 * updated.affected / updated.devices, updated.affected));
+        worst.map(|(slice, arms, _)| (slice, arms))
+    }
 }
 
 impl Share {

@@ -13,7 +13,7 @@ use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
-    PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, SIGHTING_LAG, SPARE_KNOWN_PART,
+    PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -175,6 +175,17 @@ impl<'a> Slots<'a> {
         Some(opened_at.plus(self.ledger.rules().slow_failures()?.times(EARLY_DEADLINES)))
     }
 
+    /// The devices that may join now, while slow failures have not had the time to show.
+    fn slow_failure_limit(&self) -> Option<u64> {
+        let Exposure::Proven(proven) = self.stage.exposure else { return None };
+        let (admitted, first) = (&self.population.admitted, u64::from(proven.first));
+        let own = admitted.total() - self.population.inherited.total();
+        let early = self.early_until().filter(|until| self.now < *until).map(|_| (first * EARLY_FACTOR).saturating_sub(own));
+        let is_undecided = self.ledger.rules().slow_failures().is_some() && self.tests.may_stall_often(admitted);
+        let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
+        early.into_iter().chain(is_undecided.then_some(round.saturating_sub(admitted.waiting))).min()
+    }
+
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
         let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
         let by_age = opened_at.max(self.view.exposure_ends_at()?).plus(self.ledger.rules().period().times(ABSENT_AFTER_PERIODS));
@@ -301,11 +312,7 @@ impl<'a> Slots<'a> {
     fn joining(&self) -> BTreeSet<DeviceKey> {
         let admitted = &self.population.admitted;
         let mut free = usize::try_from(self.free()).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
-        if let (Exposure::Proven(proven), true) = (&self.stage.exposure, self.early_until().is_some_and(|until| self.now < until))
-        {
-            let own = admitted.total() - self.population.inherited.total();
-            free = free.min((proven.first as usize * EARLY_FACTOR).saturating_sub(own as usize));
-        }
+        free = self.slow_failure_limit().map_or(free, |limit| free.min(limit as usize));
         let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
         let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(admitted);

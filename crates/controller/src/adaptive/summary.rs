@@ -2,7 +2,7 @@
 
 use tidegate_model::Span;
 
-use super::control::{Comparison, Counted};
+use super::control::{Arms, Comparison, Counted};
 use super::{Census, Population, Tests};
 use crate::limits::MODEL_ATTRIBUTE;
 
@@ -91,4 +91,16 @@ pub(crate) fn outage(comparison: &Comparison, counted: Counted) -> Option<String
             control.affected, control.devices
         )
     })
+}
+
+/// Describes the slice in which too many proven devices have stopped checking.
+pub(crate) fn lost_proven(slice: Option<&str>, Arms { updated, control }: Arms) -> String {
+    format!(
+        "{}{} of {} sampled devices have stopped checking after the release worked on them, and {} of {} that are not updated",
+        slice.map(|slice| format!("{slice}: ")).unwrap_or_default(),
+        updated.affected,
+        updated.devices,
+        control.affected,
+        control.devices
+    )
 }

@@ -17,6 +17,7 @@ use tidegate_model::{ProductId, ReleaseId, Timestamp};
 
 use super::facts::SeenFacts;
 use super::version_counts::hour;
+use crate::adaptive::control::evidence;
 use crate::event::EventKind;
 use crate::limits::{COMPARISON_ATTRIBUTES, COMPARISON_FALSE_ALARMS, CRASH_HOURS_MAX};
 
@@ -83,10 +84,7 @@ impl CrashComparison {
         let Some(releases) = self.running.get(&group_of(product, facts)) else { return };
         let total: u64 = releases.values().sum();
         for (release, devices) in releases.iter().filter(|(_, devices)| **devices < total) {
-            let share = *devices as f64 / total as f64;
-            let factor = if release == runs { 2.0 } else { 1.0 } / (1.0 + share);
-            // libm rounds identically on all platforms.
-            let millionths = (libm::log(factor) * 1e6).round() as i64;
+            let millionths = (evidence(*devices as f64 / total as f64, release == runs) * 1e6).round() as i64;
             self.stats.entry(release.clone()).or_default().add(hour(at), millionths);
         }
     }

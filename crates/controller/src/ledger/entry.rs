@@ -35,8 +35,9 @@ pub(super) enum Entry {
     NotUpdated { crashed_on: Option<Label> },
     /// It runs the release: overall, or in a slice. It may have crashed on the previous one within the window before its update.
     Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool },
-    /// It is in the control group for silence, overall or in a slice, and runs this release.
-    Idle { slice: Option<Label>, runs: Label, presence: Presence },
+    /// It is sampled and not updating, overall or in a slice, and runs this release. Targets of an earlier stage are not compared with
+    /// the others, because test machines may be switched off together.
+    Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
@@ -53,7 +54,7 @@ pub(super) enum Entry {
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
 }
 
-/// Whether a device of the control group keeps checking.
+/// Whether a sampled device keeps checking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Presence {
     Punctual,
@@ -136,7 +137,7 @@ impl Entry {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
             // This one can also end a hold.
-            Self::Idle { slice, presence, .. } => period.from.filter(|_| slice.is_none() && presence == Presence::Gone),
+            Self::Idle { slice, .. } => period.from.filter(|_| slice.is_none()),
             // These change together with another entry, or only matter at the next crash.
             Self::InSlice { .. } | Self::UnstartedInSlice(_) | Self::NotUpdated { .. } | Self::Updated { .. } => None,
             Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present | Self::JustUpdated => {

@@ -22,7 +22,7 @@ use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
 use crate::adaptive::{End, Learned, Timing};
 use crate::bucket::end_of;
-use crate::contact::Sample;
+use crate::contact::ContactSamples;
 use crate::event::Ending;
 use crate::fleet::{Fleet, Known};
 use crate::health::trial::{Baseline, Trial};
@@ -54,8 +54,8 @@ pub(crate) struct Rules {
     pub(super) lease_terms: (Timestamp, Span),
     /// The time limits of an adaptive gate.
     pub(crate) timing: Option<Timing>,
-    /// The devices whose checks are logged to tell an outage from a fault, and how often.
-    pub(super) control: Option<(Sample, Span)>,
+    /// The devices whose checks are logged to compare how many are overdue, and how often.
+    pub(super) control: Option<(ContactSamples, Span)>,
     /// Its limits on device metrics.
     pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
@@ -144,7 +144,7 @@ impl Rules {
             timing,
             control: cadence::control_interval(release, &view.policy)
                 .filter(|_| timing.is_some() && !is_completed)
-                .map(|interval| (health.control_sample(&release.product), interval)),
+                .map(|interval| (health.contact_samples(&release.product), interval)),
             metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),
             cohort: release.cohort.clone(),

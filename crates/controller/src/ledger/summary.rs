@@ -6,7 +6,7 @@ use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
 
 use super::entry::{Attempt, Entry, Group, Label, Labels, Presence, State};
 use super::{Rules, Summary};
-use crate::adaptive::control::Counted;
+use crate::adaptive::control::{Arms, Counted, Overdue};
 use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
@@ -33,7 +33,7 @@ pub(super) fn of(
             counted
         })
     };
-    let mut comparison: BTreeMap<_, silence::Group> = BTreeMap::new();
+    let mut comparison: BTreeMap<_, Arms> = BTreeMap::new();
     let (mut registered_members, mut members) = (0, 0);
     for (entry, devices) in entries {
         match entry {
@@ -84,7 +84,7 @@ pub(super) fn of(
             Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {
-                comparison.entry(group).or_default().add(was_offered, is_silent, devices);
+                comparison.entry(group).or_default().add(was_offered, devices, is_silent);
             }
         }
     }
@@ -154,7 +154,7 @@ impl Sums<'_> {
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { silence, contact, baseline, counted_silence, .. }, labels) = (&mut self.summary, self.labels);
+        let (Summary { silence, contact, lost_proven, baseline, counted_silence, .. }, labels) = (&mut self.summary, self.labels);
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
@@ -162,15 +162,25 @@ impl Sums<'_> {
         };
         let has_started = |state: State| state.without_crashes != Standing::Waiting;
         let is_silent = |state: State| state.without_crashes == Standing::Silent;
+        let mut overdue = Overdue::default();
         for (entry, devices) in entries.take_while(|_| self.rules.control.is_some()) {
             match entry {
-                Entry::Idle { slice: Some(slice), runs, presence } if is_usual(labels.text(runs)) => {
-                    silence.slice(labels.text(slice)).before.add(devices, presence != Presence::Punctual);
-                }
-                Entry::Idle { slice: None, runs, presence } if is_usual(labels.text(runs)) => {
-                    silence.not_updated.add(devices, presence != Presence::Punctual);
-                    let is_updated = labels.text(runs) == self.rules.release.as_str();
-                    contact.gone.add(devices * u64::from(!is_updated), presence == Presence::Gone);
+                Entry::Idle { slice, runs, is_compared, seniority, presence } => {
+                    let (slice, runs) = (slice.map(|slice| labels.text(slice)), labels.text(runs));
+                    let (is_updated, is_overdue) = (runs == self.rules.release.as_str(), presence != Presence::Punctual);
+                    let usual = devices * u64::from(is_usual(runs));
+                    if is_compared {
+                        overdue.arms(slice).add(is_updated, if is_updated { devices } else { usual }, is_overdue);
+                        overdue.canaries[..seniority.into()].iter_mut().for_each(|group| group.add(devices, is_overdue));
+                    }
+                    match slice {
+                        _ if usual == 0 => {}
+                        Some(slice) => silence.slice(slice).before.add(devices, is_overdue),
+                        None => {
+                            silence.not_updated.add(devices, is_overdue);
+                            contact.gone.add(devices * u64::from(!is_updated), presence == Presence::Gone);
+                        }
+                    }
                 }
                 Entry::Standing { slices, state, .. } if has_started(state) => {
                     silence.updated.now.add(devices, is_silent(state));
@@ -183,6 +193,8 @@ impl Sums<'_> {
                 _ => {} // No other entry says whether a device is in contact.
             }
         }
+        *lost_proven = overdue.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
+        contact.loses_proven = lost_proven.is_some();
         *counted_silence = silence.counted(tolerated(self.rules), false);
         *counted_silence
     }

@@ -83,7 +83,7 @@ impl Rules {
     }
 
     /// A device keeps its slot when it stops being a target. Otherwise moving broken canaries away would admit new ones.
-    fn keeps_slot(&self, row: &DeviceRow<'_>) -> bool {
+    pub(super) fn keeps_slot(&self, row: &DeviceRow<'_>) -> bool {
         row.is_on_roster
             && pacing::is_paced(&self.stage)
             && !self.earlier_selectors.iter().any(|earlier| earlier.matches(&row.known))

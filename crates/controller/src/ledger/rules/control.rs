@@ -44,21 +44,26 @@ impl Rules {
         self.traits_of(row, labels).into_iter().chain([model]).flatten()
     }
 
-    /// A device that is not updating is in the control group for silence, if it is sampled and has checked since the stage opened.
+    /// The contact of a device that is not updating, if it is sampled and has checked since the stage opened.
     pub(super) fn idle_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
-        let Some(((sample, log_interval), seen)) = self.control.zip(row.known.seen) else { return };
+        let Some(((samples, log_interval), seen)) = self.control.zip(row.known.seen) else { return };
         let Some((checks, runs)) = seen.checks.zip(seen.runs.as_ref()) else { return };
         let Some(usual) = checks.cadence.usual() else { return };
-        if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !sample.contains(row.known.key) {
+        let is_updated = *runs == self.release;
+        let salt = self.salt.filter(|_| is_updated);
+        if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
             return;
         }
         let after = |intervals| Some(end_of(checks.last_at, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG)));
         let (overdue_at, gone_at, runs) =
             (after(CONTROL_OVERDUE_INTERVALS), after(CONTROL_GONE_INTERVALS), labels.intern(runs.as_str()));
+        let is_compared = !is_updated || self.keeps_slot(row);
         for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
-            emit(Entry::Idle { slice, runs, presence: Presence::Punctual }, Period::until(overdue_at));
-            emit(Entry::Idle { slice, runs, presence: Presence::Overdue }, Period { from: overdue_at, until: gone_at });
-            emit(Entry::Idle { slice, runs, presence: Presence::Gone }, Period { from: gone_at, until: None });
+            let seniority = samples.seniority(row.known.key, salt.filter(|_| slice.is_none())) as u8;
+            let idle = |presence| Entry::Idle { slice, runs, is_compared, seniority, presence };
+            emit(idle(Presence::Punctual), Period::until(overdue_at));
+            emit(idle(Presence::Overdue), Period { from: overdue_at, until: gone_at });
+            emit(idle(Presence::Gone), Period { from: gone_at, until: None });
         }
     }
 

@@ -70,7 +70,8 @@ impl Bucket {
         }
         let retry = RetryConfig { max_retries: BUCKET_RETRIES_MAX, ..RetryConfig::default() };
         let builder = builder.with_bucket_name(bucket).with_retry(retry).with_http_connector(http::Connector(platform.clone()));
-        let store = builder.build().map_err(|error| error.to_string())?;
+        // Objects are deleted one at a time anyway, and some stores lack the multi-object call.
+        let store = builder.with_disable_bulk_delete(true).build().map_err(|error| error.to_string())?;
         Ok(Self { store: Arc::new(store), prefix, lists: Arc::default() })
     }
 

@@ -17,7 +17,7 @@ use crate::rejection::{Cause, Code, Rejection};
 use crate::replaced::Replaced;
 use crate::requests::RequestRecord;
 use crate::review::split;
-use crate::settings::{CONTROLLER, is_for_the_controller};
+use crate::settings::{CONTROLLER, EXPOSURE_RULES, is_for_the_controller};
 use crate::state::State;
 use crate::{review, scope};
 
@@ -41,7 +41,8 @@ pub struct Applied {
 pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     state.applied_index = index;
     state.log_time = state.log_time.max(entry.proposed_at);
-    state.requests.evict_expired(state.log_time);
+    let makes_room = state.settings().cluster_version >= EXPOSURE_RULES;
+    state.requests.evict_expired(state.log_time, if makes_room { limits::REQUEST_AGE_MIN } else { limits::REQUEST_AGE });
 
     let digest = entry.command.digest();
     let (result, changes, replayed) = match admit(state, entry, digest) {

@@ -2,15 +2,16 @@
 
 use tidegate_model::Span;
 
-/// Entries of the request table. At the limit, writes fail with `REQUEST_TABLE_FULL` until the oldest expire. Early eviction
-/// would let a retry take effect twice.
+/// Entries of the request table. At the limit, writes fail with `REQUEST_TABLE_FULL` until the oldest expire.
 pub const REQUESTS_MAX: usize = 1_000_000;
 /// Extra entries for stops, so that a full table cannot block an emergency stop.
 pub const REQUESTS_RESERVE: usize = 10_000;
 /// Objects in a repeated stop that changes nothing. A larger one is an ordinary write, and may not use a reserve.
 pub const REPEATED_STOP_OBJECTS_MAX: usize = 16;
-/// Minimum retention of a response, in log time.
+/// Retention of a response, in log time.
 pub const REQUEST_AGE: Span = Span::from_days(1);
+/// The same while the table is full, from cluster version 8. It must outlast any retry, which could otherwise take effect twice.
+pub const REQUEST_AGE_MIN: Span = Span::from_secs(15 * 60);
 /// Expired responses that one entry evicts, which bounds its latency.
 pub const REQUESTS_EVICTED_PER_ENTRY: usize = 16;
 

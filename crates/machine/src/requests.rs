@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use tidegate_model::{Digest, Principal, RequestId, Timestamp};
+use tidegate_model::{Digest, Principal, RequestId, Span, Timestamp};
 
 use crate::limits;
 use crate::outcome::Outcome;
@@ -29,7 +29,7 @@ pub struct RequestRecord {
 /// An entry of the request table.
 pub type RequestEntry = (RequestKey, RequestRecord);
 
-/// The responses of at least the last [`limits::REQUEST_AGE`] of log time.
+/// The responses of the last [`limits::REQUEST_AGE`] of log time, or as many as fit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestTable {
     /// By log index. Log time never goes back, so index order is age order.
@@ -113,12 +113,13 @@ impl RequestTable {
         true
     }
 
-    /// Evicts a bounded number of expired entries, oldest first.
-    pub(crate) fn evict_expired(&mut self, now: Timestamp) {
+    /// Evicts a bounded number of expired entries, oldest first. They expire after `age_when_full` if the table is full.
+    pub(crate) fn evict_expired(&mut self, now: Timestamp, age_when_full: Span) {
         for _ in 0..limits::REQUESTS_EVICTED_PER_ENTRY {
             let Some((index, oldest)) = self.by_index.get_min() else { return };
             let (key, record) = oldest.as_ref();
-            if record.at.plus(limits::REQUEST_AGE) >= now {
+            let age = if self.len() >= limits::REQUESTS_MAX { age_when_full } else { limits::REQUEST_AGE };
+            if record.at.plus(age) >= now {
                 return;
             }
             let (index, hash) = (*index, hash_of(&key.0, &key.1));
@@ -162,6 +163,17 @@ mod tests {
     }
 
     #[test]
+    fn a_full_table_makes_room_as_soon_as_no_retry_can_come() {
+        let mut table = RequestTable { counted: limits::REQUESTS_MAX - 2, ..RequestTable::default() };
+        assert!(insert(&mut table, 1, 0) && insert(&mut table, 2, 0));
+        for (secs, has_capacity) in [(15 * 60, false), (15 * 60 + 1, true)] {
+            table.evict_expired(Timestamp::from_secs(secs), limits::REQUEST_AGE_MIN);
+            assert_eq!(table.has_capacity(|| false), has_capacity);
+        }
+        assert_eq!(table.iter().map(|response| response.1.index).collect::<Vec<_>>(), [2], "only as much as is needed");
+    }
+
+    #[test]
     fn expired_responses_are_evicted_incrementally() {
         let mut table = RequestTable::default();
         let many = limits::REQUESTS_EVICTED_PER_ENTRY as u64 + 3;
@@ -171,12 +183,12 @@ mod tests {
         assert!(insert(&mut table, many, 200));
         assert!(!insert(&mut table, many, 200), "a key is taken once");
         let day = 86_400;
-        table.evict_expired(Timestamp::from_secs(100 + day));
+        table.evict_expired(Timestamp::from_secs(100 + day), limits::REQUEST_AGE_MIN);
         assert_eq!(table.len() as u64, many + 1, "exactly a day is not more than a day");
-        table.evict_expired(Timestamp::from_secs(101 + day));
+        table.evict_expired(Timestamp::from_secs(101 + day), limits::REQUEST_AGE_MIN);
         assert_eq!(table.len(), 4);
-        table.evict_expired(Timestamp::from_secs(101 + day));
-        table.evict_expired(Timestamp::from_secs(101 + day));
+        table.evict_expired(Timestamp::from_secs(101 + day), limits::REQUEST_AGE_MIN);
+        table.evict_expired(Timestamp::from_secs(101 + day), limits::REQUEST_AGE_MIN);
         assert_eq!(table.iter().map(|response| response.1.index).collect::<Vec<_>>(), [many]);
     }
 
@@ -207,7 +219,7 @@ mod tests {
         let mut table = RequestTable::default();
         for number in 0..500 {
             assert!(insert(&mut table, number, i64::try_from(number).unwrap() * 400));
-            table.evict_expired(Timestamp::from_secs(i64::try_from(number).unwrap() * 400));
+            table.evict_expired(Timestamp::from_secs(i64::try_from(number).unwrap() * 400), limits::REQUEST_AGE_MIN);
             assert_eq!(table.by_hash.len(), table.by_index.len());
             for response in table.iter() {
                 let (key, record) = response.as_ref();

@@ -12,7 +12,7 @@ use tidegate_eligibility::{Decision, InstallMode, Query, Reason, Request, Snapsh
 use tidegate_model::{Artifact, CohortId, ReleaseId, Span, Timestamp, TrustTable, VersionText};
 
 use crate::files;
-use crate::limits::RETRY_SOON_MS;
+use crate::limits::{RETRIES_PER_OUTAGE, RETRY_DELAYS};
 use crate::monitoring::{gated_target, is_monitored};
 use crate::offer::Offer;
 use crate::response::CheckResponse;
@@ -141,7 +141,7 @@ fn conclude<'s>(
     let may_withhold = decision.target.is_some() && lacks_monitoring(guard);
     let withheld = if may_withhold { gated_target(guard.snapshot().catalog(), &decision, request.device) } else { None };
     if let Some(release) = withheld {
-        decision = fall_back(guard.snapshot(), request, query, now);
+        decision = fall_back(guard, request, query, now);
         if trace.pop().is_some() {
             trace.extend(TraceLine::withheld(release, decision.reason));
         }
@@ -185,9 +185,14 @@ pub(crate) fn lacks_monitoring(guard: &(impl SnapshotGuard + ?Sized)) -> bool {
 /// The decision without gated rollouts. Unless it has a target, it is `SNAPSHOT_STALE`: devices then keep what they have downloaded,
 /// and ask another node.
 #[cold]
-fn fall_back<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
-    let decision = tidegate_eligibility::decide_unmonitored(snapshot, request, query, now);
-    if decision.target.is_some() { decision } else { denied_as_stale(decision) }
+fn fall_back<'s>(
+    guard: &'s (impl SnapshotGuard + ?Sized),
+    request: &Request<'_>,
+    query: Query<'_>,
+    now: Timestamp,
+) -> Decision<'s> {
+    let decision = tidegate_eligibility::decide_unmonitored(guard.snapshot(), request, query, now);
+    if decision.target.is_some() { decision } else { denied_as_stale(decision, guard.monitoring_age()) }
 }
 
 /// The tighter of the process's and the product's staleness bounds.
@@ -227,7 +232,8 @@ impl<'s> Decided<'s> {
 
     /// What replaces the decision if the snapshot was too old.
     fn stale_refusal(&self) -> Option<Decision<'s>> {
-        (self.is_stale() && self.decision.reason != Reason::InvalidRequest).then(|| denied_as_stale(self.decision))
+        (self.is_stale() && self.decision.reason != Reason::InvalidRequest)
+            .then(|| denied_as_stale(self.decision, self.staleness))
     }
 
     /// Builds the response to the device. `retry_after_s` converts the poll interval to seconds. An offer expires after that
@@ -295,8 +301,16 @@ fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
     }
 }
 
-fn denied_as_stale(decision: Decision<'_>) -> Decision<'_> {
-    Decision { retry_after: Span::from_millis(RETRY_SOON_MS), ..denied(decision, Reason::SnapshotStale) }
+/// A device never waits longer than it would between two checks.
+fn denied_as_stale(decision: Decision<'_>, outage: Option<Duration>) -> Decision<'_> {
+    let retry_after = retry_delay(outage.unwrap_or_default()).min(decision.retry_after).max(retry_delay(Duration::ZERO));
+    Decision { retry_after, ..denied(decision, Reason::SnapshotStale) }
+}
+
+/// When to retry during an outage that has lasted this long. The delay grows, so that a fleet does not overload a cluster that recovers.
+#[must_use]
+pub fn retry_delay(outage: Duration) -> Span {
+    Span::from_millis(ceil_ms((outage / RETRIES_PER_OUTAGE).clamp(RETRY_DELAYS.0, RETRY_DELAYS.1)))
 }
 
 /// Rounds up to milliseconds, so that a response never understates its age.

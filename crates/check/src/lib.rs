@@ -28,6 +28,7 @@ mod tests;
 
 pub use decide::{
     Decided, NoDecision, SnapshotGuard, Stop, Verdict, apply_update_slots, ceil_ms, decide, decide_query, public_decision,
+    retry_delay,
 };
 pub use feed::{Feed, FeedEntry};
 pub use files::{absolute_urls, named_urls, path_segment};

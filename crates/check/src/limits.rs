@@ -13,7 +13,9 @@ pub const CHECK_ATTRIBUTES_MAX: usize = 64;
 pub const CHECK_TAGS_MAX: usize = 256;
 /// Maximum lines of a trace. A longer one keeps its first lines and its last.
 pub const TRACE_LINES_MAX: usize = 2_048;
-/// Retry delay after a stale response.
-pub const RETRY_SOON_MS: u64 = 2_000;
+/// The shortest and the longest retry delay during an outage.
+pub const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
+/// Between them, it is this fraction of the outage so far.
+pub const RETRIES_PER_OUTAGE: u32 = 4;
 /// A proof of monitoring is valid for at least this long, so that it cannot expire between two probes.
 pub const MONITORING_BOUND_MIN: Duration = Duration::from_secs(2);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either};
-use tidegate_check::limits::RETRY_SOON_MS;
+use tidegate_check::retry_delay;
 use tidegate_check::{BorrowedRequest, CheckRequest, CheckResponse, Decided, NoDecision, needs_monitoring};
 use tidegate_eligibility::{Request, Stamp};
 use tidegate_model::{Catalog, Digest, Span};
@@ -26,6 +26,7 @@ pub(crate) type CheckFuture<'a, T> = Either<Ready<Result<T, Refusal>>, BoxFuture
 pub(crate) struct CheckService {
     source: Box<dyn SnapshotSource>,
     clock: Arc<dyn Clock>,
+    started_at: BootTime,
     jitter: Jitter,
     metrics: Metrics,
 }
@@ -42,7 +43,8 @@ pub(crate) struct SnapshotInfo {
 
 impl CheckService {
     pub(crate) fn new(source: Box<dyn SnapshotSource>, platform: &Platform, metrics: Metrics) -> Self {
-        Self { source, clock: Arc::clone(&platform.clock), jitter: Jitter::new(platform.random.as_ref()), metrics }
+        let clock = Arc::clone(&platform.clock);
+        Self { source, started_at: clock.boot(), clock, jitter: Jitter::new(platform.random.as_ref()), metrics }
     }
 
     pub(crate) fn source(&self) -> &dyn SnapshotSource {
@@ -122,8 +124,10 @@ impl CheckService {
         jitter: Draw,
         write: impl FnOnce(&CheckResponse<'_>) -> T,
     ) -> Result<T, Refusal> {
-        let response =
-            decided.response(self.source.node(), request.nonce.as_deref(), |after| jitter.retry_after_s(after.as_millis()));
+        // Without any proof of freshness, the outage is as old as this process.
+        let unproven = decided.staleness.is_none().then(|| retry_delay(self.elapsed_since(self.started_at)));
+        let retry_after_s = |after: Span| jitter.retry_after_s(unproven.unwrap_or(after).as_millis());
+        let response = decided.response(self.source.node(), request.nonce.as_deref(), retry_after_s);
         let response = response.map_err(|error| match error {
             NoDecision::InvalidRequest => {
                 Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }
@@ -180,9 +184,10 @@ impl CheckService {
         Refusal::NotReady { why: self.source.unready_reason(), retry_after_s: self.retry_soon_s() }
     }
 
-    /// The retry delay after a transient error.
+    /// The retry delay after a transient error. It grows while this process cannot prove that its snapshot is fresh.
     pub(crate) fn retry_soon_s(&self) -> u64 {
-        self.jitter.retry_after_s(RETRY_SOON_MS)
+        let staleness = self.source.current().and_then(|guard| guard.staleness());
+        self.retry_after_s(retry_delay(staleness.unwrap_or_else(|| self.elapsed_since(self.started_at))))
     }
 
     /// The state of the snapshot now; `None` before there is one.

@@ -134,8 +134,17 @@ async fn beyond_the_bound_the_answer_is_always_stale() {
             assert_eq!(json["target_release"], Value::Null);
             assert_eq!(json["trace"], json!([]));
             assert_eq!(json["staleness_ms"].is_null(), staleness.is_none());
-            assert!(json["retry_after_s"].as_u64().unwrap() <= 3, "come back soon");
         }
+    }
+}
+
+#[tokio::test]
+async fn the_retry_delay_grows_with_the_outage() {
+    let fake = Fake::new();
+    for (outage_s, expected) in [(None, 1..=3), (Some(120), 15..=45), (Some(86_400), 150..=450)] {
+        fake.set(|script| script.staleness = outage_s.map(Duration::from_secs));
+        let delay = decision(&fake, AT_R0).await["retry_after_s"].as_u64().unwrap();
+        assert!(expected.contains(&delay), "{delay} s after {outage_s:?}");
     }
 }
 

@@ -12,6 +12,7 @@ mod product;
 mod release;
 mod rule;
 
+pub use self::release::counts_as_required;
 pub(crate) use bundle::BundleView;
 pub(crate) use graph::{Graph, Node, SearchNext};
 pub(crate) use hold::{HoldIndex, HoldView};

@@ -40,6 +40,7 @@ mod version;
 mod window;
 
 pub use compile::compile;
+pub use compiled::counts_as_required;
 pub use copies::{copies, copies_of_paused, missed_by_revert};
 pub use decide::feed::{FeedCandidate, FeedKind, Phasing, decide_feed};
 pub use decide::{decide, decide_plain, decide_query, decide_traced, decide_unmonitored, platform_of};

@@ -1,13 +1,13 @@
-//! Warns about writes that release a version without a gate, or below a higher one. It applies to every API, since only the command
+//! Warns about writes that release a version without a gate or below a higher one, or that strand devices. It applies to every API, since only the command
 //! and its result are read.
 
 use std::collections::BTreeSet;
 
-use tidegate_eligibility::missed_by_revert;
+use tidegate_eligibility::{counts_as_required, missed_by_revert};
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    BundleId, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId, RolloutState,
-    Spec, Trigger, Urgency, Verb, pacing,
+    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId,
+    RolloutState, Spec, Trigger, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -26,9 +26,10 @@ enum Subject {
     Adopted(ReleaseId),
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
+    Recalled(BundleId),
 }
 
-/// A way in which a release bypasses stages, or a revert misses devices.
+/// A way in which a release bypasses stages, or a revert or a recall strands devices.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum Warning {
@@ -48,6 +49,10 @@ pub enum Warning {
     PacingEnded(ReleaseId),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
+    #[error(
+        "{0} is a required release, so devices below it get no further update in cohort {1}. If they can skip it, set `required: false` on it"
+    )]
+    RequiredRecalled(ReleaseId, CohortId),
 }
 
 impl Publications {
@@ -61,6 +66,7 @@ impl Publications {
             Spec::Cohort(cohort) if cohort.follows.is_some() => {
                 Some(Subject::Follower(cohort.product.clone(), cohort.id.clone()))
             }
+            Spec::Bundle(bundle) if bundle.state == BundleState::Recalled => Some(Subject::Recalled(bundle.id.clone())),
             _ => None, // Nothing else leads to a publication.
         };
         let mut subjects = BTreeSet::new();
@@ -118,6 +124,11 @@ impl Publications {
                 let (passed, stage) = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages).next_back()?;
                 (pacing::is_paced(stage) && passed.exposure == Exposure::All).then(|| vec![Warning::PacingEnded(id.clone())])
             }
+            Subject::Recalled(bundle) => is_written(ObjectRef::Bundle(bundle.clone())).then(|| {
+                let blocks = |release: &&Release| release.bundle == *bundle && release.linked && counts_as_required(release);
+                let steps = after.releases().values().map(|stored| &stored.body).filter(blocks);
+                steps.map(|step| Warning::RequiredRecalled(step.id.clone(), step.cohort.clone())).collect()
+            }),
             Subject::Adopted(id) => of_release(after, find(id).filter(extends_graph)?),
             Subject::Triggered(id) => {
                 of_release(after, find(id).filter(|draft| !draft.linked && is_written(ObjectRef::Policy(id.clone())))?)
@@ -140,6 +151,7 @@ impl From<&Warning> for types::Warning {
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }

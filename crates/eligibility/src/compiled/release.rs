@@ -194,8 +194,9 @@ fn state_failure(release: &Release, origin: Origin) -> Option<Reason> {
     }
 }
 
-/// A withdrawn release stays required only if it had completed and its barrier was not opened.
-fn counts_as_required(release: &Release) -> bool {
+/// Whether no device may skip the release. A withdrawn one stays required only if it had completed and its barrier was not opened.
+#[must_use]
+pub fn counts_as_required(release: &Release) -> bool {
     let rollout = &release.rollout;
     let stands = rollout.state != RolloutState::RolledBack || (rollout.was_completed && !rollout.open_barrier);
     release.required && !release.dead_end && stands

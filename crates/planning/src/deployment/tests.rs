@@ -435,6 +435,27 @@ fn advancing_warns_if_it_ends_the_pacing() {
 }
 
 #[test]
+fn recalling_a_required_release_warns_that_it_strands_older_devices() {
+    use tidegate_model::{Bundle, BundleState, Document, Spec};
+    let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);
+    cluster
+        .apply("{kind: release, id: web-2.0.0, product: web, cohort: stable, bundle: web-2.0.0, version: 2.0.0, required: true}");
+    for (version, is_required) in [("1.0.0", false), ("2.0.0", true)] {
+        let id = format!("web-{version}");
+        let bundle = Bundle { state: BundleState::Recalled, ..cluster.catalog().bundles()[id.as_str()].body.clone() };
+        let object = Some((&ObjectRef::Bundle(bundle.id.clone())).into());
+        let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
+        cluster.run(command.clone()).unwrap();
+        let mut outcome = types::Outcome::default();
+        outcome.objects.push(Default::default());
+        (outcome.objects[0].object, outcome.objects[0].effect) = (object, types::Effect::Changed.into());
+        let stranding = Warning::RequiredRecalled(ReleaseId::new(&id).unwrap(), CohortId::new("stable").unwrap());
+        let warnings = Publications::of(&command).warnings(&outcome, cluster.catalog());
+        assert_eq!(Vec::from_iter(warnings), Vec::from_iter(is_required.then_some(stranding)));
+    }
+}
+
+#[test]
 fn the_audience_of_a_deployment_is_its_targets_in_any_stage() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let id = cluster.deploy(NewRelease { stages: None, ..to("2.0.0", "prod") }).release;

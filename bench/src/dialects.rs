@@ -126,7 +126,7 @@ const PROTOCOLS: [Protocol; 8] = [
 
 /// Compares each protocol with a plain check. A protocol that offers no update is added to `skipped`. `devices` is the
 /// size of the large fleet.
-pub async fn compare(plan: Plan, cluster: &Cluster, devices: u64, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
+pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
     cluster.apply(MANIFEST).await;
     let addresses = [cluster.nodes[0].addresses.device.as_str()];
     let plain = NATIVE.prepare(&addresses).await?;
@@ -137,14 +137,14 @@ pub async fn compare(plan: Plan, cluster: &Cluster, devices: u64, skipped: &mut 
             Err(error) => skipped.push(format!("{}: {error:#}", protocol.row_name())),
         }
     }
-    rows.extend(idle_polls_row(plan, devices.div_ceil(HAWKBIT_FLEET_DIVISOR)).await?);
     Ok(rows)
 }
 
 /// hawkBit polls of up-to-date devices, against plain checks of as many with the same attributes, on a cluster of their own.
 ///
 /// The devices have never had an action, so each poll reads the device's last sighting as well as its register.
-async fn idle_polls_row(plan: Plan, devices: u64) -> anyhow::Result<Option<Comparison>> {
+pub async fn idle_polls_row(plan: Plan, devices: u64) -> anyhow::Result<Option<Comparison>> {
+    let devices = devices.div_ceil(HAWKBIT_FLEET_DIVISOR);
     let what = format!("a hawkBit poll with nothing new, {devices} devices, {CONNECTIONS} connections");
     if !plan.wants(&what) {
         return Ok(None);
@@ -166,7 +166,7 @@ async fn idle_polls_row(plan: Plan, devices: u64) -> anyhow::Result<Option<Compa
         polls.load(&format!("{round} polls")).await?;
         plain.load(&format!("{round} checks")).await?;
     }
-    polls.wait_for_response(|body| !body.contains("_links")).await?;
+    polls.wait_for_response(|body| !body.contains("deploymentBase")).await?;
     eprintln!("measuring {what}");
     let pairs = alternate(plan, || polls.run_and_drain(CONNECTIONS, plan.slice), || plain.run_and_drain(CONNECTIONS, plan.slice));
     Ok(Some(Comparison::throughput(what, PLAIN_CHECK, pairs.await?)))

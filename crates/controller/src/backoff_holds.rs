@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use imbl::ordmap::DiffItem;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
-    BundleId, Catalog, Command, DeviceKey, Document, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, ReleaseId, Spec,
-    Timestamp, memory_id,
+    BundleId, Catalog, Command, DeviceKey, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, ReleaseId, Timestamp,
+    memory_id,
 };
 
+use crate::batch;
 use crate::diff::{changed_keys, changed_members};
 use crate::health::Health;
-use crate::limits;
 
 /// The rollbacks and failed attempts that may still need a hold, and the inputs in which they were found.
 #[derive(Clone, Default)]
@@ -43,8 +43,7 @@ impl Backoffs {
                 missing.insert(id, backoff);
             }
         }
-        let documents: Vec<_> = missing.into_iter().map(|(id, backoff)| document(id, &backoff, now)).collect();
-        documents.chunks(limits::HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())).collect()
+        batch::holds(missing.into_iter().map(|(id, backoff)| spec(id, &backoff, now)))
     }
 
     fn find_changes(&mut self, catalog: &Catalog, health: &Health) {
@@ -115,13 +114,12 @@ fn is_storable(catalog: &Catalog, product: &ProductId, bundle: &BundleId) -> boo
     catalog.bundles().get(bundle).is_some_and(|stored| stored.body.product == *product)
 }
 
-fn document(id: HoldId, backoff: &BackoffHold<'_>, now: Timestamp) -> Document {
-    let spec = HoldSpec {
+fn spec(id: HoldId, backoff: &BackoffHold<'_>, now: Timestamp) -> HoldSpec {
+    HoldSpec {
         bundle: Some(backoff.bundle.clone()),
         from: Some(now),
         until: backoff.until,
         reason: backoff.reason.to_owned(),
         ..HoldSpec::new(id, backoff.product.clone(), HoldScope::Device(backoff.device.clone()), HoldKind::Backoff)
-    };
-    Document { spec: Spec::Hold(spec), expected_version: None }
+    }
 }

@@ -11,6 +11,7 @@ mod adaptive;
 mod after;
 mod ages;
 mod backoff_holds;
+mod batch;
 mod bucket;
 mod contact;
 mod controller;

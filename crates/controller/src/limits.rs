@@ -34,8 +34,8 @@ pub const CODES_MAX: usize = 256;
 pub const REPORTERS_MAX: usize = 64;
 /// Keys that one entry adds to a roster; the rest follows in the next entries.
 pub const ADMIT_KEYS_MAX: usize = 10_000;
-/// Bytes of the keys that one entry adds to a waitlist: half of what a log entry may have.
-pub const WAITLIST_STEP_BYTES_MAX: usize = 256 * 1024;
+/// Bytes of the keys or holds in one entry: half of what a log entry may have.
+pub const STEP_BYTES_MAX: usize = 256 * 1024;
 /// Keys on a roster; it grows no further.
 pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
 /// Holds that one entry writes; the rest follows in the next entries.

@@ -7,9 +7,10 @@ use tidegate_model::{
     ObjectRef, ProductId, Release, ReleaseId, RolloutState, Span, Spec, Timestamp,
 };
 
+use crate::batch;
 use crate::event::{Event, EventKind};
 use crate::health::{Attribution, Health};
-use crate::limits::{HOLDS_MAX, QUOTA_RESUME_PERCENT, RESEND_DELAY_MAX};
+use crate::limits::{QUOTA_RESUME_PERCENT, RESEND_DELAY_MAX};
 use crate::rollout_view::RolloutView;
 
 const HOLD_PREFIX: &str = "fleet-full";
@@ -131,8 +132,7 @@ pub(crate) fn holds_due(state: &State, health: &Health, is_log_full: bool, now: 
     if catalog.products().keys().any(|product| is_above(product, SHED_REPORTS_PERCENT)) {
         let is_due = |id: &ReleaseId| needs_hold(id, SHED_REPORTS_PERCENT) && held(catalog, id).is_none();
         let due = catalog.releases().iter().filter(|(id, _)| is_due(id));
-        let documents: Vec<Document> = due.map(|(_, stored)| hold(&stored.body, is_log_full)).collect();
-        commands.extend(documents.chunks(HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())));
+        commands.extend(batch::holds(due.map(|(_, stored)| hold(&stored.body, is_log_full))));
     }
     commands
 }
@@ -166,13 +166,13 @@ fn lacks_outcomes(health: &Health, release: &Release) -> bool {
         || health.outcomes(&release.id).values().any(|outcomes| outcomes.running > 0)
 }
 
-fn hold(release: &Release, is_log_full: bool) -> Document {
+fn hold(release: &Release, is_log_full: bool) -> HoldSpec {
     let cause = if is_log_full {
         "the disk of the event log is full".to_owned()
     } else {
         format!("product {} is near or over its fleet quota", release.product)
     };
-    let spec = HoldSpec {
+    HoldSpec {
         release: Some(release.id.clone()),
         // In force at once, also on a node whose clock is behind.
         from: Some(Timestamp::from_millis(0)),
@@ -180,6 +180,5 @@ fn hold(release: &Release, is_log_full: bool) -> Document {
             "device reports are refused, because {cause}. No more devices are admitted until there is room: see `tidegate doctor`"
         ),
         ..HoldSpec::new(hold_id(&release.id), release.product.clone(), HoldScope::Product, HoldKind::Freeze)
-    };
-    Document { spec: Spec::Hold(spec), expected_version: None }
+    }
 }

@@ -1,14 +1,12 @@
 //! Fills a roster with the matching known devices of the lowest positions. It never reuses a slot or removes a device.
 
-use std::collections::BTreeSet;
-
 use tidegate_model::{Basis, Exposure, Ppm, StepAction};
 
 use crate::ledger::{Ledger, Summary};
-use crate::limits;
 use crate::rollout_view::RolloutView;
+use crate::{batch, limits};
 
-/// The growth that is due, if any: at most [`limits::ADMIT_KEYS_MAX`] devices at a time.
+/// The growth that is due, if any, one batch at a time.
 pub(crate) fn growth(view: &RolloutView<'_>, ledger: &Ledger) -> Option<StepAction> {
     let rollout = view.rollout();
     let wanted = wanted(&view.stage()?.exposure, ledger.summary())?;
@@ -21,8 +19,7 @@ pub(crate) fn growth(view: &RolloutView<'_>, ledger: &Ledger) -> Option<StepActi
         new += usize::from(candidate.is_new);
         new <= free_for_new
     });
-    let devices: BTreeSet<_> =
-        joining.take(free_slots.min(limits::ADMIT_KEYS_MAX)).map(|candidate| candidate.key.clone()).collect();
+    let devices = batch::keys(joining.take(free_slots).map(|candidate| candidate.key));
     (!devices.is_empty()).then_some(StepAction::Admit { devices, size: wanted })
 }
 

@@ -84,6 +84,21 @@ fn a_roster_is_filled_by_deltas() {
     assert_eq!(runner.steered.len(), 25_000usize.div_ceil(bound));
 }
 
+#[test]
+fn a_roster_of_the_longest_keys_grows_in_steps_that_fit_into_a_log_entry() {
+    let mut runner = Runner::with(counted("r1", 3_000));
+    for number in 0..3_000 {
+        let (attributes, tags, runs, offered, timing) = Default::default();
+        let device = crate::support::key(&format!("{number:0256}"));
+        let sighting =
+            tidegate_controller::Sighting { product: crate::support::os(), device, attributes, tags, runs, offered, timing };
+        runner.health.record_sighting(&sighting, runner.now);
+    }
+    runner.settle();
+    assert_eq!(runner.release("r1").rollout.admitted.len(), 3_000);
+    assert_eq!(runner.steered.len(), (3_000 * 256_usize).div_ceil(tidegate_controller::limits::STEP_BYTES_MAX));
+}
+
 #[derive(Clone, Debug)]
 enum Act {
     Join(usize),

@@ -9,6 +9,7 @@ use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepActio
 
 use super::assessment::Outlook;
 use super::{Census, Membership, Population, Tests};
+use crate::batch;
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::limits::{
@@ -46,30 +47,17 @@ impl<'a> Slots<'a> {
     /// The change of the roster that is due, if any.
     pub(crate) fn step(&self) -> Option<StepAction> {
         // Their offer was recorded after they lost their slot. They need it back to retry.
-        let returning: BTreeSet<DeviceKey> = self
-            .ledger
-            .leases()
-            .queue(Slot::Returning)
-            .map(|(_, key)| key)
-            .filter(|key| self.may_rejoin(key))
-            .take(ADMIT_KEYS_MAX)
-            .cloned()
-            .collect();
+        let returning = self.ledger.leases().queue(Slot::Returning).map(|(_, key)| key).filter(|key| self.may_rejoin(key));
+        let returning = batch::keys(returning);
         if !returning.is_empty() {
             return Some(self.admit(returning));
         }
-        let expired = self
-            .ledger
-            .leases()
-            .queue(Slot::Leased)
-            .take(ADMIT_KEYS_MAX)
-            .take_while(|(until, _)| *until <= self.now)
-            .map(|(_, key)| key.clone());
-        let expired: BTreeSet<DeviceKey> = if self.claimants().next().is_some() { expired.collect() } else { BTreeSet::new() };
+        let expired = self.ledger.leases().queue(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key);
+        let expired = if self.claimants().next().is_some() { batch::keys(expired) } else { BTreeSet::new() };
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
         }
-        Some(self.joining()).filter(|devices| !devices.is_empty()).map(|devices| self.admit(devices))
+        Some(batch::keys(&self.joining())).filter(|devices| !devices.is_empty()).map(|devices| self.admit(devices))
     }
 
     /// Completes the counts of the stage, or of one of its cells.

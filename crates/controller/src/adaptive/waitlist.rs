@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Evidence, StepAction, pacing};
 
 use super::{Census, Slots};
-use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX, WAITLIST_STEP_BYTES_MAX};
+use crate::batch;
+use crate::limits::ROSTER_KEYS_MAX;
 
 /// The slices whose slots do not suffice for their unstarted targets.
 #[derive(Default, PartialEq, Eq)]
@@ -30,8 +31,7 @@ impl<'a> Slots<'a> {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
             return (!self.view.rollout().dismissed.is_empty()).then(end);
         }
-        let mut bytes = 0;
-        let joining: BTreeSet<_> = self
+        let joining = self
             .ledger
             .candidates()
             .filter(|it| {
@@ -41,13 +41,8 @@ impl<'a> Slots<'a> {
                     || it.slices.is_windowed && !covers_windowed
                     || it.slices.is_carried && !covers_carried
             })
-            .take(ROSTER_KEYS_MAX.saturating_sub(self.taken()).min(ADMIT_KEYS_MAX))
-            .take_while(|candidate| {
-                bytes += candidate.key.as_str().len();
-                bytes <= WAITLIST_STEP_BYTES_MAX
-            })
-            .map(|candidate| candidate.key.clone())
-            .collect();
+            .take(ROSTER_KEYS_MAX.saturating_sub(self.taken()));
+        let joining = batch::keys(joining.map(|candidate| candidate.key));
         if joining.is_empty() { self.step() } else { Some(StepAction::Dismiss(joining)) }
     }
 

@@ -60,6 +60,7 @@ mod shared_controller;
 mod shedding;
 mod state;
 mod status;
+mod step_retries;
 mod stored_rows;
 #[cfg(test)]
 mod tests;

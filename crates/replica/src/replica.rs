@@ -63,6 +63,8 @@ pub struct Replica {
     pub platform: Platform,
     /// The edges that follow this node.
     pub followers: Followers,
+    /// Its background tasks that fail.
+    pub task_failures: crate::TaskFailures,
     /// Weak, because its implementation holds the replica.
     pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
     /// Held while a new cluster gets its initial version.
@@ -100,6 +102,7 @@ impl Replica {
             initial_version_lock: Mutex::new(()),
             watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
             followers: Followers::default(),
+            task_failures: Default::default(),
             is_drained: AtomicBool::new(false),
             is_open: AtomicBool::new(false),
             drain_deadline: watch::Sender::new(None),

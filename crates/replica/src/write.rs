@@ -197,16 +197,19 @@ impl Replica {
         Err(RequestError::NoLeader)
     }
 
-    /// Proposes a controller step. Returns `None` on any failure, such as when this node is not the leader.
-    pub async fn propose_as_controller(&self, command: Command) -> Option<types::Result> {
+    /// Proposes a controller step. It does not retry, also if this node is not the leader.
+    pub async fn propose_as_controller(&self, command: Command) -> Result<types::Result> {
         let write = Write {
             principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
-            auth_epoch: self.published().ok()?.state.auth_epoch(),
+            auth_epoch: self.published()?.state.auth_epoch(),
             request_id: self.generate_request_id(),
             command,
         };
         let deadline = Instant::now() + self.config.write_timeout;
-        self.propose(&write, deadline).await.ok()
+        self.propose(&write, deadline).await.map_err(|error| match error {
+            AttemptError::NotExecuted => RequestError::NoLeader,
+            AttemptError::Final(error) => error,
+        })
     }
 
     /// Proposes on this node.

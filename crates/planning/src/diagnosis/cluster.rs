@@ -114,7 +114,9 @@ fn faults(status: &GetStatusResponse) -> Vec<Finding> {
     let unready = unready.map(|reason| Finding::problem(&about, format!("is not serving checks: {reason}"), START_NODES));
     let fleet = Some(&status.fleet_state_unavailable).filter(|reason| !reason.is_empty());
     let fleet = fleet.map(|reason| Finding::problem(&about, reason.clone(), "stop no other node: tidegate explain nodes-down"));
-    [diverged, poison, unready, fleet].into_iter().flatten().collect()
+    let tasks = status.task_failures.iter().map(super::alarms::task_failure);
+    let tasks = tasks.map(|failure| Finding::warning(&about, failure, "remove the cause; the node keeps retrying"));
+    [diverged, poison, unready, fleet].into_iter().flatten().chain(tasks).collect()
 }
 
 fn disks(nodes: &[NodeProbe]) -> Vec<Finding> {

@@ -6,6 +6,9 @@ use crate::{Exposure, Policy, Release, Span, pacing};
 /// field. Zero: there is none, and the device waits for a release, so the gap before this check says nothing.
 pub const INTERVAL_ATTRIBUTE: &str = "tidegate.check_interval_ms";
 
+/// The attribute in which a sighting says that the device's last three recorded checks all differed.
+pub const CHANGING_ATTRIBUTE: &str = "tidegate.keeps_changing";
+
 /// Gaps after which a device counts as checking regularly.
 const REGULAR_GAPS: u8 = 3;
 /// After a longer gap it no longer does. This covers a long weekend.

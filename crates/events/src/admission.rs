@@ -184,9 +184,22 @@ fn without_token(sighting: Sighting, cluster_version: u32) -> wire::Sighting {
     let Sighting { product, device, mut attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
         sighting;
     let check_interval_ms = attributes.remove(tidegate_model::cadence::INTERVAL_ATTRIBUTE).and_then(|ms| ms.parse().ok());
+    let keeps_changing = attributes.remove(tidegate_model::cadence::CHANGING_ATTRIBUTE).is_some();
     if cluster_version < tidegate_machine::settings::EXPOSURE_RULES {
         // Older nodes would store them as attributes, and log every change.
         attributes.retain(|name, _| !tidegate_model::metrics::is_metric(name));
     }
-    wire::Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms, check_interval_ms }
+    wire::Sighting {
+        product,
+        device,
+        attributes,
+        tags,
+        release,
+        bundle,
+        version,
+        offered,
+        checked_at_ms,
+        check_interval_ms,
+        keeps_changing,
+    }
 }

@@ -17,6 +17,8 @@ use crate::limits::CHECK_TIME_AHEAD_MAX;
 pub(crate) struct TimedSighting {
     pub(crate) sighting: Sighting,
     pub(crate) checked_at: Option<Timestamp>,
+    /// Whether the device's last checks all differed.
+    pub(crate) keeps_changing: bool,
 }
 
 /// Validates and converts events ingested at `at`. The error has the index of the first malformed one.
@@ -107,6 +109,7 @@ impl<'a> SightingReader<'a> {
         let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
         let (checked_at, interval) =
             (check_time(sighting.checked_at_ms, self.at), sighting.check_interval_ms.map(Span::from_millis));
+        let keeps_changing = sighting.keeps_changing;
         let sighting = Sighting {
             product,
             device: DeviceKey::new(&sighting.device).ok()?,
@@ -117,7 +120,11 @@ impl<'a> SightingReader<'a> {
             timing: checked_at.map(|at| CheckTiming { at, interval }),
         };
         let checked_at = checked_at.filter(|_| names_software);
-        Some(TimedSighting { sighting: Sighting { runs: self.releases.find(reported, &sighting), ..sighting }, checked_at })
+        Some(TimedSighting {
+            sighting: Sighting { runs: self.releases.find(reported, &sighting), ..sighting },
+            checked_at,
+            keeps_changing,
+        })
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::{Event, Health};
+use tidegate_controller::{Event, Health, RuleAttributes};
 use tidegate_gateway::refresh_interval;
 use tidegate_model::presence::Tracking;
 use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, withdrawal};
@@ -21,6 +21,8 @@ pub(crate) struct NewsFilter<'a> {
     tracking: Option<BTreeMap<&'a ProductId, Tracking>>,
     /// Of the releases that the batch has named.
     contact_intervals: BTreeMap<&'a ReleaseId, Option<Span>>,
+    /// Of the products in which a device keeps changing.
+    rule_attributes: BTreeMap<ProductId, RuleAttributes>,
 }
 
 /// A sighting that the evidence needs.
@@ -31,11 +33,12 @@ pub(crate) struct News {
 
 impl<'a> NewsFilter<'a> {
     pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, at: Timestamp) -> Self {
-        Self { catalog, health, at, changed: BTreeSet::new(), tracking: None, contact_intervals: BTreeMap::new() }
+        let (changed, tracking, contact_intervals, rule_attributes) = Default::default();
+        Self { catalog, health, at, changed, tracking, contact_intervals, rule_attributes }
     }
 
     /// A sighting is news if it implies an outcome, a gate awaits it, or the device is new, has changed, or would soon count as inactive or absent.
-    pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at }: &mut TimedSighting) -> Option<News> {
+    pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at, keeps_changing }: &mut TimedSighting) -> Option<News> {
         let inferred = self.health.reconcile(self.catalog, sighting, *checked_at, self.at);
         let product = self.catalog.products().get(&sighting.product);
         let tracking = self.tracking.get_or_insert_with(|| Tracking::by_product(self.catalog)).get(&sighting.product).copied();
@@ -48,9 +51,14 @@ impl<'a> NewsFilter<'a> {
         let usual = contact.map_or(usual, |it| it.min(usual));
         let refresh_ms = Tracking::refresh_age(tracking, usual, self.at).as_millis();
         let device = (sighting.product.clone(), sighting.device.clone());
+        let relevant = keeps_changing.then(|| {
+            let read = self.rule_attributes.entry(sighting.product.clone());
+            read.or_insert_with_key(|product| RuleAttributes::of(self.catalog, product))
+                .without_other_changes(self.health, sighting)
+        });
         if inferred.is_none()
             && !self.changed.contains(&device)
-            && !self.health.is_informative(self.catalog, sighting, self.at, refresh_ms)
+            && !self.health.is_informative(self.catalog, relevant.as_ref().unwrap_or(sighting), self.at, refresh_ms)
         {
             return None;
         }
@@ -71,7 +79,7 @@ impl<'a> NewsFilter<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use tidegate_model::{CatalogChange, Created, Object, Product, Stored};
+    use tidegate_model::{CatalogChange, Cohort, CohortId, Created, Object, Product, Selector, Stored};
 
     use super::*;
     use crate::convert::sightings_in;
@@ -99,6 +107,35 @@ mod tests {
     fn a_known_device_is_news_only_when_its_refresh_is_due() {
         check(359, &["d1 eu", "d2 eu"], &["d2 eu"]);
         check(360, &["d1 eu"], &["d1 eu"]);
+    }
+
+    #[test]
+    fn a_device_that_keeps_changing_is_news_only_for_attributes_that_rules_read() {
+        let (mut catalog, mut health, os) = (Catalog::default(), Health::new(), ProductId::new("os").unwrap());
+        let created = Created { config_version: 1, seq: 0 };
+        let rule = Selector { attributes: [("site".to_owned(), ["b".to_owned()].into())].into(), ..Selector::default() };
+        let cohort = Cohort { rules: vec![rule], ..Cohort::new(CohortId::new("b").unwrap(), os.clone()) };
+        catalog.apply(&CatalogChange::Put(Object::Product(Arc::new(Stored { version: 1, created, body: Product::new(os) }))));
+        catalog.apply(&CatalogChange::Put(Object::Cohort(Arc::new(Stored { version: 1, created, body: cohort }))));
+        let reporting = |changed: &str, keeps_changing| {
+            let value = |name: &str| (name.to_owned(), (name == changed).to_string());
+            wire::Sighting { attributes: ["uptime", "site", "model"].map(value).into(), keeps_changing, ..sighting("d1 eu") }
+        };
+        health.record_sighting(&sightings_in(vec![reporting("", false)], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
+        for (changed, keeps_changing, hours, is_news) in [
+            ("uptime", true, 0, false),
+            ("uptime", true, 6, true),
+            ("uptime", false, 0, true),
+            ("site", true, 0, true),
+            ("model", true, 0, true),
+        ] {
+            let filter = NewsFilter::new(&catalog, &health, SEEN_AT.plus(Span::from_secs(hours * 3_600)));
+            assert_eq!(
+                filter.select(vec![reporting(changed, keeps_changing)]).len(),
+                usize::from(is_news),
+                "{changed} {keeps_changing} {hours}"
+            );
+        }
     }
 
     #[test]

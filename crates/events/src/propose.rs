@@ -96,13 +96,13 @@ impl<'a> Draft<'a> {
         }
         for mut timed in sightings_in(evidence.sightings, self.catalog, self.at) {
             let Some(News { inferred }) = self.news.assess(&mut timed) else { continue };
-            let TimedSighting { mut sighting, checked_at } = timed;
+            let TimedSighting { mut sighting, checked_at, keeps_changing } = timed;
             if !budget.admit(&mut sighting) {
                 continue;
             }
             match inferred {
                 Some(event) if event.kind == EventKind::Succeeded => {
-                    unreported.push(TimedSighting { sighting: sighting.clone(), checked_at })
+                    unreported.push(TimedSighting { sighting: sighting.clone(), checked_at, keeps_changing })
                 }
                 other => self.inferred.extend(other.filter(|event| budget.admit_inferred(event, self.at))),
             }

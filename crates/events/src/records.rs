@@ -150,7 +150,7 @@ impl Records {
         let mut counts = wire::TakenIn::default();
         {
             let mut health = lock(&self.in_memory);
-            for TimedSighting { mut sighting, checked_at } in sightings {
+            for TimedSighting { mut sighting, checked_at, .. } in sightings {
                 let inferred = health.reconcile(catalog, &mut sighting, checked_at, at);
                 health.record_sighting(&sighting, at);
                 if let Some(event) = inferred {

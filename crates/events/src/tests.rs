@@ -424,7 +424,7 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
 #[test]
 fn every_combination_of_metric_samples_is_read_from_a_snapshot() {
     use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
-    let [first, second, latest] = [1, 2, 3].map(|value| Some(Sample { at: at(value), value: value as i64 }));
+    let [first, second, latest] = [1, 2, 3].map(|value| Some(Sample { at: at(value), value }));
     for (earlier, next_earlier) in [(None, None), (first, None), (None, second), (first, second)] {
         let series = vec![MetricSeries { name: "load".to_owned(), before: None, earlier, next_earlier, latest }];
         let history = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };

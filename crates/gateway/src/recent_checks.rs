@@ -17,7 +17,11 @@ const TICK_MS: u64 = SIGHTINGS_INTERVAL.as_millis() as u64;
 
 /// The fields of a slot. Ticks wrap after nine hours, so [`RecentChecks::expire`] must free a slot before that.
 const DEVICE_BITS: u64 = 0xffff_fc00_0000_0000;
-const CONTENT_BITS: u64 = 0x0000_03ff_fffc_0000;
+const CONTENT_BITS: u64 = 0x0000_03ff_ffe0_0000;
+/// Whether the device had nothing to install.
+const IDLE_BIT: u64 = 0x0000_0000_0010_0000;
+/// The number of changes in a row, up to three.
+const CHANGE_BITS: u64 = 0x0000_0000_000c_0000;
 const CONFIRMATION_BITS: u64 = 0x0000_0000_0003_0000;
 const TICK_BITS: u64 = 0x0000_0000_0000_ffff;
 const FREE: u64 = 0;
@@ -93,6 +97,8 @@ impl RecentChecks {
             let confirmations = ((before & CONFIRMATION_BITS) >> CONFIRMATION_BITS.trailing_zeros()) as u8;
             let is_same = (before ^ after) & CONTENT_BITS == 0;
             let novelty = if is_same { Novelty::Repeat { age: age(before, now), confirmations } } else { Novelty::Changed };
+            let changes = (before & CHANGE_BITS) + (1 << CHANGE_BITS.trailing_zeros());
+            let after = if is_same { after } else { after | changes.min(CHANGE_BITS) };
             return Lookup { novelty, table: self, slot: Some((slot, pace)), before, after };
         }
         // Choosing the emptier of two buckets lets the table fill to three quarters with hardly a full pair.
@@ -161,15 +167,22 @@ impl RecentChecks {
 }
 
 impl Lookup<'_> {
-    /// Notes the time of the check, and returns the device's usual interval. Only the gap before an unchanged, idle check counts.
-    /// Concurrent checks may lose a gap, which lengthens the interval.
-    pub(crate) fn measure(&self, is_idle: bool, now: Timestamp) -> Option<Measured> {
+    /// Whether this is at least the third change in a row, as when the device reports its uptime.
+    pub(crate) fn keeps_changing(&self) -> bool {
+        self.after & CHANGE_BITS == CHANGE_BITS
+    }
+
+    /// Notes the time of the check, and returns the device's usual interval. Only the gap before an idle check counts that is unchanged,
+    /// or follows another idle one of a device that keeps changing. Concurrent checks may lose a gap, which lengthens the interval.
+    pub(crate) fn measure(&mut self, is_idle: bool, now: Timestamp) -> Option<Measured> {
+        self.after |= if is_idle { IDLE_BIT } else { 0 };
         let (_, pace) = self.slot?;
         let before = if self.novelty == Novelty::First { 0 } else { u64::from(pace.load(Ordering::Relaxed)) };
         let gaps = ((before % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
         let mut cadence = Cadence { interval: Span::from_millis((before >> INTERVAL_SHIFT) * TICK_MS), gaps };
         let is_new = cadence.usual().is_none();
-        if matches!(self.novelty, Novelty::Repeat { .. }) && is_idle {
+        let is_routine = matches!(self.novelty, Novelty::Repeat { .. }) || self.keeps_changing() && self.before & IDLE_BIT != 0;
+        if is_routine && is_idle {
             cadence = cadence.after_gap(age(before, now));
         }
         let ticks = (cadence.interval.as_millis() / TICK_MS).min(u64::from(u32::MAX >> INTERVAL_SHIFT));

@@ -12,7 +12,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Reason, Request, Snapshot};
-use tidegate_model::cadence::INTERVAL_ATTRIBUTE;
+use tidegate_model::cadence::{CHANGING_ATTRIBUTE, INTERVAL_ATTRIBUTE};
 use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
 use tidegate_model::{Catalog, CohortId, Span, Timestamp, TrustTable, metrics};
 use tidegate_proto::edge::v1::Sighting;
@@ -145,7 +145,7 @@ impl Sightings {
         (request.tags, request.release, request.bundle, request.version, offered, queued_in, suppression.context)
             .hash(&mut hasher);
         let recent = self.recent.load();
-        let lookup = recent.lookup(sender, hasher.finish(), at);
+        let mut lookup = recent.lookup(sender, hasher.finish(), at);
         let measured = lookup.measure(outcome == CheckOutcome::Idle, at);
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),
@@ -176,7 +176,9 @@ impl Sightings {
             (true, _) => {
                 let is_waiting = matches!(outcome, CheckOutcome::Waiting | CheckOutcome::Queued(_));
                 let interval = measured.map(|it| it.interval).or(is_waiting.then_some(Span::ZERO));
-                self.queue.push(&sighting(request, outcome, token, at, interval));
+                let mut sighting = sighting(request, outcome, token, at, interval);
+                sighting.attributes.extend(lookup.keeps_changing().then(|| (CHANGING_ATTRIBUTE.to_owned(), String::new())));
+                self.queue.push(&sighting);
                 let reported = request.attributes.iter().filter(|(name, _)| metrics::is_metric(name));
                 if reported.clone().count() > metrics::read(reported.copied()).count() {
                     self.count_dropped(DropReason::InvalidMetric, 1);
@@ -285,7 +287,11 @@ fn sighting(
     at: Timestamp,
     interval: Option<Span>,
 ) -> Sighting {
-    let reported = request.attributes.iter().rev().filter(|(name, _)| ![INTERVAL_ATTRIBUTE, QUEUED_ATTRIBUTE].contains(name));
+    let reported = request
+        .attributes
+        .iter()
+        .rev()
+        .filter(|(name, _)| ![INTERVAL_ATTRIBUTE, CHANGING_ATTRIBUTE, QUEUED_ATTRIBUTE].contains(name));
     let reported = reported.copied().chain(outcome.queued_in().map(|cohort| (QUEUED_ATTRIBUTE, cohort)));
     let measured = interval.map(|interval| (INTERVAL_ATTRIBUTE.to_owned(), interval.as_millis().to_string()));
     Sighting {

@@ -8,7 +8,7 @@ use prometheus_client::registry::Registry;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::limits::{SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_BYTES_MAX};
 use tidegate_gateway::{CheckOutcome, Delivery, DeviceToken, Sightings};
-use tidegate_model::cadence::INTERVAL_ATTRIBUTE;
+use tidegate_model::cadence::{CHANGING_ATTRIBUTE, INTERVAL_ATTRIBUTE};
 use tidegate_model::{Product, Span, Timestamp};
 use tidegate_proto::edge::v1::Sighting;
 
@@ -110,6 +110,18 @@ async fn a_sighting_carries_the_interval_of_the_suppressed_checks_before_it() {
         assert_eq!(process.minutes_recorded(&request, minutes).await.len(), 1 + usize::from(interval.is_some()));
         process.check(&request, Some("os-r1"));
         assert_eq!(process.delivered().await[0].attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str), interval);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_device_that_reports_its_uptime_is_marked_and_still_checks_regularly() {
+    let mut process = Process::new().await;
+    for minute in 0..6 {
+        process.check(&Request { attributes: &[("uptime", &minute.to_string())], ..request("d1", "os-r0") }, None);
+        let attributes = process.delivered().await.remove(0).attributes;
+        assert_eq!(attributes.contains_key(CHANGING_ATTRIBUTE), minute >= 3, "{minute}");
+        assert_eq!(attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str), (minute == 5).then_some("60000"), "{minute}");
+        process.now = process.now.plus(Span::from_secs(60));
     }
 }
 

@@ -201,6 +201,9 @@ pub struct Sighting {
     /// The device's usual interval between checks, if the node or edge has measured one. Otherwise 0 if the device waits for a release.
     #[prost(uint64, optional, tag = "10")]
     pub check_interval_ms: ::core::option::Option<u64>,
+    /// Whether the last three checks that the node or edge recorded of the device all differed.
+    #[prost(bool, tag = "11")]
+    pub keeps_changing: bool,
 }
 /// Requests events from the peer's archive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

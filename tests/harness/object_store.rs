@@ -83,7 +83,12 @@ impl State {
                 self.objects.insert(key.to_owned(), body);
                 response(200, "")
             }
-            (&Method::POST, _) => self.delete(&String::from_utf8_lossy(&body)),
+            (&Method::DELETE, _) => {
+                self.objects.remove(key);
+                response(204, "")
+            }
+            // Like some real stores, it lacks the multi-object delete call.
+            (&Method::POST, _) => response(501, "<Error><Code>NotImplemented</Code></Error>"),
             (_, Some(prefix)) => self.list(&prefix.replace("%2F", "/")),
             (_, None) => self.objects.get(key).map_or_else(|| response(404, ""), |object| get(object, head)),
         }
@@ -96,15 +101,6 @@ impl State {
         };
         let entries: String = self.objects.iter().filter(|(key, _)| key.starts_with(prefix)).map(entry).collect();
         response(200, format!("<ListBucketResult>{entries}</ListBucketResult>"))
-    }
-
-    fn delete(&mut self, request: &str) -> Response<Full<Bytes>> {
-        let mut deleted = Vec::new();
-        for (key, _) in request.split("<Key>").filter_map(|rest| rest.split_once("</Key>")) {
-            self.objects.remove(key);
-            deleted.push(format!("<Deleted><Key>{key}</Key></Deleted>"));
-        }
-        response(200, format!("<DeleteResult>{}</DeleteResult>", deleted.concat()))
     }
 }
 

@@ -16,13 +16,13 @@ struct Ending {
     state: RolloutState,
     updated: usize,
     status: String,
-    /// The checks that were logged after the rollout although nothing but their metric had changed.
-    samples: usize,
+    /// For each device, the checks that were logged after its update.
+    samples: [usize; DEVICES],
 }
 
 /// Plays 40 soaks of an hour. `value` gives the metric from the device, the hour, and the hours since the device's update.
 fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> f64) -> Ending {
-    let (mut runner, mut policy, mut updated, mut samples) = (Runner::new(), built_in(), BTreeMap::new(), 0);
+    let (mut runner, mut policy, mut updated, mut samples) = (Runner::new(), built_in(), BTreeMap::new(), [0; DEVICES]);
     let limits = MetricLimit::parse_all(&Vec::from_iter(limits.iter().map(ToString::to_string))).unwrap();
     policy
         .stages
@@ -46,7 +46,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
                 timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(HOUR / 2)) }),
             };
             if runner.health.is_informative(runner.state.catalog(), &sighting, runner.now, u64::MAX) {
-                samples += usize::from(age.is_some() && runner.release("r1").rollout.was_completed);
+                samples[device] += usize::from(age.is_some());
                 runner.health.record_sighting(&sighting, runner.now);
             }
             if sighting.offered.is_some() {
@@ -106,7 +106,8 @@ fn growing_memory_holds_the_rollout_until_it_levels_off_or_passes_the_limit() {
     let Ending { state, updated, samples, .. } =
         play(metrics::MEMORY, &[], |_, _, age| 1e8 * (0.5 + 0.1 * age.unwrap_or(5.0).min(5.0)));
     assert_eq!((state, updated), (RolloutState::Completed, DEVICES));
-    assert!((1..=7 * DEVICES).contains(&samples), "{samples} checks were logged");
+    // The others are sampled for their contact.
+    assert!(samples.iter().filter(|logged| **logged <= 7).count() >= DEVICES / 6, "{samples:?}");
 }
 
 #[test]

@@ -123,4 +123,5 @@ async fn damage_in_a_bucket_is_repaired_by_a_push_and_fails_no_gate() {
     assert!(cluster.try_run(&["doctor"]).await.1.contains("this cluster owns"));
     let requests = std::mem::take(&mut store.state().requests);
     assert!(!requests.iter().any(|request| request.contains("/lists/") || request.contains("/pieces/")), "{requests:?}");
+    assert!(!store.state().objects.keys().any(|key| key.ends_with("write-check")), "doctor deletes the object that it writes");
 }

@@ -18,13 +18,15 @@ pub fn history(seed: u64) -> History {
             build.quality = Quality::Bloats;
         }
     }
-    for step in &mut history.steps {
-        if let Step::Deploy { ring: Ring::Stable, build, .. } = step
-            && matches!(build.quality, Quality::Bricks | Quality::CutsOff)
-            && dice.percent(50)
-        {
-            build.quality = Quality::CutsOffLater;
-        }
+    // Only a large fleet has a control group for such a release, and a small environment could be left without any device.
+    let first = history.steps.iter().position(|step| matches!(step, Step::Deploy { .. }));
+    if let Some(first) = first.filter(|_| !history.has(Feature::Environments))
+        && let Step::Deploy { ring: Ring::Stable, build, .. } = &mut history.steps[first]
+        && matches!(build.quality, Quality::Bricks | Quality::BricksSilently | Quality::CutsOff)
+        && dice.percent(60)
+    {
+        (build.quality, history.devices) = (Quality::CutsOffLater, 110);
+        history.steps.insert(first + 1, Step::Wait(12));
     }
     history
 }

@@ -179,7 +179,7 @@ impl World<'_> {
         let is_overdue = |device: &&Device| device.runs == version && device.runs_since + BAKE_TICKS + OVERDUE_TICKS <= self.now;
         let is_control = |device: &&Device| device.life == Life::Idle && device.runs == Version::default();
         let is_undisturbed = self.edge_cut_until + self.refusing_until == 0 && !journal.is_restored && !release.is_widened;
-        is_undisturbed && targets().filter(is_overdue).count() >= 10 && targets().filter(is_control).count() >= 25
+        is_undisturbed && targets().filter(is_overdue).count() >= 10 && targets().filter(is_control).count() >= 30
     }
 
     fn run_controller(&mut self) -> Verdict {

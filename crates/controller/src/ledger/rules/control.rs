@@ -6,6 +6,7 @@ use super::{DeviceRow, Rules};
 use crate::adaptive::Timing;
 use crate::bucket::{end_of, round_up};
 use crate::health::index::Name;
+use crate::health::trial::Trial;
 use crate::ledger::entry::{Entry, Label, Labels, Period, Presence, Traits};
 use crate::limits::{
     CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SIGHTING_LAG, SILENCE_BUCKETS, SILENT_AFTER_MAX,
@@ -54,16 +55,20 @@ impl Rules {
         if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
             return;
         }
-        let after = |intervals| Some(end_of(checks.last_at, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG)));
-        let (overdue_at, gone_at, runs) =
-            (after(CONTROL_OVERDUE_INTERVALS), after(CONTROL_GONE_INTERVALS), labels.intern(runs.as_str()));
-        let is_compared = !is_updated || self.keeps_slot(row);
+        let after = |since, intervals| end_of(since, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG));
+        let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));
+        // A device whose proof is so recent that it cannot be overdue yet must not outvote those that are.
+        let proven_at = row.trial.filter(|_| is_updated).and_then(Trial::healthy_since).zip(self.timing);
+        let new_until = proven_at.map(|(since, timing)| after(since.plus(timing.soak), CONTROL_OVERDUE_INTERVALS));
+        let (runs, is_compared) = (labels.intern(runs.as_str()), !is_updated || self.keeps_slot(row));
         for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
             let seniority = samples.seniority(row.known.key, salt.filter(|_| slice.is_none())) as u8;
-            let idle = |presence| Entry::Idle { slice, runs, is_compared, seniority, presence };
-            emit(idle(Presence::Punctual), Period::until(overdue_at));
-            emit(idle(Presence::Overdue), Period { from: overdue_at, until: gone_at });
-            emit(idle(Presence::Gone), Period { from: gone_at, until: None });
+            let idle = |presence, is_compared| Entry::Idle { slice, runs, is_compared, seniority, presence };
+            for (period, is_new) in Period::until(overdue_at).split(new_until) {
+                emit(idle(Presence::Punctual, is_compared && !is_new), period);
+            }
+            emit(idle(Presence::Overdue, is_compared), Period { from: overdue_at, until: gone_at });
+            emit(idle(Presence::Gone, is_compared), Period { from: gone_at, until: None });
         }
     }
 

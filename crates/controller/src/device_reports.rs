@@ -2,7 +2,7 @@
 
 use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, StepAction, Timestamp};
 
-use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests, Timing};
+use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests};
 use crate::contact::Contact;
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
@@ -108,7 +108,8 @@ impl DeviceReports<'_> {
             .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
-        lines.extend(rules.timing.filter(|_| missing + silent > 0).and_then(|timing| self.name_missing(rollout, &timing)));
+        lines
+            .extend((missing + silent > 0 || summary.contact.loses_proven).then(|| self.name_missing(rollout, ledger)).flatten());
         lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
@@ -116,7 +117,8 @@ impl DeviceReports<'_> {
     }
 
     /// Names some of the missing and silent devices, from the roster if there is one.
-    fn name_missing(&self, rollout: &RolloutView<'_>, timing: &Timing) -> Option<String> {
+    fn name_missing(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
+        let (timing, loses_proven) = (ledger.rules().timing?, ledger.summary().contact.loses_proven);
         let (release, roster) = (rollout.release(), &rollout.rollout().admitted);
         let attempted = self.health.attempts(&release.id).take_while(|_| roster.is_empty()).map(|(key, _)| key);
         let is_missing = |key: &DeviceKey| {
@@ -124,6 +126,7 @@ impl DeviceReports<'_> {
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
             let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
             matches!(standing, Standing::Missing | Standing::Silent)
+                || loses_proven && seen.is_some_and(|seen| ledger.rules().is_lost(key, &seen, self.now))
         };
         let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);
         let names: Vec<_> = found.take(MISSING_NAMES_MAX).map(|key| key.to_string()).collect();

@@ -8,6 +8,7 @@ use crate::adaptive::control::Counted;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
+use crate::grace::Outage;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
@@ -93,8 +94,10 @@ fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTar
     let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
     let since = Some(target.begins_at(view)?).max(last_success).max(rollout.acknowledged_at)?;
     let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
-    // Devices whose hold has just ended need one bake to check, and one to install.
-    Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(unblocked_at.map(|at| at.plus(pace.times(2))))
+    let resent_at = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn).map(Outage::end);
+    // Devices whose hold has just ended need one bake to check, and one to install. So do those that an outage has kept waiting.
+    let resumed = unblocked_at.max(resent_at).map(|at| at.plus(pace.times(2)));
+    Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(resumed)
 }
 
 fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, summary: &Summary) -> Held {
@@ -113,7 +116,8 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if let Some(problem) = &lost_proven {
-        (HeldCause::NoReports, problem.as_str(), outcomes)
+        // Their outcome is a success, so only the status names them.
+        (HeldCause::NoReports, problem.as_str(), format!("tidegate rollout status {release}"))
     } else if are_missing && summary.counted_silence == Counted::None {
         (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {

@@ -104,6 +104,8 @@ pub const CONTACT_CONTROL_PART: u64 = 32;
 pub const CONTACT_CONTROL_DEVICES: (u64, u64) = (100, 1_000);
 /// These are also tested without the later devices, which would outvote them: all, their first quarter, and the first quarter of that.
 pub const CANARY_GROUPS: usize = 3;
+/// Fewer overdue ones hold no rollout: they may have been retired.
+pub const LOST_PROVEN_MIN: u64 = 3;
 /// A gate that learns holds a rollout whose devices lose contact this many times as often as is tolerated or usual.
 pub const LOST_CONTACT_FACTOR: f64 = 3.0;
 /// One of them is overdue after this many of its usual intervals, so that an outage shows there first.

@@ -267,7 +267,20 @@ fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return()
     assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
     let message = fleet.runner.release("r1").rollout.held().unwrap().message;
     assert!(message.contains("stopped checking after the release worked on them, and 0 of"), "{message}");
+    assert!(fleet.status().contains("missing or silent devices include d"), "{}", fleet.status());
     fleet.play(16, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn devices_that_are_switched_off_do_not_hide_those_that_a_release_cuts_off() {
+    const DIES_LATER: Script = &[(0, Act::Report(Succeeded)), (2 * HOUR, Act::GoOffline)];
+    let cuts: [fn(usize, u64) -> bool; 2] =
+        [|device, secs| device % 4 == 0 && secs > 0, |device, secs| device % 12 == 0 && secs >= HOUR];
+    for is_cut in cuts {
+        let mut fleet = Fleet { is_cut, ..Fleet::learning(1_000) };
+        assert_eq!(fleet.play(16, |_| DIES_LATER).held(), Some(HeldCause::NoReports), "{}", fleet.status());
+        assert!(fleet.offered.len() <= 200, "{}: {}", fleet.offered.len(), fleet.status());
+    }
 }
 
 #[test]

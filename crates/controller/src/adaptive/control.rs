@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::limits::{CANARY_GROUPS, FALSE_ALARMS};
+use crate::limits::{CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN};
 
 /// The affected devices that count as failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -90,12 +90,19 @@ impl Arms {
         of(self.updated, true) + of(self.control, false)
     }
 
-    /// Whether more of the affected devices are updated ones than even twice the control group's rate explains.
+    /// Whether the updated devices are affected at more than twice the control group's rate, and chance does not explain the difference
+    /// (a likelihood-ratio test). Unlike [`Self::evidence`], this stays sharp if many devices of the control group are affected too.
     fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
-        let (share, Share { devices, affected }) = (self.updated_share(), self.updated);
-        let of_affected = Share { devices: affected + self.control.affected, affected };
-        affected as f64 > tolerated * devices as f64 && of_affected.exceeds(2.0 * share / (1.0 + share), false_alarms)
+        let Self { updated, control } = self;
+        let pooled = Share { devices: updated.devices + control.devices, affected: updated.affected + control.affected }.rate();
+        updated.affected >= LOST_PROVEN_MIN
+            && updated.rate() > tolerated.max(at_twice_the_rate(control.rate()))
+            && updated.surprise(pooled) + control.surprise(pooled) >= -libm::log(false_alarms)
     }
+}
+
+fn at_twice_the_rate(share: f64) -> f64 {
+    1.0 - (1.0 - share).powi(2)
 }
 
 impl Overdue {
@@ -130,16 +137,25 @@ impl Share {
     /// The share at twice the rate, from an upper estimate of the true one.
     fn doubled(self) -> f64 {
         let affected = self.affected as f64;
-        let upper = ((affected + 2.0 * affected.sqrt()) / self.devices.max(1) as f64).min(1.0);
-        1.0 - (1.0 - upper).powi(2)
+        at_twice_the_rate(((affected + 2.0 * affected.sqrt()) / self.devices.max(1) as f64).min(1.0))
+    }
+
+    fn rate(self) -> f64 {
+        self.affected as f64 / self.devices.max(1) as f64
+    }
+
+    /// The log-likelihood ratio between its own rate and `expected`.
+    fn surprise(self, expected: f64) -> f64 {
+        let term = |devices: u64, share: f64| match devices {
+            0 => 0.0,
+            _ => devices as f64 * libm::log(devices as f64 / self.devices as f64 / share),
+        };
+        term(self.affected, expected) + term(self.devices - self.affected, 1.0 - expected)
     }
 
     /// Whether at a true share of `expected`, this many or more would be affected with a probability below `false_alarms` (Chernoff's bound).
     fn exceeds(self, expected: f64, false_alarms: f64) -> bool {
-        let share = self.affected as f64 / self.devices.max(1) as f64;
-        let term = |own: f64, other: f64| if own > 0.0 { own * libm::log(own / other) } else { 0.0 };
-        let divergence = term(share, expected) + term(1.0 - share, 1.0 - expected);
-        share > expected && self.devices as f64 * divergence >= -libm::log(false_alarms)
+        self.rate() > expected && self.surprise(expected) >= -libm::log(false_alarms)
     }
 }
 

@@ -1,10 +1,11 @@
 //! The slices of a device, and how it counts in the comparisons of crashes, silence and metrics.
 
-use tidegate_model::{DeviceFacts as _, ReleaseId, Span, Timestamp};
+use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules};
 use crate::adaptive::Timing;
 use crate::bucket::{end_of, round_up};
+use crate::health::Seen;
 use crate::health::index::Name;
 use crate::health::trial::Trial;
 use crate::ledger::entry::{Entry, Label, Labels, Period, Presence, Traits};
@@ -55,7 +56,7 @@ impl Rules {
         if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
             return;
         }
-        let after = |since, intervals| end_of(since, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG));
+        let after = |since, intervals| absent_at(since, usual, intervals, log_interval);
         let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));
         // A device whose proof is so recent that it cannot be overdue yet must not outvote those that are.
         let proven_at = row.trial.filter(|_| is_updated).and_then(Trial::healthy_since).zip(self.timing);
@@ -70,6 +71,14 @@ impl Rules {
             emit(idle(Presence::Overdue, is_compared), Period { from: overdue_at, until: gone_at });
             emit(idle(Presence::Gone, is_compared), Period { from: gone_at, until: None });
         }
+    }
+
+    /// Whether a device that runs the release is sampled, and has stopped checking.
+    pub(crate) fn is_lost(&self, device: &DeviceKey, seen: &Seen, now: Timestamp) -> bool {
+        let Some(((samples, log_interval), checks)) = self.control.zip(seen.checks) else { return false };
+        let overdue_at =
+            checks.cadence.usual().map(|usual| absent_at(checks.last_at, usual, CONTROL_OVERDUE_INTERVALS, log_interval));
+        seen.runs.as_ref() == Some(&self.release) && samples.contains(device, self.salt) && overdue_at.is_some_and(|at| at <= now)
     }
 
     /// Until when the device's last crash on the release is recent.
@@ -128,4 +137,9 @@ impl Rules {
         let known = if seen.runs.as_ref() == Some(&self.release) { &seen.history.previous } else { &seen.runs };
         row.trial.map_or(known, |trial| &trial.before).as_ref()
     }
+}
+
+/// When the log shows that a sampled device has not checked for so many of its usual intervals.
+fn absent_at(since: Timestamp, usual: Span, intervals: u64, log_interval: Span) -> Timestamp {
+    end_of(since, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG))
 }

@@ -1,12 +1,10 @@
 //! The background tasks of this node that currently fail. Its status lists them.
 
 use std::collections::BTreeMap;
-use std::fmt::Display;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tidegate_proto::admin::v1::TaskFailure;
 
-use crate::Replica;
 use crate::limits::TASK_FAILURES_MAX;
 
 /// By task.
@@ -25,7 +23,7 @@ impl TaskFailures {
         self.lock().remove(task);
     }
 
-    fn record(&self, task: &str, error: String, now_ms: i64) {
+    pub(crate) fn record(&self, task: &str, error: String, now_ms: i64) {
         let mut failures = self.lock();
         if failures.len() < TASK_FAILURES_MAX || failures.contains_key(task) {
             let failure = failures.entry(task.to_owned()).or_default();
@@ -36,20 +34,6 @@ impl TaskFailures {
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, TaskFailure>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Replica {
-    /// Logs a failure of a background task, and lists it until the task succeeds. `task` completes the sentence "cannot ...".
-    pub fn report_task<T>(&self, task: &str, result: Result<T, impl Display>) -> Option<T> {
-        match &result {
-            Ok(_) => self.task_failures.clear(task),
-            Err(error) => {
-                tracing::warn!(%error, "cannot {task}");
-                self.task_failures.record(task, error.to_string(), self.now().as_millis());
-            }
-        }
-        result.ok()
     }
 }
 

@@ -62,6 +62,10 @@ pub(crate) struct ContactSamples {
 }
 
 impl ContactSamples {
+    pub(crate) fn is_partial(self) -> bool {
+        self.control.parts > 1
+    }
+
     /// `salt` is that of the rollout, if the device runs its release.
     pub(crate) fn contains(self, device: &DeviceKey, salt: Option<Salt>) -> bool {
         self.control.contains(device) || self.seniority(device, salt) > 0

@@ -261,9 +261,13 @@ impl<'a> Slots<'a> {
         let prefers_present = self.prefers_present();
         let are_others_absent =
             self.population.admitted.started() > 0 && self.presence_known_at().is_some_and(|at| at <= self.now);
-        let present = self.ledger.present().take_while(move |_| prefers_present);
+        // Unless all checks are logged, mostly the control group is known to be present. Preferring it would use it up.
+        let (rules, rollout) = (self.ledger.rules(), self.view.rollout());
+        let is_tracked = are_others_absent || rollout.dismissed.len() >= rollout.admitted.len();
+        let is_preferred = move |it: &Candidate<'a>| it.is_present && (is_tracked || !rules.is_singled_out(it.key));
+        let present = self.ledger.present().take_while(move |_| prefers_present).filter(is_preferred);
         let others = self.ledger.candidates().take_while(move |_| !are_others_absent);
-        let others = others.filter(move |candidate| !(prefers_present && candidate.is_present));
+        let others = others.filter(move |candidate| !(prefers_present && is_preferred(candidate)));
         present.chain(others).take_while(move |_| has_capacity)
     }
 

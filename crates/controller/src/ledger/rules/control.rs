@@ -73,6 +73,11 @@ impl Rules {
         }
     }
 
+    /// Whether the device's checks are logged for the control group, while those of others are not.
+    pub(crate) fn is_singled_out(&self, device: &DeviceKey) -> bool {
+        self.control.is_some_and(|(samples, _)| samples.is_partial() && samples.contains(device, None))
+    }
+
     /// Whether a device that runs the release is sampled, and has stopped checking.
     pub(crate) fn is_lost(&self, device: &DeviceKey, seen: &Seen, now: Timestamp) -> bool {
         let Some(((samples, log_interval), checks)) = self.control.zip(seen.checks) else { return false };

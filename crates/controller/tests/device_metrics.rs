@@ -32,7 +32,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
     runner.apply(vec![Spec::Policy(policy)]).act("r1", PUBLISH);
     for half in 0..80 {
         let offered = runner.at(half * HOUR / 2).offered(DEVICES, "r1");
-        for device in 0..DEVICES {
+        for (device, logged) in samples.iter_mut().enumerate() {
             let age = updated.get(&device).map(|since| (half - since) as f64 / 2.0);
             let model = if device % 10 == 0 { "rare" } else { "common" };
             let metric = ([metrics::PREFIX, name].concat(), value(device, half / 2, age).to_string());
@@ -46,7 +46,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
                 timing: Some(CheckTiming { at: runner.now, interval: Some(Span::from_secs(HOUR / 2)) }),
             };
             if runner.health.is_informative(runner.state.catalog(), &sighting, runner.now, u64::MAX) {
-                samples[device] += usize::from(age.is_some());
+                *logged += usize::from(age.is_some());
                 runner.health.record_sighting(&sighting, runner.now);
             }
             if sighting.offered.is_some() {

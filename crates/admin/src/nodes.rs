@@ -65,7 +65,6 @@ impl Admin {
 
 fn restrict(status: &mut admin::GetStatusResponse, caller: &Caller) {
     status.discarded_reports.retain(|total| caller.terms.covers(Some(&total.product)));
-    status.task_failures.retain(|_| caller.terms.covers(None));
 }
 
 /// Another voter that is in service.
@@ -154,7 +153,6 @@ impl Backends {
             discarded_reports: self.events.recent_discards(),
             principal: String::new(),
             is_drained: self.replica.is_drained(),
-            task_failures: self.replica.task_failures.list(),
             edges: self.replica.followers.statuses(),
             supported_version: self.replica.config.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,

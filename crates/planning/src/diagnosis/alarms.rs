@@ -38,13 +38,7 @@ pub fn alarms(status: &admin::GetStatusResponse) -> Vec<String> {
         .filter(|reason| !reason.is_empty())
         .map(|reason| format!("node {node}: {reason}; docs/runbook/nodes-down.md"));
     let own = [diverged, poison, fleet, disk, clock].into_iter().flatten();
-    let own = own.chain(status.task_failures.iter().map(|failure| format!("node {node} {}", task_failure(failure))));
     own.chain(status.members.iter().filter(|member| member.id != node).filter_map(member_alarm)).collect()
-}
-
-/// What a node cannot do, since when, and why.
-pub(super) fn task_failure(admin::TaskFailure { task, error, since_ms, .. }: &admin::TaskFailure) -> String {
-    format!("cannot {task} since {}: {error}", Timestamp::from_secs(since_ms.div_euclid(1_000)))
 }
 
 fn member_alarm(member: &admin::Member) -> Option<String> {

@@ -114,9 +114,7 @@ fn faults(status: &GetStatusResponse) -> Vec<Finding> {
     let unready = unready.map(|reason| Finding::problem(&about, format!("is not serving checks: {reason}"), START_NODES));
     let fleet = Some(&status.fleet_state_unavailable).filter(|reason| !reason.is_empty());
     let fleet = fleet.map(|reason| Finding::problem(&about, reason.clone(), "stop no other node: tidegate explain nodes-down"));
-    let tasks = status.task_failures.iter().map(super::alarms::task_failure);
-    let tasks = tasks.map(|failure| Finding::warning(&about, failure, "remove the cause; the node keeps retrying"));
-    [diverged, poison, unready, fleet].into_iter().flatten().chain(tasks).collect()
+    [diverged, poison, unready, fleet].into_iter().flatten().collect()
 }
 
 fn disks(nodes: &[NodeProbe]) -> Vec<Finding> {
@@ -287,11 +285,6 @@ mod tests {
             with_node_2(|status| status.fleet_state_unavailable = "fleet state is loading (7%)".to_owned()),
             problem("node 2: fleet state is loading (7%)")
         );
-        let fail = |status: &mut GetStatusResponse| {
-            status.task_failures.push(Default::default());
-            (status.task_failures[0].task, status.task_failures[0].error) = ("scrub".to_owned(), "no disk".to_owned());
-        };
-        assert_eq!(with_node_2(fail), warning("node 2: cannot scrub since 1970-01-01T00:00:00Z: no disk"));
         assert_eq!(with_node_2(|status| status.build = "1.1".to_owned()), warning("versions: nodes run 1.0 and 1.1"));
         assert_eq!(with_node_2(|status| status.certificates[0].expires_at_ms = NOW - 1)[0].0, Severity::Problem);
         assert_eq!(

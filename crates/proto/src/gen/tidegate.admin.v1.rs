@@ -2369,24 +2369,6 @@ pub struct GetStatusResponse {
     /// The edges that follow this node directly.
     #[prost(message, repeated, tag = "43")]
     pub edges: ::prost::alloc::vec::Vec<EdgeStatus>,
-    /// The background tasks of this node whose last attempt failed. Empty for a token that is limited to products.
-    #[prost(message, repeated, tag = "44")]
-    pub task_failures: ::prost::alloc::vec::Vec<TaskFailure>,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TaskFailure {
-    /// What the node cannot do, such as "delete unused files".
-    #[prost(string, tag = "1")]
-    pub task: ::prost::alloc::string::String,
-    /// The last error.
-    #[prost(string, tag = "2")]
-    pub error: ::prost::alloc::string::String,
-    /// The first of the failed attempts, in milliseconds since the Unix epoch.
-    #[prost(int64, tag = "3")]
-    pub since_ms: i64,
-    /// Failed attempts since then.
-    #[prost(uint64, tag = "4")]
-    pub attempts: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EdgeStatus {

@@ -11,8 +11,8 @@ use crate::health::tables::Phase;
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{
-    CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, OVERDUE_INTERVALS, ROLLBACK_INSTALL_MIN,
-    ROLLBACK_SILENCE_INSTALLS,
+    CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, CONTROL_OVERDUE_INTERVALS, OVERDUE_INTERVALS,
+    ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS, SIGHTING_LAG,
 };
 use crate::rollout_view::RolloutView;
 
@@ -79,7 +79,24 @@ impl ContactSamples {
     }
 }
 
+/// When the log shows that a sampled device has not checked for so many of its usual intervals.
+pub(crate) fn absent_at(since: Timestamp, usual: Span, intervals: u64, log_interval: Span) -> Timestamp {
+    end_of(since, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG))
+}
+
 impl Health {
+    /// Whether a device that runs the rollout's release is sampled, and has stopped checking.
+    pub(crate) fn is_lost(&self, view: &RolloutView<'_>, device: &DeviceKey, seen: &Seen, now: Timestamp) -> bool {
+        let release = view.release();
+        let Some((log_interval, checks)) = cadence::control_interval(release, &view.policy).zip(seen.checks) else {
+            return false;
+        };
+        let is_overdue = |usual| absent_at(checks.last_at, usual, CONTROL_OVERDUE_INTERVALS, log_interval) <= now;
+        seen.runs.as_ref() == Some(&release.id)
+            && checks.cadence.usual().is_some_and(is_overdue)
+            && self.contact_samples(&release.product).contains(device, release.rollout.salt)
+    }
+
     /// From `devices` to twice as many of the product's devices, or all. It changes only when the fleet doubles or halves.
     pub(crate) fn sample(&self, product: &ProductId, devices: u64) -> Sample {
         Sample { parts: 1 << (self.usage(product).devices / devices).clamp(1, u32::MAX.into()).ilog2() }

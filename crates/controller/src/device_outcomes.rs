@@ -39,7 +39,8 @@ pub struct OutcomeCounts {
     pub failed: u64,
     /// Devices that rolled back locally.
     pub rolled_back: u64,
-    /// Devices that went silent without reporting an outcome, or before they had proven their success.
+    /// Devices that went silent without reporting an outcome, or before they had proven their success. While the rollout is
+    /// held, also the sampled ones that have stopped checking since.
     pub silent: u64,
 }
 
@@ -63,8 +64,8 @@ pub fn count_outcomes(
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
-    let timing = timing(catalog, &view, health, product);
-    let mut table = Table { catalog, health, product, release, timing, now, counts: BTreeMap::new() };
+    let (timing, held) = (timing(catalog, &view, health, product), view.rollout().held().map(|_| &view));
+    let mut table = Table { catalog, health, product, release, timing, held, now, counts: BTreeMap::new() };
     if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
     } else {
@@ -96,6 +97,7 @@ pub(crate) fn estimate_outcomes(
         product,
         release,
         timing: timing(catalog, &view, health, product),
+        held: None,
         now,
         counts: BTreeMap::new(),
     };
@@ -114,6 +116,8 @@ struct Table<'a> {
     product: &'a Product,
     release: &'a ReleaseId,
     timing: Option<Timing>,
+    /// The rollout, while it is held.
+    held: Option<&'a RolloutView<'a>>,
     now: Timestamp,
     counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts>,
 }
@@ -132,7 +136,7 @@ impl Table<'_> {
             self.add((*first_in, String::new(), before.clone()), column, devices);
         }
         for key in trials.into_iter().flat_map(|trials| &trials.crashing) {
-            self.add_device(health.device(&self.product.id, key).as_deref(), health.trial(self.release, key).as_deref(), "");
+            self.add_device(key, health.device(&self.product.id, key).as_deref(), health.trial(self.release, key).as_deref(), "");
         }
     }
 
@@ -141,7 +145,7 @@ impl Table<'_> {
         let membership = Membership::of(catalog, product);
         let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
             let known = device.known();
-            self.add_device(known.seen, trial, value_of(&membership, &known, attribute));
+            self.add_device(known.key, known.seen, trial, value_of(&membership, &known, attribute));
         };
         let mut attempts = health.attempts(release).peekable();
         let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
@@ -171,10 +175,14 @@ impl Table<'_> {
         }
     }
 
-    fn add_device(&mut self, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
+    fn add_device(&mut self, key: &DeviceKey, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
         let before = trial.map_or_else(|| seen?.runs.clone(), |trial| trial.before.clone());
         let offered_at = seen.and_then(|seen| seen.offer_of(self.release));
-        let column = self.column(trial, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at));
+        let is_lost = || self.held.zip(seen).is_some_and(|(view, seen)| self.health.is_lost(view, key, seen, self.now));
+        let column = match self.column(trial, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at)) {
+            Column::Ended(Ending::Succeeded) if is_lost() => Column::Silent,
+            column => column,
+        };
         self.add((trial.and_then(|trial| trial.first_in), value.to_owned(), before), column, 1);
     }
 

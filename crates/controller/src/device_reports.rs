@@ -126,7 +126,7 @@ impl DeviceReports<'_> {
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
             let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
             matches!(standing, Standing::Missing | Standing::Silent)
-                || loses_proven && seen.is_some_and(|seen| ledger.rules().is_lost(key, &seen, self.now))
+                || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, &seen, self.now))
         };
         let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);
         let names: Vec<_> = found.take(MISSING_NAMES_MAX).map(|key| key.to_string()).collect();

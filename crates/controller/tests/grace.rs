@@ -89,3 +89,14 @@ fn a_roster_grows_only_after_refused_reports_could_be_resent() {
     runner.settle();
     assert_eq!(runner.expect("r1", PAUSED).explain("r1").admitted, 10);
 }
+
+#[test]
+fn a_long_outage_does_not_hold_a_rollout_whose_devices_had_to_wait() {
+    let mut policy = built_in();
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let mut runner = with_fleet(policy, 100);
+    let held = |runner: &mut Runner| runner.explain("r1").held.map(|held| held.cause);
+    let resent_at = 9 * HOUR + 35;
+    assert_eq!(held(outage(&mut runner, 10, 8 * HOUR).at(resent_at + 1)), None);
+    assert!(held(runner.at(resent_at + 12 * HOUR)).is_some());
+}

@@ -12,7 +12,10 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
         // These have checks of their own, and a freeze with an end is no fault.
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
-        (State::Held, _) => format!("{release} is held: {cause}: {message}"),
+        (State::Held, _) => {
+            let details = rollout.held.as_ref().filter(|held| held.cause == *cause).map(|held| &held.message);
+            format!("{release} is held: {cause}: {}", details.unwrap_or(message))
+        }
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
         // Much of the fleet may run it.
         (State::Paused, Some(Cause::GateFailed))

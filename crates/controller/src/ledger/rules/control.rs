@@ -5,13 +5,11 @@ use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 use super::{DeviceRow, Rules};
 use crate::adaptive::Timing;
 use crate::bucket::{end_of, round_up};
-use crate::health::Seen;
+use crate::contact::absent_at;
 use crate::health::index::Name;
 use crate::health::trial::Trial;
 use crate::ledger::entry::{Entry, Label, Labels, Period, Presence, Traits};
-use crate::limits::{
-    CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SIGHTING_LAG, SILENCE_BUCKETS, SILENT_AFTER_MAX,
-};
+use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
 use crate::metrics::Contribution;
 
 /// The name of the slices by previous release.
@@ -78,14 +76,6 @@ impl Rules {
         self.control.is_some_and(|(samples, _)| samples.is_partial() && samples.contains(device, None))
     }
 
-    /// Whether a device that runs the release is sampled, and has stopped checking.
-    pub(crate) fn is_lost(&self, device: &DeviceKey, seen: &Seen, now: Timestamp) -> bool {
-        let Some(((samples, log_interval), checks)) = self.control.zip(seen.checks) else { return false };
-        let overdue_at =
-            checks.cadence.usual().map(|usual| absent_at(checks.last_at, usual, CONTROL_OVERDUE_INTERVALS, log_interval));
-        seen.runs.as_ref() == Some(&self.release) && samples.contains(device, self.salt) && overdue_at.is_some_and(|at| at <= now)
-    }
-
     /// Until when the device's last crash on the release is recent.
     pub(super) fn crashing_until(timing: &Timing, row: &DeviceRow<'_>) -> Option<Timestamp> {
         row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
@@ -142,9 +132,4 @@ impl Rules {
         let known = if seen.runs.as_ref() == Some(&self.release) { &seen.history.previous } else { &seen.runs };
         row.trial.map_or(known, |trial| &trial.before).as_ref()
     }
-}
-
-/// When the log shows that a sampled device has not checked for so many of its usual intervals.
-fn absent_at(since: Timestamp, usual: Span, intervals: u64, log_interval: Span) -> Timestamp {
-    end_of(since, usual.times(intervals).plus(log_interval).plus(SIGHTING_LAG))
 }

@@ -50,8 +50,11 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
         }
         Bundle::Lock { cohort, product } => bundle_lock::lock(client, output, cohort, product).await,
         Bundle::Recall { bundle, request } => {
-            write(client, output, Stored { state: BundleState::Recalled, ..read(client, bundle).await? }, request).await?;
-            note("devices that run it keep it until you run `tidegate rollback PRODUCT --version VERSION`");
+            let bundle = read(client, bundle).await?;
+            let version = bundle.version.as_ref().map_or("VERSION", |version| version.as_str());
+            let rollback = format!("tidegate rollback {} --version {version}", bundle.product);
+            write(client, output, Stored { state: BundleState::Recalled, ..bundle }, request).await?;
+            note(format!("devices that run it keep it until you run `{rollback}`"));
             note("if it is signed, `tidegate bundle unsign` makes agents refuse it from any source");
             Ok(())
         }

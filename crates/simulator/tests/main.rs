@@ -129,8 +129,12 @@ fn a_missed_target_is_marked() {
 }
 
 fn typical(release: Release, kind: Kind, devices: u64, has_history: bool) -> Report {
+    typical_with(release, kind, devices, has_history, 1)
+}
+
+fn typical_with(release: Release, kind: Kind, devices: u64, has_history: bool, seed: u64) -> Report {
     let gate = "{bake: 15m, deadline: 15m, adaptive: true, learn: true, continuous: true, tolerate_percent: 1, stop_percent: 10}";
-    let mut run = release.run(&policy(&CANARY.replace("1h", "15m").replace("GATE", gate)), kind, devices, 1);
+    let mut run = release.run(&policy(&CANARY.replace("1h", "15m").replace("GATE", gate)), kind, devices, seed);
     run.fleet.habits.has_history = has_history;
     let report = play(&run).unwrap();
     eprintln!(
@@ -154,4 +158,10 @@ fn without_any_option_a_good_release_finishes_on_every_typical_fleet_and_a_fatal
 fn prompt_successes_do_not_outvote_failures_that_take_days() {
     let report = typical(Release::SlowFailures, Kind::ContainerHosts, 1_000, true);
     assert!(report.ending == stopped() && report.last().harmed <= 30);
+}
+
+#[test]
+fn one_failure_does_not_stop_a_good_release_while_devices_wait_for_their_window() {
+    // With this seed, a device fails once after a day's wait.
+    assert_eq!(typical_with(Release::Good, Kind::Gateways, 5, true, 1_000_025).ending, Ending::Everybody);
 }

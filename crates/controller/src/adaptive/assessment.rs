@@ -64,6 +64,10 @@ impl Tests {
         Some(Self { failures, strikes, stalls, lost_contact, contact, has_roster, is_completed })
     }
 
+    pub(super) const fn loses_proven(&self) -> bool {
+        self.contact.loses_proven
+    }
+
     pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
         let Population { admitted, current, outside, .. } = population;
         let is_sampled = outlook.are_others_absent || admitted.waiting + outside.waiting <= admitted.started();
@@ -73,7 +77,9 @@ impl Tests {
         let failure = if self.is_completed {
             self.failure_after_completion(population)
         } else {
-            self.significant_failure(population).or((is_exhausted && is_worse).then_some(Failure::SmallSample))
+            // Deferred devices may still succeed. Until they do, the rollout is only held.
+            let at_best = Census { proven: admitted.proven + admitted.deferred, deferred: 0, ..*admitted };
+            self.significant_failure(population).or((is_exhausted && self.looks_worse(&at_best)).then_some(Failure::SmallSample))
         };
         let slices = population.slice_count();
         let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
@@ -94,7 +100,7 @@ impl Tests {
         let is_stalled = loses_proven
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
-            || is_exhausted && self.is_doubtful(admitted, admitted.missing);
+            || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, loses_proven, census: *admitted }
     }
 

@@ -21,6 +21,8 @@ pub(crate) struct Learned {
     pub(crate) check_interval: Option<Span>,
     /// The time within which nearly all earlier installations succeeded.
     pub(crate) install: Option<Span>,
+    /// Whether there were so many that a much slower one is unusual.
+    pub(crate) is_install_reliable: bool,
     /// The share of earlier installations that failed for good.
     pub(crate) failure_rate: f64,
     /// Whether many earlier installations were never finished, as when users decide.
@@ -74,6 +76,7 @@ impl Habits {
         let share = |part: u64, of: u64| if of < HISTORY_OUTCOMES_MIN { 0.0 } else { part as f64 / of as f64 };
         Learned {
             install: others().filter_map(|(.., install)| *install).max(),
+            is_install_reliable: total.succeeded >= HISTORY_OUTCOMES_MIN,
             failure_rate: share(total.failed, total.failed + total.succeeded),
             leaves_unfinished: share(total.running, total.attempted) > STALL_RATES.0,
             ..self.without_history
@@ -93,7 +96,7 @@ impl Learned {
                 && is_near(self.install, before.install)
                 && (self.failure_rate - before.failure_rate).abs() < 0.005
                 && (self.leaves_unfinished, self.reports_progress) == (before.leaves_unfinished, before.reports_progress)
-                && self.attributes == before.attributes
+                && (self.is_install_reliable, self.attributes) == (before.is_install_reliable, before.attributes)
         };
         before.filter(is_similar).unwrap_or(self)
     }

@@ -230,7 +230,8 @@ impl Timing {
         let fault = faults.next();
         // A retry would take as long again, while prompt successes earn slots.
         let is_late = |(limit, began_at): (Span, Timestamp)| fault.is_some() && last.ingested.at > began_at.plus(limit);
-        if faults.any(|at| Some(at) != fault) || self.slow_install().zip(trial.began_at).is_some_and(is_late) {
+        let limit = self.slow_install().filter(|_| self.learned.is_some_and(|learned| learned.is_install_reliable));
+        if faults.any(|at| Some(at) != fault) || limit.zip(trial.began_at).is_some_and(is_late) {
             return always(Standing::Failed);
         }
         // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.

@@ -116,8 +116,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     } else if is_adaptive && census.started() == 0 {
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if let Some(problem) = &lost_proven {
-        // Their outcome is a success, so only the status names them.
-        (HeldCause::NoReports, problem.as_str(), format!("tidegate rollout status {release}"))
+        (HeldCause::NoReports, problem.as_str(), outcomes)
     } else if are_missing && summary.counted_silence == Counted::None {
         (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {
@@ -130,7 +129,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
         (HeldCause::TooFewSuccesses, "too few devices have succeeded", outcomes)
     };
     let numbers = if is_adaptive {
-        adaptive::summary(census)
+        adaptive::summary(census, lost_proven.is_some())
     } else {
         format!("{} succeeded, {} failed, {} without an outcome", own.succeeded, own.failed, counts.awaited)
     };

@@ -267,6 +267,7 @@ fn a_release_that_cuts_devices_off_after_their_proof_is_held_until_they_return()
     assert!(fleet.offered.len() <= 130, "{}", fleet.offered.len());
     let message = fleet.runner.release("r1").rollout.held().unwrap().message;
     assert!(message.contains("stopped checking after the release worked on them, and 0 of"), "{message}");
+    assert!(message.contains("succeeded at first") && !message.contains("healthy"), "{message}");
     assert!(fleet.status().contains("missing or silent devices include d"), "{}", fleet.status());
     let Runner { state, health, now, .. } = &fleet.runner;
     let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts;

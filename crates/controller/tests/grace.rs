@@ -95,7 +95,7 @@ fn a_long_outage_does_not_hold_a_rollout_whose_devices_had_to_wait() {
     let mut policy = built_in();
     policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
     let mut runner = with_fleet(policy, 100);
-    let held = |runner: &mut Runner| runner.explain("r1").held.map(|held| held.cause);
+    let held = |runner: &mut Runner| runner.release("r1").rollout.held().map(|held| held.cause);
     let resent_at = 9 * HOUR + 35;
     assert_eq!(held(outage(&mut runner, 10, 8 * HOUR).at(resent_at + 1)), None);
     assert!(held(runner.at(resent_at + 12 * HOUR)).is_some());

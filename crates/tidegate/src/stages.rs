@@ -27,6 +27,7 @@ pub fn render(status: &RolloutStatus) -> Vec<String> {
         let summary = match order {
             std::cmp::Ordering::Less => format!("passed; {}", outcomes(stage)),
             std::cmp::Ordering::Equal if rollout.state == RolloutState::Draft => "not published".to_owned(),
+            std::cmp::Ordering::Equal if rollout.held().is_some() => held_outcomes(stage),
             std::cmp::Ordering::Equal => outcomes(stage),
             std::cmp::Ordering::Greater => String::new(),
         };
@@ -42,6 +43,12 @@ fn bar(stage: &StageProgress, current: Option<&RolloutProgress>) -> String {
     let total = current.map_or(0, |progress| progress.known).max(counts.attempted);
     let rest = total - counts.attempted;
     stacked(&[('█', counts.succeeded), ('x', counts.failed), ('░', counts.running), ('·', rest)], WIDTH)
+}
+
+/// While a rollout is held, a reported success says little about health or the failure rate.
+fn held_outcomes(stage: &StageProgress) -> String {
+    let counts = stage.counts.unwrap_or_default();
+    format!("held; {} reported success, {} failed, {} in progress", counts.succeeded, counts.failed, counts.running)
 }
 
 fn outcomes(stage: &StageProgress) -> String {

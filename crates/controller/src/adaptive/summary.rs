@@ -9,8 +9,8 @@ use crate::limits::MODEL_ATTRIBUTE;
 /// Failing models that are named; the others are counted. As many other slices are named.
 const MODELS_NAMED_MAX: usize = 3;
 
-/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`.
-pub(crate) fn summary(census: &Census) -> String {
+/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy while the release `loses_proven` ones.
+pub(crate) fn summary(census: &Census, loses_proven: bool) -> String {
     let listed = |parts: &[(u64, &str)]| {
         let parts = parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
         parts.collect::<Vec<_>>().join(", ")
@@ -24,7 +24,10 @@ pub(crate) fn summary(census: &Census) -> String {
         (census.missing, "missing"),
         (census.crashed, "crashed once"),
         (census.retrying, "failed once and may retry"),
-        (census.healthy(), &detailed("healthy", &[(census.soaking, "still baking")])),
+        (
+            census.healthy(),
+            &detailed(if loses_proven { "succeeded at first" } else { "healthy" }, &[(census.soaking, "still baking")]),
+        ),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
         (census.deferred, "deferred"),
@@ -35,6 +38,7 @@ pub(crate) fn summary(census: &Census) -> String {
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
 pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
+    let summary = |census: &Census| summary(census, tests.loses_proven());
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.

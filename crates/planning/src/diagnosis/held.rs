@@ -14,7 +14,8 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
         (State::Held, _) => {
             let details = rollout.held.as_ref().filter(|held| held.cause == *cause).map(|held| &held.message);
-            format!("{release} is held: {cause}: {}", details.unwrap_or(message))
+            let details = details.map(|details| format!(" When the hold began: {details}")).unwrap_or_default();
+            format!("{release} is held: {cause}: {message}{details}")
         }
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
         // Much of the fleet may run it.

@@ -28,6 +28,9 @@ pub const BUCKET_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const BUCKET_READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of a bucket request. Then the caller gets the error.
 pub const BUCKET_RETRIES_MAX: usize = 3;
+/// Delays after a 429 or 503 within each of these attempts, so that a request outlasts half a minute of throttling.
+pub const BUCKET_THROTTLE_DELAYS: [Duration; 4] =
+    [Duration::from_millis(250), Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(5)];
 /// Idle connections to an object store. Further ones are closed after their response.
 pub const BUCKET_CONNECTIONS_IDLE_MAX: usize = 32;
 /// How often a node checks whether it leads and a scan for missing files is due.

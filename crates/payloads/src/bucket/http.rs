@@ -11,10 +11,10 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
 };
 use object_store::{ClientConfigKey, ClientOptions};
-use tidegate_http::{Client, Config, ErrorKind, Request, Timeouts};
+use tidegate_http::{Client, Config, ErrorKind, Request, Response, Timeouts};
 use tidegate_platform::Platform;
 
-use crate::limits::{BUCKET_CONNECTIONS_IDLE_MAX, BUCKET_READ_TIMEOUT, BUCKET_REQUEST_TIMEOUT};
+use crate::limits::{BUCKET_CONNECTIONS_IDLE_MAX, BUCKET_READ_TIMEOUT, BUCKET_REQUEST_TIMEOUT, BUCKET_THROTTLE_DELAYS};
 
 pub(super) struct Connector(pub(super) Platform);
 
@@ -56,6 +56,21 @@ struct Service {
     request_timeout: Duration,
 }
 
+impl Service {
+    /// Waits out throttling, which lasts longer than the retries for other errors should.
+    async fn send_throttled(&self, request: Request) -> Result<Response, tidegate_http::Error> {
+        for delay in BUCKET_THROTTLE_DELAYS {
+            let response = self.client.send(request.clone()).await?;
+            if !matches!(response.status().as_u16(), 429 | 503) {
+                return Ok(response);
+            }
+            drop(response);
+            tokio::time::sleep(delay).await;
+        }
+        self.client.send(request).await
+    }
+}
+
 #[async_trait]
 impl HttpService for Service {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
@@ -66,7 +81,7 @@ impl HttpService for Service {
         let timeouts = Timeouts { headers, stall: self.read_timeout, total: Some(self.request_timeout) };
         let url = head.uri.to_string().parse().map_err(convert)?;
         let request = Request { headers: head.headers, body, ..Request::new(head.method, url, timeouts) };
-        let response = self.client.send(request).await.map_err(convert)?;
+        let response = self.send_throttled(request).await.map_err(convert)?;
         let (status, headers) = (response.status(), response.headers().clone());
         let frames = stream::try_unfold(response, |mut response| async move {
             Ok::<_, HttpError>(response.chunk().await.map_err(convert)?.map(|chunk| (Frame::data(chunk), response)))

@@ -169,3 +169,24 @@ async fn credentials_reach_neither_errors_nor_redirect_targets() {
         read = bucket.part(ContentId::of(b"1"), 0, 1) => assert!(read.unwrap_err().to_string().contains("307")),
     }
 }
+
+#[tokio::test]
+async fn a_write_outlasts_more_throttled_responses_than_other_errors_are_retried() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let builder = AmazonS3Builder::new().with_endpoint(format!("http://{}", listener.local_addr().unwrap()));
+    let builder = builder.with_access_key_id("key").with_secret_access_key("secret");
+    let bucket = Bucket::configured(builder, "s3://files", &Platform::system()).unwrap();
+    let serve = async {
+        // Errors of another kind use up the ordinary retries.
+        for status in [503, 500, 429, 500, 503, 500, 429, 200] {
+            let (mut stream, mut request) = (listener.accept().await.unwrap().0, Vec::new());
+            while !request.ends_with(b"piece") {
+                assert!(stream.read_buf(&mut request).await.unwrap() > 0);
+            }
+            let response = format!("HTTP/1.1 {status} -\r\netag: \"1\"\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+            stream.write_all(response.as_bytes()).await.unwrap();
+        }
+    };
+    let write = async { bucket.put(ContentId::of(b"piece"), Bytes::from_static(b"piece")).await.unwrap() };
+    tokio::join!(serve, write);
+}

@@ -16,7 +16,9 @@ pub use tidegate_proto::storage::v1::{DdiAction, DdiActionState, DdiAutoConfirm,
 
 pub use self::deployment::Deployment;
 pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, read_json};
-pub use self::request::{check_request, may_have_stale_attributes};
+pub use self::request::{
+    REFLASH_CHECK_POLLS, check_request, is_version_awaited, may_have_stale_attributes, may_run_another_version,
+};
 pub use self::write::{Links, action_body, artifacts, auto_confirm, cancel, error, poll};
 use crate::endpoint::Endpoint;
 

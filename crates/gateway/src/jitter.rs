@@ -33,6 +33,11 @@ impl Jitter {
 pub(crate) struct Draw(u64);
 
 impl Draw {
+    /// True for one of `draws`, on average.
+    pub(crate) fn is_one_of(self, draws: u64) -> bool {
+        self.0.is_multiple_of(draws)
+    }
+
     /// Whole seconds, evenly spread over half to one and a half times `middle_ms`; at least 1.
     pub(crate) fn retry_after_s(self, middle_ms: u64) -> u64 {
         let half = middle_ms / 2;

@@ -261,7 +261,8 @@ async fn a_device_that_its_attributes_exclude_is_asked_for_them_at_every_poll() 
 
 #[tokio::test]
 async fn an_idle_device_is_asked_for_its_attributes_only_if_it_reports_a_version() {
-    for (version, is_paused) in [("2.0.0", false), ("1.0.0", true)] {
+    // A gate watches 2.0.0 while it is paused.
+    for (version, is_paused, expected) in [("2.0.0", false, 10..=110), ("1.0.0", true, 10..=110), ("2.0.0", true, 400..=400)] {
         let fake = Fake::new();
         let gateway = with_all_protocols(&fake);
         if is_paused {
@@ -272,7 +273,11 @@ async fn an_idle_device_is_asked_for_its_attributes_only_if_it_reports_a_version
         send(&gateway, Method::PUT, &format!("{DEVICE}/configData"), r#"{"data": {"serial": "7"}}"#).await;
         assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None, "{version}");
         report_version(&gateway, version).await;
-        assert!(get(&gateway, DEVICE).await.json()["_links"].get("configData").is_some(), "it may have been reflashed");
+        let mut asked = 0;
+        for _ in 0..400 {
+            asked += usize::from(get(&gateway, DEVICE).await.json()["_links"].get("configData").is_some());
+        }
+        assert!(expected.contains(&asked), "{version} may have been reflashed, and was asked {asked} times");
     }
 }
 

@@ -1,20 +1,35 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
 use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
-use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId};
+use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, waitlist};
 
 use super::fallback::attribute;
 use super::{DdiActionState, DdiDevice, Fact};
 use crate::version_of;
 
+/// An idle device is asked whether it was reflashed at one of so many polls.
+pub const REFLASH_CHECK_POLLS: u64 = 8;
+
+/// Whether an idle device may have fallen back or been reflashed, and need a release again that it has had.
+#[must_use]
+pub fn may_run_another_version(reason: Reason, attributes: &[Fact], device: &DdiDevice) -> bool {
+    attribute(attributes, "version").is_some() && (device.installed.is_some() || reason == Reason::UpToDate)
+}
+
+/// Whether that must be found out at every poll: a gate watches the installed release, or the device has not confirmed its version.
+#[must_use]
+pub fn is_version_awaited(catalog: &Catalog, attributes: &[Fact], device: &DdiDevice) -> bool {
+    let installed = device.installed.as_ref().and_then(|action| catalog.releases().get(action.release.as_str()));
+    installed.map(|stored| &stored.body).is_some_and(|release| {
+        let version = release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());
+        waitlist::is_watched(catalog, release) || version.is_some_and(|it| Some(it.as_str()) != attribute(attributes, "version"))
+    })
+}
+
 /// Whether a device may get no update only because its stored attributes are out of date, and would stay excluded if nobody
 /// requested them again. Reasons that end by themselves, such as a pause or a stage, do not count.
 #[must_use]
-pub fn may_have_stale_attributes(product: &Product, reason: Reason, attributes: &[Fact], has_installed: bool) -> bool {
-    // It may have been reflashed, and need a release again that it has had.
-    if attribute(attributes, "version").is_some() && (has_installed || reason == Reason::UpToDate) {
-        return true;
-    }
+pub fn may_have_stale_attributes(product: &Product, reason: Reason) -> bool {
     match reason {
         Reason::HoldQuarantine
         | Reason::HoldRepair

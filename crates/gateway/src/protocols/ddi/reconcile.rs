@@ -131,8 +131,11 @@ impl Device<'_, '_> {
         // A new action requests `configData`, and SWUpdate installs only at the poll after that.
         let action_id = |device: &DdiDevice| device.action.as_ref().map(|action| action.id);
         after.is_deferred = action_id(before) != action_id(&after.device);
-        after.needs_attributes = action::open(&after.device).is_none()
-            && ddi::may_have_stale_attributes(product, verdict.reason, attributes, before.installed.is_some());
+        let is_drawn = || self.handler.checks.draw_jitter().is_one_of(ddi::REFLASH_CHECK_POLLS);
+        let checks_version = ddi::may_run_another_version(verdict.reason, attributes, before)
+            && (ddi::is_version_awaited(catalog, attributes, before) || is_drawn());
+        after.needs_attributes =
+            action::open(&after.device).is_none() && (checks_version || ddi::may_have_stale_attributes(product, verdict.reason));
         if let Trigger::Retrieve(id) = trigger {
             action::retrieve(&mut after.device, id);
         }

@@ -51,7 +51,7 @@ impl Loading {
     }
 
     /// Fails once the node is cancelled.
-    pub(crate) fn check(&self) -> io::Result<()> {
+    pub fn check(&self) -> io::Result<()> {
         if self.is_cancelled.load(Ordering::Relaxed) { Err(io::Error::other("the node is stopping")) } else { Ok(()) }
     }
 }

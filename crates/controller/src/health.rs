@@ -6,6 +6,7 @@
 mod attribution;
 mod checks;
 pub(crate) mod codes;
+mod counters;
 mod crashes;
 mod digest;
 pub(crate) mod facts;
@@ -16,6 +17,7 @@ mod inference;
 mod layered;
 mod lookup;
 mod metrics;
+mod pack;
 mod register_row;
 mod registers;
 mod removal;

@@ -66,6 +66,9 @@ proptest! {
             if action % 3 == 0 {
                 store.compact(&stored);
                 store.flush(&mut stored);
+                let reopened = store.reopen(&stored);
+                prop_assert_eq!(reopened.counters(), stored.counters());
+                stored = if what.5 { reopened } else { stored };
                 let is_large = |row: &&HealthRow| matches!(row, HealthRow::Id(..) | HealthRow::Seen(_) | HealthRow::Trial(..));
                 prop_assert_eq!((stored.unstored_bytes(), store.compact(&stored)), (0, rows(&plain).iter().filter(is_large).count()));
             }

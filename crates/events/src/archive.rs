@@ -9,7 +9,7 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,7 +24,9 @@ use tidegate_store::{Archive, ArchiveBounds, Block, ClusterId};
 use tokio::sync::{Notify, watch};
 
 use crate::blocks::{block_of, keys_of};
-use crate::limits::{ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_EVENTS};
+use crate::limits::{
+    ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, ARCHIVE_SYNC_TIMEOUT, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_EVENTS,
+};
 
 /// The base position of an epoch. It exceeds all positions of earlier epochs, even if an abandoned cluster kept ingesting events.
 pub(crate) fn epoch_base(epoch: u64) -> u64 {
@@ -44,7 +46,8 @@ pub struct EventArchive {
     /// Seconds since the oldest erasure that `scrub` has not completed.
     pub(crate) erasure_age: Gauge,
     queued: AtomicU64,
-    processed: AtomicU64,
+    processed: Mutex<u64>,
+    has_processed: Condvar,
     backfill: Mutex<()>,
 }
 
@@ -115,14 +118,15 @@ impl EventArchive {
         let store = Archive::open(vfs, directory, ClusterId(cluster_id.to_be_bytes()), bounds).with_keys(keys_of);
         let base = epoch_base(epoch);
         let newest = store.end().map_or(base, |end| end.saturating_sub(1).max(base));
-        let (gaps, erasure_age, queued, processed, backfill) = Default::default();
-        Self { store, base, newest: watch::Sender::new(newest), gaps, erasure_age, queued, processed, backfill }
+        let (gaps, erasure_age, queued, processed, has_processed, backfill) = Default::default();
+        Self { store, base, newest: watch::Sender::new(newest), gaps, erasure_age, queued, processed, has_processed, backfill }
     }
 
     fn run(&self, queue: &Receiver<Message>) {
         while let Ok(message) = queue.recv() {
             self.process(message);
-            self.processed.fetch_add(1, Ordering::Release);
+            *self.lock_processed() += 1;
+            self.has_processed.notify_all();
         }
         // Unsynced events are replayed from the log at the next start.
         if let Err(fault) = self.store.sync() {
@@ -188,7 +192,18 @@ impl EventArchive {
 
     /// How many of them it has processed.
     pub(crate) fn processed(&self) -> u64 {
-        self.processed.load(Ordering::Acquire)
+        *self.lock_processed()
+    }
+
+    fn lock_processed(&self) -> MutexGuard<'_, u64> {
+        self.processed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes the events that are queued now durable, as far as it can. Blocks.
+    pub(crate) fn sync_queued(&self) {
+        let queued = self.queued();
+        drop(self.has_processed.wait_timeout_while(self.lock_processed(), ARCHIVE_SYNC_TIMEOUT, |done| *done < queued));
+        self.store.sync().unwrap_or_else(|fault| tracing::warn!(%fault, "cannot sync the event archive"));
     }
 
     /// Held from reading the erasures until fetched blocks are stored, so that a scrub can wait for blocks that predate its own.

@@ -8,9 +8,7 @@ use tidegate_consensus::{Frozen, InstallError};
 use tidegate_controller::health::Register;
 use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
 use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
-use tidegate_controller::{
-    Attribution, CheckTiming, Checks, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange,
-};
+use tidegate_controller::{Attribution, CheckTiming, Checks, CrashStats, Ending, Event, Finished, Sighting, VersionChange};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::device::v1::InstallEventKind;
@@ -25,6 +23,9 @@ use crate::log_state::LogState;
 const FORMAT: u32 = 2;
 /// The format of entries without removals. Its readers can also read a state without erasures.
 const FIRST_FORMAT: u32 = 1;
+
+/// The format of a snapshot that refers to the fleet store.
+const REFERENCE_FORMAT: u32 = 3;
 
 /// A decoded entry.
 pub(crate) struct Entry {
@@ -344,7 +345,7 @@ impl FrozenEvents {
 pub(crate) fn decode_snapshot(
     records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
     cluster_id: u128,
-    flush: &mut dyn FnMut(&mut Health),
+    flush: &mut dyn FnMut(&mut LogState),
 ) -> Result<FrozenEvents, InstallError> {
     let (mut state, mut epoch) = (LogState::default(), None);
     for (number, record) in (0_u64..).zip(records) {
@@ -366,7 +367,7 @@ pub(crate) fn decode_snapshot(
                 .and_then(|rows| rows.into_iter().try_for_each(|row| state.health.restore(row)))
                 .map_err(invalid)?,
         }
-        flush(&mut state.health);
+        flush(&mut state);
     }
     let epoch = epoch.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
     Ok(FrozenEvents { state, cluster_id, epoch })
@@ -379,6 +380,27 @@ pub(crate) fn decode_meta(record: &[u8], cluster_id: u128) -> Result<storage::Ev
     let Some(Kind::Meta(meta)) = record.kind else { return Err(invalid("it is not a meta record".to_owned())) };
     meta_in(&meta, cluster_id).map_err(invalid)?;
     Ok(meta)
+}
+
+/// The only record of a snapshot that stands for any fleet store with the entries before `next_index`.
+pub(crate) fn encode_reference(cluster_id: u128, epoch: u64, next_index: u64) -> Vec<u8> {
+    let meta = storage::EventStateMeta { format: REFERENCE_FORMAT, min_reader: REFERENCE_FORMAT, ..new_meta(cluster_id, epoch) };
+    let mut extension = storage::EventStateExtension::default();
+    extension.store_next_index = next_index;
+    extended(&storage::EventStateRecord { kind: Some(Kind::Meta(meta)) }, &extension)
+}
+
+/// The index of such a record; `None` for the first record of any other snapshot.
+pub(crate) fn decode_reference(record: &[u8], cluster_id: u128) -> Result<Option<u64>, InstallError> {
+    let invalid = |reason: String| InstallError::Record { number: 0, reason };
+    let extension = storage::EventStateExtension::decode(record).map_err(|error| invalid(error.to_string()))?;
+    match storage::EventStateRecord::decode(record).map_err(|error| invalid(error.to_string()))?.kind {
+        Some(Kind::Meta(meta)) if meta.min_reader == REFERENCE_FORMAT => {
+            meta_in(&storage::EventStateMeta { min_reader: FORMAT, ..meta }, cluster_id).map_err(invalid)?;
+            Ok(Some(extension.store_next_index))
+        }
+        _ => Ok(None),
+    }
 }
 
 pub(crate) fn encode_meta(meta: storage::EventStateMeta) -> Vec<u8> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_consensus::SnapshotStatus;
+use tidegate_machine::settings::FLEET_STORE;
 
 use crate::events::Events;
 use crate::limits::{LOG_BYTES_MIN, SNAPSHOT_CHECK_INTERVAL, SNAPSHOT_ENTRIES_MIN};
@@ -11,7 +12,10 @@ pub(crate) async fn run(service: Arc<Events>) {
     loop {
         tokio::time::sleep(SNAPSHOT_CHECK_INTERVAL).await;
         let status = service.log.status();
-        if is_due(status.applied_index.saturating_sub(status.snapshot_index), service.log.snapshot_status()) {
+        // Until a snapshot refers to the store, a restart would rebuild it.
+        let has_new_store = service.records.store().is_some_and(|store| store.files().is_some() && !store.is_referenced());
+        let is_first = has_new_store && service.replica.cluster_version() >= FLEET_STORE;
+        if is_first || is_due(status.applied_index.saturating_sub(status.snapshot_index), service.log.snapshot_status()) {
             service.log.build_snapshot().await;
         }
     }

@@ -30,6 +30,7 @@ use crate::records::Records;
 use crate::registers::{self, Registers};
 use crate::shared_controller::SharedController;
 use crate::shedding::{ShedCounter, check_register};
+use crate::store_transfer::Transfers;
 
 /// Records and reads install events, sightings and registers, from any node.
 pub struct Events {
@@ -43,6 +44,7 @@ pub struct Events {
     pub sightings: Sightings,
     pub(crate) availability: Arc<Availability>,
     pub(crate) fleet_usage: DiskUsage,
+    pub(crate) transfers: Transfers,
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
     pub(crate) shed: ShedCounter,

@@ -1,38 +1,63 @@
 //! Keeps the memory of the evidence bounded, by moving its devices, attempts and event ids to disk.
 //!
-//! The store is local to a node, and only a cache of its snapshot and log: each start and each installed snapshot fills a new one. A
-//! fleet that fits the write buffer creates none.
+//! Each write also stores the rest of the state, so a store always holds the whole state at one index of the log. A fleet that fits the
+//! write buffer has no files.
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
 use tidegate_controller::Health;
 use tidegate_platform::Platform;
-use tidegate_store::{IsGarbage, Scratch};
+use tidegate_store::{IsGarbage, SortedStore, SortedView};
 
+use crate::archive::EventArchive;
 use crate::availability::RunFault;
 use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_WRITE_BUFFER_PART};
+use crate::log_state::LogState;
 use crate::stored_rows::{self, StoredRows};
+use crate::stored_state;
 
-/// The directory of the store, within that of the event log.
+/// The directory of the stores, within that of the event log.
 pub(crate) const FLEET_DIR: &str = "fleet";
+
+/// What the stores of one run of the event log share. Each has a numbered directory, and a snapshot that is installed begins another.
+#[derive(Clone)]
+pub(crate) struct FleetStores {
+    pub(crate) directory: PathBuf,
+    pub(crate) cluster_id: u128,
+    pub(crate) epoch: u64,
+    pub(crate) platform: Platform,
+    /// The memory that a store may use.
+    pub(crate) cache_bytes: u64,
+    pub(crate) fault: Arc<RunFault>,
+    /// A restart replays no entry that a store has, so their events must be archived first.
+    pub(crate) archive: Weak<EventArchive>,
+    pub(crate) usage: DiskUsage,
+    pub(crate) last_number: Arc<AtomicU64>,
+}
 
 /// The store of one [`Health`] and its later versions.
 pub(crate) struct FleetStore {
-    directory: PathBuf,
-    /// Names the subdirectory. Readers may still use that of an earlier generation.
-    generation: u64,
-    last_generation: Arc<AtomicU64>,
-    cache_bytes: u64,
+    stores: FleetStores,
+    path: PathBuf,
+    files: OnceLock<Arc<SortedStore>>,
+    /// Held during a write.
+    writes: Mutex<Writes>,
     /// The size of the unstored rows at which they are written.
-    flush_at: usize,
-    scratch: Option<Arc<Scratch>>,
+    flush_at: AtomicUsize,
     is_compacting: Arc<AtomicBool>,
-    usage: DiskUsage,
-    platform: Platform,
-    fault: Arc<RunFault>,
+    is_closed: AtomicBool,
+    is_referenced: AtomicBool,
+}
+
+#[derive(Default)]
+struct Writes {
+    /// The state whose write is in progress or has failed.
+    sealed: Option<LogState>,
+    /// As of the last write. Later garbage is still needed by the entries that a restart would replay.
+    is_garbage: Option<IsGarbage>,
 }
 
 /// The size of a store and its successors, as of the last write.
@@ -45,127 +70,181 @@ impl DiskUsage {
     }
 }
 
-impl FleetStore {
-    /// An empty store that uses about `cache_bytes` of memory.
-    pub(crate) fn new(directory: PathBuf, cache_bytes: u64, platform: Platform) -> Self {
-        let flush_at = write_buffer_bytes(cache_bytes);
-        Self {
-            directory,
-            generation: 0,
-            last_generation: Arc::default(),
-            cache_bytes,
-            flush_at,
-            scratch: None,
-            is_compacting: Arc::default(),
-            usage: DiskUsage::default(),
-            platform,
-            fault: Arc::default(),
-        }
-    }
-
-    /// An empty store for a new run of the event log. Blocks while it deletes the files of earlier runs and processes.
-    pub(crate) fn for_run(&self, fault: Arc<RunFault>) -> Self {
-        if self.has_directory()
-            && let Err(error) = self.platform.vfs.remove_dir_all(&self.directory)
-        {
-            tracing::warn!(%error, path = %self.directory.display(), "cannot delete the previous fleet store");
-        }
-        self.usage.0.store(0, Ordering::Relaxed);
-        Self { fault, ..self.successor() }
-    }
-
+impl FleetStores {
     /// Whether an earlier run has created files.
     pub(crate) fn has_directory(&self) -> bool {
         self.platform.vfs.exists(&self.directory).unwrap_or(true)
     }
 
-    pub(crate) fn has_failed(&self) -> bool {
-        self.fault.is_raised()
+    /// The directories that exist, newest first. Later ones get other names. Blocks.
+    pub(crate) fn list(&self) -> io::Result<Vec<PathBuf>> {
+        let names = if self.has_directory() { self.platform.vfs.read_dir(&self.directory)? } else { Vec::new() };
+        let mut numbers: Vec<u64> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        numbers.sort_unstable();
+        self.last_number.fetch_max(numbers.last().copied().unwrap_or_default(), Ordering::Relaxed);
+        Ok(numbers.iter().rev().map(|number| self.directory.join(number.to_string())).collect())
     }
 
-    /// An empty store for evidence that will replace the present one.
-    pub(crate) fn successor(&self) -> Self {
-        Self {
-            directory: self.directory.clone(),
-            generation: self.last_generation.fetch_add(1, Ordering::Relaxed) + 1,
-            last_generation: Arc::clone(&self.last_generation),
-            cache_bytes: self.cache_bytes,
-            flush_at: write_buffer_bytes(self.cache_bytes),
-            scratch: None,
-            usage: self.usage(),
-            is_compacting: Arc::default(),
-            platform: self.platform.clone(),
-            fault: Arc::clone(&self.fault),
-        }
+    /// A directory that does not exist yet.
+    pub(crate) fn new_path(&self) -> PathBuf {
+        self.directory.join((self.last_number.fetch_add(1, Ordering::Relaxed) + 1).to_string())
+    }
+
+    /// A store without files.
+    pub(crate) fn empty(&self) -> Arc<FleetStore> {
+        self.store_at(self.new_path())
+    }
+
+    /// Opens the store in `path`, and returns its state. Blocks.
+    pub(crate) fn open(&self, path: PathBuf) -> io::Result<(LogState, Arc<FleetStore>)> {
+        let files = SortedStore::open(Arc::clone(&self.platform.vfs), &path, self.cache_bytes / FLEET_BLOCK_CACHE_PART)?;
+        let store = self.store_at(path);
+        let state = stored_state::read(store.rows(files.view()), self.cluster_id, self.epoch)?;
+        self.usage.0.store(files.bytes(), Ordering::Relaxed);
+        store.writes().is_garbage = Some(garbage_of(&state.health));
+        store.files.get_or_init(|| files);
+        store.set_referenced();
+        Ok((state, store))
+    }
+
+    fn store_at(&self, path: PathBuf) -> Arc<FleetStore> {
+        let (files, writes, is_compacting, is_closed, is_referenced) = Default::default();
+        let (stores, flush_at) = (self.clone(), AtomicUsize::new(self.write_buffer_bytes()));
+        Arc::new(FleetStore { stores, path, files, writes, flush_at, is_compacting, is_closed, is_referenced })
+    }
+
+    fn write_buffer_bytes(&self) -> usize {
+        usize::try_from(self.cache_bytes / FLEET_WRITE_BUFFER_PART).unwrap_or(usize::MAX)
+    }
+}
+
+impl FleetStore {
+    /// `None` before the first write.
+    pub(crate) fn files(&self) -> Option<&Arc<SortedStore>> {
+        self.files.get()
+    }
+
+    /// Whether a snapshot refers to it. All later ones must too, because its state can be ahead of their index.
+    pub(crate) fn is_referenced(&self) -> bool {
+        self.is_referenced.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_referenced(&self) {
+        self.is_referenced.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn is_flush_due(&self, health: &Health) -> bool {
-        health.unstored_bytes() >= self.flush_at
+        health.unstored_bytes() >= self.flush_at.load(Ordering::Relaxed)
     }
 
-    /// Moves the unstored rows to disk, if that is due. Blocks. If it fails, they stay in memory until the next attempt.
-    pub(crate) fn flush(&mut self, health: &mut Health) {
-        if !self.is_flush_due(health) {
-            return;
+    /// After a failed write, the rows stay in memory until there is another buffer of them.
+    pub(crate) fn postpone(&self, health: &Health, error: &io::Error) {
+        tracing::warn!(%error, bytes = health.unstored_bytes(), "cannot write to the fleet store, keeping its rows in memory");
+        self.flush_at.store(health.unstored_bytes() + self.stores.write_buffer_bytes(), Ordering::Relaxed);
+    }
+
+    /// Takes the next state to write from `seal`, unless one is waiting. Blocks during a write.
+    pub(crate) fn seal(&self, seal: impl FnOnce() -> Option<LogState>) {
+        let sealed = &mut self.writes().sealed;
+        *sealed = sealed.take().or_else(seal);
+    }
+
+    /// Writes the sealed state, if there is one, and passes its rows to `replace`. Blocks.
+    pub(crate) fn write_sealed(&self, replace: impl FnOnce(Arc<StoredRows>)) -> io::Result<()> {
+        let Writes { sealed, is_garbage } = &mut *self.writes();
+        let Some(state) = sealed else { return Ok(()) };
+        if !state.health.is_intact() || self.is_closed.load(Ordering::SeqCst) {
+            return Err(io::Error::other("the fleet store has failed or was closed"));
         }
-        if let Err(error) = self.write(health) {
-            tracing::warn!(%error, bytes = health.unstored_bytes(), "cannot write to the fleet store, keeping its rows in memory");
-        }
-        self.flush_at = health.unstored_bytes() + write_buffer_bytes(self.cache_bytes);
-    }
-
-    pub(crate) fn usage(&self) -> DiskUsage {
-        self.usage.clone()
-    }
-
-    /// Writes the unstored rows now, and returns the files. `None` if there are none yet: then they have no row to purge.
-    pub(crate) fn flush_now(&mut self, health: &mut Health) -> io::Result<Option<Arc<Scratch>>> {
-        if self.scratch.is_some() {
-            self.write(health)?;
-        }
-        Ok(self.scratch.clone())
-    }
-
-    fn write(&mut self, health: &mut Health) -> io::Result<()> {
-        let scratch = self.scratch.clone().map_or_else(|| self.create(), Ok)?;
-        let is_garbage = garbage_of(health);
-        while scratch.is_backlogged() && scratch.compact(&is_garbage)? {}
-        let view = scratch.write(health.unstored().map(stored_rows::encode))?;
-        health.set_stored(Arc::new(StoredRows { view, fault: Arc::clone(&self.fault) }));
-        self.usage.0.store(scratch.bytes(), Ordering::Relaxed);
-        self.start_compaction(&scratch, is_garbage);
+        let files = self.files().map_or_else(|| self.create(), Ok)?;
+        while files.is_backlogged() && is_garbage.as_ref().map_or(Ok(false), |is_garbage| files.compact(is_garbage))? {}
+        self.stores.archive.upgrade().inspect(|archive| archive.sync_queued());
+        let row = stored_state::encode(state, self.stores.cluster_id, self.stores.epoch);
+        // This row is rewritten each time, so it must not outweigh the others.
+        let flush_at = row.as_ref().map_or(0, |(_, value)| value.len()).max(self.stores.write_buffer_bytes());
+        let rows = state.health.unstored().map(stored_rows::encode).chain(row.map(|(key, value)| (key, Some(value))));
+        replace(self.rows(files.write(rows)?));
+        self.flush_at.store(flush_at, Ordering::Relaxed);
+        self.stores.usage.0.store(files.bytes(), Ordering::Relaxed);
+        self.start_compaction(files, Arc::clone(is_garbage.insert(garbage_of(&state.health))));
+        *sealed = None;
         Ok(())
     }
 
-    fn create(&mut self) -> io::Result<Arc<Scratch>> {
-        let path = self.directory.join(self.generation.to_string());
-        if self.platform.vfs.exists(&path)? {
-            self.platform.vfs.remove_dir_all(&path)?;
-        }
-        let scratch = Scratch::create(Arc::clone(&self.platform.vfs), &path, self.cache_bytes / FLEET_BLOCK_CACHE_PART)?;
-        Ok(Arc::clone(self.scratch.insert(scratch)))
+    /// Rewrites all files without the removed rows. Blocks.
+    pub(crate) fn compact_all(&self) -> io::Result<()> {
+        let is_garbage = self.writes().is_garbage.clone();
+        self.files().zip(is_garbage).map_or(Ok(()), |(files, is_garbage)| files.compact_all(&is_garbage))
     }
 
-    /// Compacts in the background until nothing is due, or the store is dropped.
-    fn start_compaction(&self, scratch: &Arc<Scratch>, is_garbage: IsGarbage) {
+    /// Reads all files. Damage is an error.
+    pub(crate) fn verify(&self) -> io::Result<()> {
+        self.files().map_or(Ok(()), |files| files.files()?.verify(|| !files.is_closed()))
+    }
+
+    /// Does that on another thread. Damage ends the run, before a query finds it.
+    pub(crate) fn start_verification(self: &Arc<Self>) {
+        let store = Arc::clone(self);
+        let verify = move || store.verify().unwrap_or_else(|error| report(&store.stores.fault, "verify", &error));
+        self.stores.platform.spawner.spawn_blocking("fleet store verification", Box::new(verify));
+    }
+
+    /// Ends all writes, so that a later run can open the files.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        self.files().inspect(|files| files.close());
+    }
+
+    /// Closes it, and deletes its files once nobody reads them.
+    pub(crate) fn discard(&self) {
+        self.close();
+        self.files().inspect(|files| files.discard());
+    }
+
+    fn rows(&self, view: SortedView) -> Arc<StoredRows> {
+        Arc::new(StoredRows { view, fault: Arc::clone(&self.stores.fault) })
+    }
+
+    fn create(&self) -> io::Result<&Arc<SortedStore>> {
+        let FleetStores { platform, cache_bytes, .. } = &self.stores;
+        let created = SortedStore::create(Arc::clone(&platform.vfs), &self.path, cache_bytes / FLEET_BLOCK_CACHE_PART)?;
+        let files = self.files.get_or_init(|| created);
+        if self.is_closed.load(Ordering::SeqCst) {
+            files.discard();
+        }
+        Ok(files)
+    }
+
+    /// Compacts in the background until nothing is due, or the store is closed.
+    fn start_compaction(&self, files: &Arc<SortedStore>, is_garbage: IsGarbage) {
         if self.is_compacting.swap(true, Ordering::AcqRel) {
             return;
         }
-        let (scratch, is_compacting) = (Arc::downgrade(scratch), Arc::clone(&self.is_compacting));
-        let step = move || scratch.upgrade().map_or(Ok(false), |scratch| scratch.compact(&is_garbage));
+        let (files, is_compacting) = (Arc::downgrade(files), Arc::clone(&self.is_compacting));
+        let step = move || files.upgrade().filter(|files| !files.is_closed()).map_or(Ok(false), |it| it.compact(&is_garbage));
+        let fault = Arc::clone(&self.stores.fault);
         let run = move || {
-            while step().inspect_err(|error| tracing::warn!(%error, "cannot compact the fleet store")).unwrap_or(false) {}
+            while step().inspect_err(|error| report(&fault, "compact", error)).unwrap_or(false) {}
             is_compacting.store(false, Ordering::Release);
         };
-        self.platform.spawner.spawn_blocking("fleet store compaction", Box::new(run));
+        self.stores.platform.spawner.spawn_blocking("fleet store compaction", Box::new(run));
+    }
+
+    fn writes(&self) -> MutexGuard<'_, Writes> {
+        self.writes.lock().expect("no panic happens under this lock")
     }
 }
 
-pub(crate) fn garbage_of(health: &Health) -> IsGarbage {
-    let garbage = health.garbage();
-    Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value))
+/// Damage ends the run. Other errors, such as a full disk, pass.
+fn report(fault: &RunFault, action: &str, error: &io::Error) {
+    if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
+        fault.raise(format!("cannot {action} the fleet store: {error}"));
+    } else {
+        tracing::warn!(%error, "cannot {action} the fleet store");
+    }
 }
 
-fn write_buffer_bytes(cache_bytes: u64) -> usize {
-    usize::try_from(cache_bytes / FLEET_WRITE_BUFFER_PART).unwrap_or(usize::MAX)
+fn garbage_of(health: &Health) -> IsGarbage {
+    let garbage = health.garbage();
+    Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value))
 }

@@ -6,7 +6,7 @@
 //! Any node admits an event (`admission`) and forwards it in a batch (`forward`). The leader attributes it to a rollout and proposes it
 //! (`propose`). Every node applies it to its evidence (`state`), most of which is on disk (`fleet_store`), and appends it to its `archive`. On the leader of the configuration,
 //! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
-//! keep evidence in memory only (`replicate`). The log loads in the background (`loader`), and its state is refused until then
+//! keep evidence in memory only (`replicate`). The log loads in the background (`loader`, `install`), and its state is refused until then
 //! (`availability`). `shedding` enforces the quotas, `expiry` the retention, and `forget` erases devices, which `scrub` then removes from
 //! disk. `monitoring` proves that all this works. Start with [`Events`].
 
@@ -33,6 +33,7 @@ mod forget;
 mod forward;
 mod handover;
 mod indexing;
+mod install;
 mod json;
 pub mod limits;
 mod loader;
@@ -61,7 +62,9 @@ mod shedding;
 mod state;
 mod status;
 mod step_retries;
+mod store_transfer;
 mod stored_rows;
+mod stored_state;
 #[cfg(test)]
 mod tests;
 mod unnamed;

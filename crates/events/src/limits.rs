@@ -156,7 +156,8 @@ pub const STEP_BACKOFF_MIN: Duration = Duration::from_millis(250);
 pub const STEP_BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// The controller runs at least this often, because the wall clock may jump.
 pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
-/// One in this many bytes of the fleet cache holds changed rows. When they exceed that, applying waits until they are written.
+/// One in this many bytes of the fleet cache holds changed rows. When they exceed that, they are written. Applying waits only if the
+/// previous write has not ended.
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 /// One in this many bytes of the fleet cache holds blocks of files. The rest is left for older versions that readers still use.
 pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
@@ -182,3 +183,15 @@ pub const WAITS_INTERVAL_MIN: Duration = Duration::from_secs(3);
 pub const WAITS_IDLE_FACTOR: u32 = 100;
 /// It asks at least this often.
 pub const WAITS_INTERVAL_MAX: Duration = Duration::from_secs(30);
+/// How long a write of the fleet store waits for the archive. Events that a crash then loses are fetched from a peer.
+pub const ARCHIVE_SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+/// Peers that may read this node's fleet store at once. Further ones retry.
+pub const STORE_TRANSFERS_MAX: usize = 16;
+/// After this long without a request, the files of such a transfer may be deleted.
+pub const STORE_TRANSFER_IDLE_MAX: Duration = Duration::from_secs(30);
+/// Timeout of one request of a transfer. The first includes a write of the peer's store.
+pub const STORE_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// Interval between progress messages of a transfer.
+pub const STORE_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// How soon a stopping node abandons a transfer.
+pub const STORE_CANCEL_INTERVAL: Duration = Duration::from_millis(200);

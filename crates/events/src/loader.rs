@@ -5,15 +5,18 @@ use std::sync::Arc;
 use tidegate_consensus::{Handle, Loading, ReadError, Settings};
 use tidegate_platform::Platform;
 use tidegate_replica::SnapshotStore;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::archive::ArchiveWriter;
 use crate::availability::{Availability, RunFault};
-use crate::fleet_store::FleetStore;
+use crate::fleet_store::FleetStores;
+use crate::install::Installer;
 use crate::limits::CATCH_UP_QUORUM_TIMEOUT;
 use crate::log_state::LogState;
 use crate::records::Records;
 use crate::state::EventState;
+use crate::store_transfer::{Wanted, fetch_through};
 
 /// What the runs of the event log share.
 pub struct Loader {
@@ -25,8 +28,8 @@ pub struct Loader {
     pub(crate) records: Arc<Records>,
     pub(crate) snapshots: Arc<SnapshotStore>,
     pub(crate) archive: ArchiveWriter,
-    /// Stays empty: each run gets a successor.
-    pub(crate) fleet: FleetStore,
+    pub(crate) fleet: FleetStores,
+    pub(crate) wanted_stores: mpsc::Sender<Wanted>,
 }
 
 /// One run of the event log, from loading until a fault or the shutdown.
@@ -54,13 +57,15 @@ impl Loader {
 }
 
 impl Run {
-    /// Discards the fleet state, and returns the empty application of the group. Blocks.
+    /// Unloads the fleet state, and returns the empty application of the group. Blocks.
     #[must_use]
     pub fn reset(&self) -> EventState {
-        let Loader { settings, records, snapshots, archive, fleet, .. } = &*self.loader;
-        records.install(LogState::default(), None);
-        let fleet = fleet.for_run(Arc::clone(&self.fault));
-        EventState::new(settings, Arc::clone(records), Arc::clone(snapshots), archive.clone(), fleet)
+        let Loader { availability, records, snapshots, archive, fleet, wanted_stores, .. } = &*self.loader;
+        records.install(LogState::default(), None).inspect(|previous| previous.close());
+        let stores = FleetStores { fault: Arc::clone(&self.fault), ..fleet.clone() };
+        let fetch = fetch_through(wanted_stores.clone(), Arc::clone(&self.loading));
+        let installer = Installer::new(stores, availability.faults() > 0, fetch);
+        EventState::new(Arc::clone(records), Arc::clone(snapshots), archive.clone(), installer)
     }
 
     /// Connects the service to the started group, and makes the fleet state usable. After a long load or a fault, this first waits

@@ -19,4 +19,14 @@ pub(crate) struct LogState {
     pub(crate) log_time: Timestamp,
     /// The times of the two entries around the latest gap that may have been an outage. Snapshots omit it.
     pub(crate) gap: Option<(Timestamp, Timestamp)>,
+    /// The first entry that is not applied; 0 while that is unknown. A state from a fleet store can be ahead of the log's replay.
+    pub(crate) next_index: u64,
+}
+
+impl LogState {
+    /// A snapshot to write to the fleet store. See [`Health::seal`].
+    pub(crate) fn seal(&mut self) -> Self {
+        let health = self.health.seal();
+        Self { health, ..self.clone() }
+    }
 }

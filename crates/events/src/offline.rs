@@ -5,7 +5,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tidegate_consensus::offline::{self, OfflineError, OfflineStore};
@@ -15,9 +15,9 @@ use tidegate_proto::storage::v1::EventStateMeta;
 
 use crate::archive::epoch_base;
 use crate::codec;
-use crate::fleet_store::{FLEET_DIR, FleetStore};
+use crate::fleet_store::{FLEET_DIR, FleetStores};
+use crate::install::Installer;
 use crate::limits::{OFFLINE_CACHE_BYTES, RAFT_GROUP};
-use crate::log_state::LogState;
 use crate::records::Records;
 use crate::service::{self, DATA_DIR};
 
@@ -35,8 +35,8 @@ pub fn check_first_record(record: &[u8], cluster_id: u128) -> Result<(), Install
 }
 
 /// Replays the event log in the data directory `node_dir`, including entries not known to be committed; `None` if the node never
-/// joined one. `progress` receives the bytes of the snapshot that were read so far, and their total. A large state is kept in the
-/// node's fleet store, which is only a cache.
+/// joined one. `progress` receives the bytes of the snapshot that were read so far, and their total. A fleet store that the snapshot
+/// refers to is not changed, because it must only have committed entries.
 pub fn replay(
     platform: &Platform,
     node_dir: &Path,
@@ -50,16 +50,24 @@ pub fn replay(
     if store.cluster_id() != cluster_id {
         return Err(InstallError::State { reason: "the event log belongs to another cluster".to_owned() }.into());
     }
-    let fleet =
-        FleetStore::new(node_dir.join(DATA_DIR).join(FLEET_DIR), OFFLINE_CACHE_BYTES, platform.clone()).for_run(Arc::default());
-    let records = Records::default();
-    records.install(LogState::default(), Some(fleet.successor()));
-    let mut application = Replay { records, fleet, cluster_id, epoch: store.epoch(), error: None };
+    let stores = FleetStores {
+        directory: node_dir.join(DATA_DIR).join(FLEET_DIR),
+        cluster_id,
+        epoch: store.epoch(),
+        platform: platform.clone(),
+        cache_bytes: OFFLINE_CACHE_BYTES,
+        fault: Arc::default(),
+        archive: Weak::new(),
+        usage: Default::default(),
+        last_number: Arc::default(),
+    };
+    let installer = Installer::new(stores, true, Box::new(|_, _| Err(io::Error::other("use another node, or a backup"))));
+    let mut application = Replay { records: Records::default(), installer, error: None };
     let log = store.replay(RAFT_GROUP, &mut application, progress)?;
-    if let Some(error) = application.error {
+    if let Some(error) = application.error.take() {
         return Err(error);
     }
-    if application.fleet.has_failed() {
+    if application.installer.stores.fault.is_raised() {
         return Err(InstallError::Read(io::Error::other("cannot read the fleet store")).into());
     }
     Ok((!log.members.is_empty()).then(|| Replayed { last_index: log.last_index, state: application.freeze() }))
@@ -93,21 +101,23 @@ pub fn bootstrap(
 /// Applies entries as a node does, but archives nothing.
 struct Replay {
     records: Records,
-    /// Stays empty: `records` gets its successors.
-    fleet: FleetStore,
-    cluster_id: u128,
-    epoch: u64,
+    installer: Installer,
     /// The first entry that this build cannot decode.
     error: Option<OfflineError>,
 }
 
 impl Application for Replay {
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
+        if self.records.has_applied(index) {
+            return Bytes::new();
+        }
         match codec::decode_entry(payload) {
             Ok(entry) => {
                 let statuses = self.records.execute(index, entry).statuses;
                 if self.records.is_flush_due() {
-                    self.records.flush();
+                    // Without an index, the node will not take the store for its own.
+                    self.records.writer().state.next_index = 0;
+                    drop(self.records.flush().inspect_err(|error| self.records.postpone_flush(error)));
                 }
                 statuses
             }
@@ -121,13 +131,18 @@ impl Application for Replay {
     fn publish(&mut self, _applied_index: u64) {}
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        Box::new(self.records.freeze(self.cluster_id, self.epoch))
+        Box::new(self.records.freeze(self.installer.stores.cluster_id, self.installer.stores.epoch))
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        let mut fleet = self.fleet.successor();
-        let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
-        self.records.install(frozen.state, Some(fleet));
+        let (state, store) = self.installer.load(records)?;
+        self.records.install(state, Some(store).filter(|store| !store.is_referenced()));
         Ok(())
+    }
+}
+
+impl Drop for Replay {
+    fn drop(&mut self) {
+        self.records.store().inspect(|store| store.discard());
     }
 }

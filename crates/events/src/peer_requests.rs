@@ -56,6 +56,8 @@ pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::
             let digests = if events.is_loaded() { events.fleet_digests() } else { Vec::new() };
             answer::Kind::FleetDigests(wire::FleetDigestsAnswer { digests: digests.into_iter().collect() })
         }
+        question::Kind::StoreFiles(request) => answer::Kind::StoreFiles(events.offer_store(request).await?),
+        question::Kind::StoreChunk(request) => answer::Kind::StoreChunk(events.read_store(request).await?),
         question::Kind::Counters(request) => answer::Kind::Counters(events.serve_counters(request).await),
         question::Kind::Progress(request) => {
             let release = ReleaseId::new(&request.release).map_err(peer::invalid)?;

@@ -4,35 +4,30 @@ use std::io;
 use std::sync::Arc;
 
 use tidegate_replica::{RequestError, Result};
-use tidegate_store::Scratch;
+use tidegate_store::SortedStore;
 use tokio::time::Instant;
 
 use crate::events::Events;
-use crate::fleet_store::garbage_of;
 use crate::limits::{PURGE_POLL_INTERVAL, PURGE_TIMEOUT};
 
 impl Events {
     /// After this, no file of the fleet store has a row that was removed before the call.
     pub async fn purge_fleet_store(&self) -> Result<()> {
-        let Some(scratch) = self.advance_readers().await? else { return Ok(()) };
-        let (files, is_garbage) = (Arc::clone(&scratch), self.records.with_replicated(garbage_of));
-        self.on_disk(move || files.compact_all(&is_garbage)).await?;
-        self.advance_readers().await?;
-        self.on_disk(move || scratch.delete_replaced_files()).await
+        let Some(store) = self.records.store() else { return Err(RequestError::Busy) };
+        let Some(files) = store.files().cloned() else { return Ok(()) };
+        self.advance_readers(&files).await?;
+        self.on_disk(move || store.compact_all()).await?;
+        self.advance_readers(&files).await?;
+        self.on_disk(move || files.delete_replaced_files()).await
     }
 
     /// Writes the changed rows, and waits until no reader has an older view.
-    async fn advance_readers(&self) -> Result<Option<Arc<Scratch>>> {
+    async fn advance_readers(&self, files: &SortedStore) -> Result<()> {
         let records = Arc::clone(&self.records);
-        let flush = move || {
-            let writer = &mut *records.writer();
-            let scratch = writer.store.as_mut().map_or(Ok(None), |store| store.flush_now(&mut writer.state.health))?;
-            records.publish(writer);
-            Ok(scratch.map(|scratch| (scratch.newest_view(), scratch)))
-        };
-        let Some((mark, scratch)) = self.on_disk(flush).await? else { return Ok(None) };
+        self.on_disk(move || records.flush()).await?;
+        let mark = files.newest_view();
         let deadline = Instant::now() + PURGE_TIMEOUT;
-        while scratch.oldest_view() < mark {
+        while files.oldest_view() < mark {
             if Instant::now() >= deadline {
                 return Err(RequestError::Busy);
             }
@@ -40,7 +35,7 @@ impl Events {
             self.records.notify_changed();
             tokio::time::sleep(PURGE_POLL_INTERVAL).await;
         }
-        Ok(Some(scratch))
+        Ok(())
     }
 
     async fn on_disk<T: Send + 'static>(&self, work: impl FnOnce() -> io::Result<T> + Send + 'static) -> Result<T> {

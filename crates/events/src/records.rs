@@ -1,10 +1,12 @@
 //! This node's evidence, shared by ingestion, readers and the controller loop.
 
 use std::collections::VecDeque;
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use tidegate_controller::{Event, Health, IngestResult};
 use tidegate_model::{BundleId, Catalog, CatalogChange, DeviceKey, ProductId, Timestamp};
+use tidegate_platform::Spawner;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::WebhookState;
 use tokio::sync::Notify;
@@ -20,7 +22,13 @@ use crate::log_state::LogState;
 pub(crate) struct Writer {
     pub(crate) state: LogState,
     /// Without one, all rows stay in memory.
-    pub(crate) store: Option<FleetStore>,
+    pub(crate) store: Option<Arc<FleetStore>>,
+}
+
+impl Writer {
+    fn has(&self, store: &Arc<FleetStore>) -> bool {
+        self.store.as_ref().is_some_and(|own| Arc::ptr_eq(own, store))
+    }
 }
 
 /// Evidence, registers and webhook states. Readers never wait for an entry to be applied.
@@ -100,26 +108,73 @@ impl Records {
         store.as_ref().is_some_and(|store| store.is_flush_due(&state.health))
     }
 
-    /// Moves the changed rows to the fleet store if that is due, which blocks, and publishes the state.
-    pub(crate) fn flush(&self) {
-        let writer = &mut *self.writer();
-        if let Some(store) = &mut writer.store {
-            store.flush(&mut writer.state.health);
-        }
-        self.publish(writer);
+    /// The store of the writer's state.
+    pub(crate) fn store(&self) -> Option<Arc<FleetStore>> {
+        self.writer().store.clone()
     }
 
-    /// Replaces the state, and the store that has its rows.
-    pub(crate) fn install(&self, state: LogState, store: Option<FleetStore>) {
+    /// Begins to write the changed rows to the fleet store, if that is due. Blocks until the previous write has ended.
+    pub(crate) fn start_flush(self: &Arc<Self>, spawner: &dyn Spawner) {
+        let Some(store) = self.store().filter(|_| self.is_flush_due()) else { return };
+        let write = |records: &Self, store: &Arc<FleetStore>| {
+            records.write_sealed(store).inspect_err(|error| records.postpone_flush(error)).is_ok()
+        };
+        if write(self, &store) {
+            self.seal(&store);
+            let records = Arc::clone(self);
+            spawner.spawn_blocking("fleet store flush", Box::new(move || _ = write(&records, &store)));
+        }
+    }
+
+    /// Writes the present state to the fleet store, and returns that. Blocks.
+    pub(crate) fn flush(&self) -> io::Result<Arc<FleetStore>> {
+        let store = self.store().ok_or_else(|| io::Error::other("the event log is not running"))?;
+        self.write_sealed(&store)?;
+        self.seal(&store);
+        self.write_sealed(&store).map(|()| store)
+    }
+
+    /// Reports a failed write.
+    pub(crate) fn postpone_flush(&self, error: &io::Error) {
+        let Writer { state, store } = &*self.writer();
+        store.iter().for_each(|store| store.postpone(&state.health, error));
+    }
+
+    fn seal(&self, store: &Arc<FleetStore>) {
+        store.seal(|| Some(self.writer()).filter(|writer| writer.has(store)).map(|mut writer| writer.state.seal()));
+    }
+
+    fn write_sealed(&self, store: &Arc<FleetStore>) -> io::Result<()> {
+        store.write_sealed(|rows| {
+            let mut writer = self.writer();
+            if writer.has(store) {
+                writer.state.health.set_stored(rows);
+                self.publish(&writer);
+            }
+        })
+    }
+
+    /// Replaces the state and the store that has its rows, and returns the previous store.
+    pub(crate) fn install(&self, state: LogState, store: Option<Arc<FleetStore>>) -> Option<Arc<FleetStore>> {
         let mut writer = self.writer();
-        *writer = Writer { state, store };
+        let previous = std::mem::replace(&mut *writer, Writer { state, store });
         self.publish(&writer);
         lock(&self.digests).clear();
+        previous.store
     }
 
-    /// Remembers the digest of the writer's state, which is that of `index`.
-    pub(crate) fn note_digest(&self, index: u64) {
-        let digest = self.writer().state.health.digest();
+    /// Whether the state already has the effect of an entry.
+    pub(crate) fn has_applied(&self, index: u64) -> bool {
+        index < self.writer().state.next_index
+    }
+
+    /// Records that the log is applied up to `index`, and remembers the digest of the writer's state, which may be further.
+    pub(crate) fn note_applied(&self, index: u64) {
+        let (index, digest) = {
+            let state = &mut self.writer().state;
+            state.next_index = state.next_index.max(index + 1);
+            (state.next_index - 1, state.health.digest())
+        };
         let mut digests = lock(&self.digests);
         while digests.back().is_some_and(|(last, _)| *last >= index) {
             digests.pop_back();

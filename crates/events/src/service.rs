@@ -15,12 +15,13 @@ use tracing::{Instrument as _, Span};
 use crate::archive::EventArchive;
 use crate::availability::Availability;
 use crate::events::Events;
-use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStore};
+use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStores};
 use crate::limits::{LOG_BYTES_MIN, LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
 use crate::monitor::Monitor;
 use crate::outage_record::Outages;
 use crate::records::Records;
+use crate::store_transfer::{self, Wanted};
 use crate::{
     admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
     outages, peer_requests, propose, retention, scrub, status, usage,
@@ -51,6 +52,7 @@ pub struct EventsBuilder {
     archive: Arc<EventArchive>,
     erasure_delay: Duration,
     fleet_usage: DiskUsage,
+    wanted_stores: mpsc::Receiver<Wanted>,
 }
 
 impl EventsBuilder {
@@ -67,8 +69,18 @@ impl EventsBuilder {
         let settings = settings(base);
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
         let snapshots = Arc::clone(&replica.snapshots);
-        let fleet = FleetStore::new(settings.data_dir.join(FLEET_DIR), config.fleet_cache_bytes, platform.clone());
-        let fleet_usage = fleet.usage();
+        let (fleet_usage, (wants_store, wanted_stores)) = (DiskUsage::default(), mpsc::channel(1));
+        let fleet = FleetStores {
+            directory: settings.data_dir.join(FLEET_DIR),
+            cluster_id: settings.cluster_id,
+            epoch: settings.epoch,
+            platform: platform.clone(),
+            cache_bytes: config.fleet_cache_bytes,
+            fault: Arc::default(),
+            archive: Arc::downgrade(&archive),
+            usage: fleet_usage.clone(),
+            last_number: Arc::default(),
+        };
         let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
         let platform = Platform { spawner, ..platform };
         let (slot, log) = Slot::new(&settings, platform.clone());
@@ -81,15 +93,16 @@ impl EventsBuilder {
             snapshots,
             archive: writer,
             fleet,
+            wanted_stores: wants_store,
         };
         let erasure_delay = config.erasure_delay;
-        (Self { log, availability, replica, records, archive, erasure_delay, fleet_usage }, loader)
+        (Self { log, availability, replica, records, archive, erasure_delay, fleet_usage, wanted_stores }, loader)
     }
 
     /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
     #[must_use]
     pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { log, availability, replica, records, archive, erasure_delay, fleet_usage } = self;
+        let Self { log, availability, replica, records, archive, erasure_delay, fleet_usage, wanted_stores } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
@@ -99,6 +112,7 @@ impl EventsBuilder {
             records,
             archive,
             fleet_usage,
+            transfers: Default::default(),
             sightings,
             monitor: Monitor::new(&replica.platform.clock),
             outages: Outages::new(replica.now()),
@@ -119,6 +133,8 @@ impl EventsBuilder {
         tasks.spawn("event proposals", propose::run(handle(), to_propose));
         tasks.spawn("event log members", members::run(handle()));
         tasks.spawn("event log snapshots", compaction::run(handle()));
+        tasks.spawn("fleet store fetching", store_transfer::receive(handle(), wanted_stores));
+        tasks.spawn("fleet store transfers", store_transfer::expire(handle()));
         tasks.spawn("leader handover", handover::run(handle()));
         tasks.spawn("event backfill", restart_with_fleet_state(handle(), backfill::run));
         tasks.spawn("event retention", retention::run(handle()));

@@ -4,9 +4,10 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidegate_consensus::{Application, Frozen, InstallError};
+use tidegate_consensus::{Application, Frozen, InstallError, RecordSink};
 use tidegate_controller::IngestResult;
 use tidegate_controller::health::{Register, Written};
+use tidegate_machine::settings::FLEET_STORE;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::{Result, SnapshotStore};
@@ -15,6 +16,7 @@ use crate::archive::ArchiveWriter;
 use crate::batch::status;
 use crate::codec::{self, Entry, FrozenEvents, Removal};
 use crate::fleet_store::FleetStore;
+use crate::install::Installer;
 use crate::limits::WEBHOOK_STATES_MAX;
 use crate::log_state::LogState;
 use crate::records::Records;
@@ -22,14 +24,15 @@ use crate::registers;
 
 /// The Raft application of the event log.
 pub struct EventState {
-    cluster_id: u128,
-    epoch: u64,
     records: Arc<Records>,
     /// Poisoned to stop the node when an entry cannot be decoded.
     snapshots: Arc<SnapshotStore>,
     archive: ArchiveWriter,
-    /// Stays empty: `records` gets its successors.
-    fleet: FleetStore,
+    installer: Installer,
+    /// The store that `records` has from this run.
+    store: Arc<FleetStore>,
+    /// Set once an entry could not be decoded. No later one may be applied, because the fleet store would keep the result.
+    is_stuck: bool,
     /// Breaks deduplication, for tests that prove they would notice.
     #[cfg(feature = "testing")]
     pub counts_duplicates: bool,
@@ -37,20 +40,20 @@ pub struct EventState {
 
 impl EventState {
     pub(crate) fn new(
-        settings: &tidegate_consensus::Settings,
         records: Arc<Records>,
         snapshots: Arc<SnapshotStore>,
         archive: ArchiveWriter,
-        fleet: FleetStore,
+        installer: Installer,
     ) -> Self {
-        records.install(LogState::default(), Some(fleet.successor()));
+        let store = installer.stores.empty();
+        records.install(LogState::default(), Some(Arc::clone(&store)));
         Self {
-            cluster_id: settings.cluster_id,
-            epoch: settings.epoch,
             records,
             snapshots,
             archive,
-            fleet,
+            installer,
+            store,
+            is_stuck: false,
             #[cfg(feature = "testing")]
             counts_duplicates: false,
         }
@@ -66,16 +69,20 @@ impl EventState {
 
 impl Application for EventState {
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
+        if self.is_stuck || self.records.has_applied(index) {
+            return Bytes::new();
+        }
+        self.installer.remove_leftovers();
         match codec::decode_entry(payload) {
             Ok(entry) => {
                 #[cfg(feature = "testing")]
                 let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
                 let Executed { statuses, at, before, after } = self.records.execute(index, entry);
                 // A failed read of the fleet store makes the result meaningless.
-                if self.fleet.has_failed() || self.snapshots.poison_reason().is_some() {
+                if self.installer.stores.fault.is_raised() || self.snapshots.poison_reason().is_some() {
                     return Bytes::new();
                 }
-                self.records.note_digest(index);
+                self.records.note_applied(index);
                 if after > before {
                     self.archive.write(before, at, payload, &statuses);
                 }
@@ -83,6 +90,7 @@ impl Application for EventState {
             }
             // Skipping it would make this node differ from the others.
             Err(error) => {
+                self.is_stuck = true;
                 self.snapshots.poison(format!("event log entry {index} cannot be applied by this build: {error}"));
                 Bytes::new()
             }
@@ -90,8 +98,11 @@ impl Application for EventState {
     }
 
     fn publish(&mut self, applied_index: u64) {
-        self.records.note_digest(applied_index);
-        self.records.flush();
+        if !self.is_stuck {
+            self.records.note_applied(applied_index);
+        }
+        self.records.publish(&self.records.writer());
+        self.records.start_flush(&*self.installer.stores.platform.spawner);
         self.records.notify_changed();
     }
 
@@ -100,17 +111,46 @@ impl Application for EventState {
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        let frozen = self.records.freeze(self.cluster_id, self.epoch);
+        let frozen = self.records.freeze(self.installer.stores.cluster_id, self.installer.stores.epoch);
         let arrivals = frozen.state.health.arrivals();
-        Box::new(self.archive.archived(frozen, arrivals))
+        let may_refer = self.store.files().is_some() && self.snapshots.load().state.settings().cluster_version >= FLEET_STORE;
+        if !self.is_stuck && !may_refer && !self.store.is_referenced() {
+            return Box::new(self.archive.archived(frozen, arrivals));
+        }
+        self.store.set_referenced();
+        let record = codec::encode_reference(frozen.cluster_id, frozen.epoch, frozen.state.next_index);
+        let reference = StoreReference { records: Arc::clone(&self.records), record: Some(record).filter(|_| !self.is_stuck) };
+        Box::new(self.archive.archived(reference, arrivals))
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        let mut fleet = self.fleet.successor();
-        let frozen = codec::decode_snapshot(records, self.cluster_id, &mut |health| fleet.flush(health))?;
-        self.archive.reached(frozen.state.health.arrivals());
-        self.records.install(frozen.state, Some(fleet));
+        let (state, store) = self.installer.load(records)?;
+        self.archive.reached(state.health.arrivals());
+        self.records.install(state, Some(Arc::clone(&store)));
+        std::mem::replace(&mut self.store, store).discard();
         Ok(())
+    }
+}
+
+impl Drop for EventState {
+    fn drop(&mut self) {
+        self.store.close();
+    }
+}
+
+/// A snapshot that refers to the fleet store, once that has its state.
+struct StoreReference {
+    records: Arc<Records>,
+    /// `None` if the state lacks an entry. The node is then stopping.
+    record: Option<Vec<u8>>,
+}
+
+impl Frozen for StoreReference {
+    fn write(&self, sink: &mut RecordSink<'_>) -> io::Result<()> {
+        let record = self.record.as_ref().ok_or(io::ErrorKind::WouldBlock)?;
+        // The log keeps its entries until a retry succeeds.
+        self.records.flush().map_err(|error| io::Error::new(io::ErrorKind::WouldBlock, error))?;
+        sink(record)
     }
 }
 
@@ -142,6 +182,7 @@ impl LogState {
     /// No limit is checked here: the nodes that admit and propose a report have done that.
     fn execute(&mut self, index: u64, entry: Entry) -> Executed {
         let Entry { at, events, sightings, clearances, finished, webhooks, registers, removals } = entry;
+        self.next_index = index + 1;
         if at.since(self.log_time) >= tidegate_controller::limits::OUTAGE_MIN {
             self.gap = Some((self.log_time, at));
         }

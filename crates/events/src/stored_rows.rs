@@ -1,7 +1,6 @@
-//! How the rows of the evidence are laid out in the scratch store.
+//! How the rows of the evidence are laid out in the fleet store.
 //!
-//! A key is the kind of row, its table and its own key. The store
-//! is rebuilt at each start, so this layout can change freely.
+//! A key is the kind of row, its table and its own key. This is a stored format, whose number is in `stored_state`.
 
 use std::borrow::Cow;
 use std::io;
@@ -14,7 +13,7 @@ use tidegate_controller::health::tables::{
 };
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
-use tidegate_store::ScratchView;
+use tidegate_store::SortedView;
 
 use crate::availability::RunFault;
 use crate::codec::{checks_in, checks_out, history_in, history_out, release_in, release_out, trial_in, trial_out};
@@ -24,8 +23,8 @@ const PREFIX_BYTES: usize = 1 + size_of::<u64>();
 
 /// One version of the stored rows.
 pub(crate) struct StoredRows {
-    pub(crate) view: ScratchView,
-    /// Raised when a read fails. The event log then restarts, which rebuilds the store.
+    pub(crate) view: SortedView,
+    /// Raised when a read fails. The event log then restarts, which verifies the store.
     pub(crate) fault: Arc<RunFault>,
 }
 

@@ -16,6 +16,8 @@ use tidegate_controller::{Attribution, CheckTiming, Ending, Event, EventKind, He
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
+mod fleet_store;
+
 use super::blocks;
 use super::codec::{self, FrozenEvents};
 use super::log_state::LogState;
@@ -408,7 +410,13 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
     let [earlier, latest] = [2, 3].map(|value| Some(Sample { at: at(2), value }));
     let series = vec![MetricSeries { name: "load".to_owned(), before: Some(-1), earlier, next_earlier: None, latest }];
     let with_metrics = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
-    for (name, history) in [("event-state-history-v1.bin", history), ("event-state-metrics-v1.bin", with_metrics)] {
+    let mut with_three_samples = with_metrics.clone();
+    with_three_samples.metrics.series[0].next_earlier = Some(Sample { at: at(2), value: 4 });
+    for (name, history) in [
+        ("event-state-history-v1.bin", history),
+        ("event-state-metrics-v1.bin", with_metrics),
+        ("event-state-metric-trend-v1.bin", with_three_samples),
+    ] {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
         let (attributes, tags, runs, offered, offered_at, crashed_at, checks) = Default::default();
         let seen =

@@ -35,6 +35,10 @@ pub const TRUST: u32 = 7;
 /// The cluster version from which permissions depend on the effect of a change, a promoted release keeps its gates, and
 /// rollbacks exist.
 pub const EXPOSURE_RULES: u32 = 8;
+/// The cluster version from which a snapshot of the event log may refer to the fleet store, instead of holding its rows.
+pub const FLEET_STORE: u32 = 8;
+/// The cluster version from which published releases can be deleted, and a rollout that ends drops its roster.
+pub const RETENTION: u32 = 8;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,13 +98,17 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
 #[must_use]
 pub fn role_to_submit(command: &Command) -> Role {
     match command {
-        Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) | Command::Rollback(_) => {
-            Role::Operate
-        }
+        Command::Apply(_)
+        | Command::Transition(_)
+        | Command::Delete(_)
+        | Command::ControllerStep(_)
+        | Command::Rollback(_)
+        | Command::PruneReleases(_) => Role::Operate,
         Command::Settings(_)
         | Command::Token(_)
         | Command::CascadeDelete(_)
         | Command::Ambiguous(_)
+        | Command::Retention(_)
         | Command::RollbackSettings(_) => Role::Admin,
         Command::Trust(change) => role_for_trust(change),
         Command::Batch(commands) => {

@@ -148,6 +148,22 @@ fn fleet_limits_are_read_from_commands_and_snapshots() {
 }
 
 #[test]
+fn retention_extends_entries_and_snapshots() {
+    let (product, releases) = (ProductId::new("os").unwrap(), vec![tidegate_model::ReleaseId::new("r1").unwrap()]);
+    let rule = Some(tidegate_model::RetentionRule { keep: 3, min_age: Span::from_secs(60) });
+    let change = tidegate_model::RetentionChange { product: product.clone(), rule };
+    let commands =
+        [Command::PruneReleases(tidegate_model::PruneReleases { product, releases }), Command::Retention(change.clone())];
+    let mut record = storage::StateExtension::default();
+    record.retention = Some((&change).into());
+    let encoded = commands.iter().map(|command| tidegate_proto::convert::command_out(command).1.unwrap().encode_to_vec());
+    let messages = frozen("retention-v1", || encoded.chain([record.encode_to_vec()]).collect());
+    let decode = |bytes: &[u8]| tidegate_proto::convert::command_in((None, storage::CoreCommand::decode(bytes).ok())).unwrap();
+    assert_eq!([decode(&messages[0]), decode(&messages[1])], commands);
+    assert_eq!(storage::StateExtension::decode(&messages[2][..]).unwrap(), record);
+}
+
+#[test]
 fn rollbacks_extend_an_entry_in_which_older_builds_find_no_command() {
     let release = |id| tidegate_model::ReleaseId::new(id).unwrap();
     let rollback = tidegate_model::Rollback {

@@ -263,7 +263,7 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path, mut options: O
     Ok(cluster)
 }
 
-/// Reads and verifies a stopped node's data directory. As at any start, its logs record being opened and its fleet store is rebuilt.
+/// Reads and verifies a stopped node's data directory. As at any start, its logs record being opened and its fleet store may be written.
 pub fn inspect(
     platform: &Platform,
     from: &Path,

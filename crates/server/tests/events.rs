@@ -95,7 +95,7 @@ pub fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
+async fn evidence_beyond_the_cache_is_on_disk_and_replaced_after_a_read_error() {
     let cluster = Cluster::start().await;
     let clients = cluster.clients(0).await;
     clients.apply(product(2), "").await.unwrap();
@@ -121,6 +121,76 @@ async fn evidence_beyond_the_cache_is_on_disk_and_rebuilt_after_a_read_error() {
     until("the restart of the event log", || service.is_loaded()).await;
     assert!(service.evidence().is_intact());
     assert_eq!(cluster.evidence(1_000).await, before);
+}
+
+impl Cluster {
+    /// Records events until they no longer fit the cache, and a snapshot of each running node refers to its store.
+    async fn fill_stores(&self, numbers: std::ops::Range<usize>) {
+        let clients = self.clients(0).await;
+        for first in numbers.step_by(100) {
+            clients.record(events(first..first + 100)).await.unwrap();
+        }
+        for service in self.nodes.iter().flatten().map(|node| &node.services().events) {
+            until("a snapshot", || service.fleet_store_bytes() > 0 && service.log.status().snapshot_index > 0).await;
+            assert!(service.log.snapshot_status().bytes < 2_000, "it has no rows");
+        }
+    }
+
+    fn stores(&self, number: usize) -> Vec<std::path::PathBuf> {
+        std::fs::read_dir(self.dirs[number].path().join("events/fleet")).unwrap().map(|entry| entry.unwrap().path()).collect()
+    }
+
+    async fn with_release() -> Self {
+        let cluster = Self::start().await;
+        let clients = cluster.clients(0).await;
+        clients.apply(product(2), "").await.unwrap();
+        clients.publish("r1").await;
+        cluster
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restarted_nodes_keep_their_stores_and_a_damaged_one_is_fetched() {
+    let mut cluster = Cluster::with_release().await;
+    cluster.fill_stores(0..1_000).await;
+    cluster.clients(0).await.record(events(1_000..1_003)).await.unwrap();
+    let (before, stores) = (cluster.evidence(1_003).await, [0, 1, 2].map(|number| cluster.stores(number)));
+    for number in 0..3 {
+        cluster.stop(number).await;
+    }
+    for table in std::fs::read_dir(stores[2][0].join("tables")).unwrap().map(|table| table.unwrap().path()) {
+        // The last compaction may still delete it.
+        let Ok(mut bytes) = std::fs::read(&table) else { continue };
+        bytes.iter_mut().take(20).for_each(|byte| *byte ^= 1);
+        std::fs::write(table, bytes).unwrap();
+    }
+    for number in 0..3 {
+        cluster.nodes[number] = Some(Node::start(cluster.config(number), Platform::system()).await.unwrap());
+    }
+    until("another store", || cluster.stores(2).iter().all(|store| *store != stores[2][0])).await;
+    assert_eq!(cluster.evidence(1_003).await, before);
+    assert_eq!([0, 1].map(|number| cluster.stores(number)), stores[..2]);
+    until("a leader", || cluster.node(2).services().events.log.leadership().borrow().leader.is_some()).await;
+    let again = cluster.clients(0).await.record(events(990..1_010)).await.unwrap();
+    assert_eq!(again.accepted + again.duplicates, 20);
+    cluster.evidence(1_010).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_lags_behind_the_log_fetches_a_store() {
+    let mut cluster = Cluster::with_release().await;
+    cluster.stop(2).await;
+    cluster.fill_stores(0..1_000).await;
+    for number in 0..2 {
+        cluster.node(number).services().events.log.scrub().await.unwrap();
+    }
+    cluster.clients(0).await.record(events(1_000..1_100)).await.unwrap();
+    let before = cluster.evidence(1_100).await;
+    cluster.start_all().await;
+    assert_eq!(cluster.evidence(1_100).await, before);
+    assert_eq!((cluster.node(2).services().events.fault_count(), cluster.stores(2).len()), (0, 1));
+    cluster.clients(2).await.record(events(1_100..1_200)).await.unwrap();
+    cluster.evidence(1_200).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

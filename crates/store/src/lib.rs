@@ -7,11 +7,11 @@
 //! - [`journal`]: history and audit rows, which grow and which neither apply nor decide reads;
 //! - [`archive`]: numbered records with retention by size and age;
 //! - [`pieces`]: content-addressed file storage;
-//! - [`scratch`]: sorted rows that do not fit in memory, rebuilt after each start.
+//! - [`sorted`]: sorted rows that do not fit in memory.
 //!
 //! This crate must not know what the bytes mean: no openraft, no command, no catalog object. No type of the embedded
 //! database shows in a signature. It opens no file past the seam (`tidegate_platform::Vfs`); only the embedded databases of
-//! [`journal`] and [`scratch`] are exempt, and they hold nothing that could not be rebuilt.
+//! [`journal`] and [`sorted`] are exempt, and other nodes can refill them.
 //!
 //! Durability: once an operation's callback receives `Ok`, it survives a power loss. Corruption of acknowledged data is reported
 //! and stops the node.
@@ -25,8 +25,8 @@ pub mod journal;
 pub mod limits;
 pub mod log;
 pub mod pieces;
-pub mod scratch;
 pub mod snapshot;
+pub mod sorted;
 
 mod files;
 mod prelude;
@@ -48,5 +48,5 @@ pub use pieces::{ContentId, PieceList, PieceStore};
 pub use records::RecordReader;
 #[cfg(any(test, feature = "testing"))]
 pub use sabotage::Sabotage;
-pub use scratch::{IsGarbage, Scratch, ScratchView};
 pub use snapshot::{SnapshotHeader, SnapshotMeta, Snapshots};
+pub use sorted::{IncomingStore, IsGarbage, Manifest, SortedFiles, SortedStore, SortedView};

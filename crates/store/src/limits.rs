@@ -170,9 +170,13 @@ pub const ARCHIVE_REWRITE_BUFFER_BYTES: usize = 256 * 1024;
 /// Size of a file's piece list, which must fit in one peer message. A larger one is rejected.
 pub const PIECE_LIST_BYTES_MAX: u64 = 1536 * 1024;
 
-/// Target size of a file of the scratch store. A compaction rewrites a few of them.
-pub const SCRATCH_TABLE_BYTES: u64 = 8 * 1024 * 1024;
-/// Writes to the scratch store that are not compacted yet. Every read may consult each of them, so the writer then waits.
-pub const SCRATCH_RUNS_MAX: usize = 16;
-/// Files that the scratch store keeps open. It reopens others as needed.
-pub const SCRATCH_OPEN_FILES_MAX: usize = 256;
+/// Target size of a file of a sorted store. A compaction rewrites a few of them.
+pub const SORTED_TABLE_BYTES: u64 = 8 * 1024 * 1024;
+/// Writes to a sorted store that are not compacted yet. Every read may consult each of them, so the writer then waits.
+pub const SORTED_RUNS_MAX: usize = 16;
+/// Files that a sorted store keeps open. It reopens others as needed.
+pub const SORTED_OPEN_FILES_MAX: usize = 256;
+/// Bytes of a sorted store that are read at once to verify or copy it. They must fit into a peer's response.
+pub const SORTED_CHUNK_BYTES: usize = 1024 * 1024;
+/// Bytes of a sorted store's manifest, which takes 33 for each table. A larger one counts as damaged.
+pub const SORTED_MANIFEST_BYTES_MAX: u64 = 16 * 1024 * 1024;

@@ -7,5 +7,5 @@ mod disk_full;
 mod driver;
 mod log_conformance;
 mod power_loss;
-mod scratch;
 mod scrub;
+mod sorted;

@@ -43,7 +43,7 @@ pub struct CrashStats {
 #[derive(Clone, Debug, Default)]
 pub(super) struct CrashComparison {
     /// How many devices run each release, by group.
-    running: OrdMap<Group, OrdMap<ReleaseId, u64>>,
+    pub(super) running: OrdMap<Group, OrdMap<ReleaseId, u64>>,
     pub(super) stats: OrdMap<ReleaseId, CrashStats>,
 }
 

@@ -46,7 +46,7 @@ impl SeenFacts {
         Self(bytes.into())
     }
 
-    /// The packed form, which may differ between builds.
+    /// The packed form, which is stored.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         &self.0

@@ -22,10 +22,10 @@ pub(super) struct SeenIds {
     /// It may contain expired ids.
     pub(super) days: Layered<IdHash, u16>,
     /// The number of ids of each table and day that have not expired.
-    counts: OrdMap<TableId, OrdMap<u16, u64>>,
+    pub(super) counts: OrdMap<TableId, OrdMap<u16, u64>>,
     /// Deleted products, whose ids in the shared table no longer count. Another node may have had them in the product's table.
     pub(super) deleted: OrdSet<ProductId>,
-    today: u16,
+    pub(super) today: u16,
 }
 
 /// Days since 1970, clamped.

@@ -39,7 +39,7 @@ impl Term {
 
 /// How many devices of a product have each value, by name. A count stops for good at [`INDEX_COMMON_DEVICES`].
 #[derive(Clone, Debug, Default)]
-pub(super) struct Frequencies(OrdMap<u64, OrdMap<u64, u32>>);
+pub(super) struct Frequencies(pub(super) OrdMap<u64, OrdMap<u64, u32>>);
 
 impl Frequencies {
     fn get(&self, term: Term) -> Option<u32> {

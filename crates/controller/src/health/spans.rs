@@ -5,7 +5,7 @@ use tidegate_model::Span;
 
 /// How many durations fall into each class.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Spans(OrdMap<Span, u64>);
+pub(crate) struct Spans(pub(super) OrdMap<Span, u64>);
 
 impl Spans {
     /// Replaces one duration with another.

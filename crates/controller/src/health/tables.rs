@@ -1,6 +1,6 @@
 //! The part of the evidence that grows with the fleet: devices, attempts, event ids, registers and the index of attributes.
 //!
-//! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::unstored`],
+//! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::seal`],
 //! [`Health::set_stored`]). No result depends on whether or when it does.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,12 +82,12 @@ pub(super) struct Tables {
     pub(super) attempts: Layered<DeviceKey, Arc<Trial>>,
     pub(super) registers: Layered<String, Register>,
     pub(super) index: Layered<IndexKey, ()>,
-    last: TableId,
-    changes: Vector<(TableId, DeviceKey)>,
+    pub(super) last: TableId,
+    pub(super) changes: Vector<(TableId, DeviceKey)>,
     /// The number of changes so far, including those that have left the log.
-    version: u64,
+    pub(super) version: u64,
     /// Shared by clones. Versions of different lineages cannot be compared.
-    lineage: Arc<()>,
+    pub(super) lineage: Arc<()>,
 }
 
 impl Tables {
@@ -132,7 +132,7 @@ impl Health {
         self.ids.days.unstored_bytes() + others
     }
 
-    /// The rows written since [`Self::set_stored`], ordered by variant, table and key.
+    /// The rows written since [`Self::seal`], ordered by variant, table and key.
     pub fn unstored(&self) -> impl Iterator<Item = UnstoredRow<'_>> {
         let ids = self.ids.days.unstored().map(|(table, id, day)| UnstoredRow::Id(table, id, day));
         let devices = self.tables.devices.unstored().map(|(table, key, seen)| UnstoredRow::Device(table, key, seen));
@@ -142,13 +142,26 @@ impl Health {
         ids.chain(devices).chain(attempts).chain(registers).chain(index)
     }
 
-    /// Reads all rows from `stored` from now on. It must contain the previous store's rows, updated with [`Self::unstored`].
+    /// Returns a snapshot whose [`Self::unstored`] rows the owner must store, and then pass to [`Self::set_stored`]. Reads and writes
+    /// may continue meanwhile, but no second call.
+    #[must_use]
+    pub fn seal(&mut self) -> Self {
+        let sealed = self.clone();
+        self.ids.days.seal();
+        self.tables.devices.seal();
+        self.tables.attempts.seal();
+        self.tables.registers.seal();
+        self.tables.index.seal();
+        sealed
+    }
+
+    /// Frees the sealed rows. `stored` must contain the previous store's rows, updated with them.
     pub fn set_stored(&mut self, stored: Arc<impl Stored>) {
-        self.ids.days = Layered::on(stored.clone());
-        self.tables.devices = Layered::on(stored.clone());
-        self.tables.attempts = Layered::on(stored.clone());
-        self.tables.registers = Layered::on(stored.clone());
-        self.tables.index = Layered::on(stored);
+        self.ids.days.set_stored(stored.clone());
+        self.tables.devices.set_stored(stored.clone());
+        self.tables.attempts.set_stored(stored.clone());
+        self.tables.registers.set_stored(stored.clone());
+        self.tables.index.set_stored(stored);
     }
 
     /// False once a read from the store has failed. Nothing that was computed from the evidence may then be used.

@@ -33,7 +33,7 @@ pub(crate) enum State {
 
 /// The counters of one release. None is zero.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally(OrdMap<Group, u64>);
+pub(crate) struct Tally(pub(super) OrdMap<Group, u64>);
 
 impl Tally {
     pub(super) fn count(&mut self, group: Group, is_present: bool) {

@@ -24,7 +24,7 @@ impl Counted {
 
 /// The totals of one release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Totals(BTreeMap<Option<u32>, Outcomes>);
+pub(crate) struct Totals(pub(super) BTreeMap<Option<u32>, Outcomes>);
 
 impl Totals {
     /// Moves a device between counters.

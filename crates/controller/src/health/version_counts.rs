@@ -34,11 +34,11 @@ impl VersionChange {
 /// Current and hourly device counts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct VersionCounts {
-    now: OrdMap<Running, u64>,
+    pub(super) now: OrdMap<Running, u64>,
     /// The last count of each hour in which it changed.
-    past: OrdMap<(Running, u32), u64>,
+    pub(super) past: OrdMap<(Running, u32), u64>,
     /// The day up to which old hours were dropped.
-    swept: u32,
+    pub(super) swept: u32,
 }
 
 impl VersionCounts {

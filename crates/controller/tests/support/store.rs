@@ -29,7 +29,7 @@ fn put<K: Ord + Clone, V: Clone>(rows: &mut OrdMap<(TableId, K), V>, table: Tabl
 impl Store {
     /// Moves the rows of `health` here.
     pub fn flush(&mut self, health: &mut Health) {
-        for row in health.unstored() {
+        for row in health.seal().unstored() {
             match row {
                 UnstoredRow::Id(table, id, day) => put(&mut self.ids, table, id, day),
                 UnstoredRow::Device(table, key, seen) => put(&mut self.devices, table, key, seen),
@@ -39,6 +39,11 @@ impl Store {
             }
         }
         health.set_stored(Arc::new(self.clone()));
+    }
+
+    /// The evidence that a restart finds after [`Self::flush`].
+    pub fn reopen(&self, health: &Health) -> Health {
+        Health::reopen(&health.counters(), Arc::new(self.clone())).unwrap()
     }
 
     /// Deletes what `health` calls garbage, and returns the number of ids, devices and attempts left. The next flush makes it visible.

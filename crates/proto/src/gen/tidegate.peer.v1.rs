@@ -4,7 +4,7 @@
 pub struct Question {
     #[prost(
         oneof = "question::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 40, 7, 8, 9, 10, 11, 34, 35, 20, 30, 31, 32, 33"
+        tags = "1, 2, 3, 4, 5, 6, 40, 7, 8, 9, 10, 11, 34, 35, 20, 30, 31, 32, 33, 41, 42"
     )]
     pub kind: ::core::option::Option<question::Kind>,
 }
@@ -67,6 +67,12 @@ pub mod question {
         Drain(bool),
         #[prost(message, tag = "33")]
         Sign(super::SignQuestion),
+        /// Begin to copy the fleet store.
+        #[prost(message, tag = "41")]
+        StoreFiles(super::StoreFilesQuestion),
+        /// Read a part of it.
+        #[prost(message, tag = "42")]
+        StoreChunk(super::StoreChunkQuestion),
     }
 }
 /// A forwarded write of an authenticated caller.
@@ -330,7 +336,7 @@ pub struct MetricComparison {
 pub struct Answer {
     #[prost(
         oneof = "answer::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 40, 8, 9, 10, 34, 30, 31, 33"
+        tags = "1, 2, 3, 4, 5, 6, 7, 40, 8, 9, 10, 34, 30, 31, 33, 41, 42"
     )]
     pub kind: ::core::option::Option<answer::Kind>,
 }
@@ -380,6 +386,10 @@ pub mod answer {
         Status(super::super::super::admin::v1::GetStatusResponse),
         #[prost(message, tag = "33")]
         Signed(super::SignAnswer),
+        #[prost(message, tag = "41")]
+        StoreFiles(super::StoreFilesAnswer),
+        #[prost(bytes, tag = "42")]
+        StoreChunk(::prost::bytes::Bytes),
     }
 }
 /// Some bytes of a piece.
@@ -479,6 +489,43 @@ pub struct SignAnswer {
     pub key: ::prost::bytes::Bytes,
     #[prost(bytes = "bytes", tag = "2")]
     pub signature: ::prost::bytes::Bytes,
+}
+/// Asks for a fleet store that has the entries of the event log before this index.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoreFilesQuestion {
+    #[prost(uint64, tag = "1")]
+    pub next_index: u64,
+}
+/// The files of a fleet store at one instant. They are kept while the receiver reads them.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StoreFilesAnswer {
+    #[prost(uint64, tag = "1")]
+    pub transfer: u64,
+    /// The number and checksum of the manifest.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub pointer: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub manifest: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "4")]
+    pub tables: ::prost::alloc::vec::Vec<StoreTable>,
+}
+/// An immutable file of a fleet store.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoreTable {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+}
+/// Asks for the next bytes of a table.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StoreChunkQuestion {
+    #[prost(uint64, tag = "1")]
+    pub transfer: u64,
+    #[prost(uint64, tag = "2")]
+    pub table: u64,
+    #[prost(uint64, tag = "3")]
+    pub offset: u64,
 }
 /// The sender and target of a call.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -867,6 +867,8 @@ pub struct StateExtension {
     pub rollback_settings: ::core::option::Option<RollbackSettingsChange>,
     #[prost(message, optional, tag = "11")]
     pub proposed_command: ::core::option::Option<ProposedCommand>,
+    #[prost(message, optional, tag = "12")]
+    pub retention: ::core::option::Option<RetentionChange>,
 }
 /// The command of an earlier proposal record that has none.
 #[non_exhaustive]
@@ -885,6 +887,31 @@ pub struct CoreCommand {
     pub rollback: ::core::option::Option<Rollback>,
     #[prost(message, optional, tag = "2")]
     pub rollback_settings: ::core::option::Option<RollbackSettingsChange>,
+    #[prost(message, optional, tag = "3")]
+    pub prune_releases: ::core::option::Option<PruneReleases>,
+    #[prost(message, optional, tag = "4")]
+    pub retention: ::core::option::Option<RetentionChange>,
+}
+/// Deletes published releases.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PruneReleases {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "2")]
+    pub releases: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Replaces the rule by which a product's releases are deleted.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetentionChange {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// Absent: there is no rule.
+    #[prost(uint32, optional, tag = "2")]
+    pub keep: ::core::option::Option<u32>,
+    #[prost(uint64, tag = "3")]
+    pub min_age_ms: u64,
 }
 /// Withdraws a release, and sends its devices back.
 #[non_exhaustive]
@@ -923,14 +950,43 @@ pub struct EventEntryExtension {
     #[prost(message, repeated, tag = "100")]
     pub checks: ::prost::alloc::vec::Vec<DeviceChecks>,
 }
-/// Further fields of an EventStateRecord with a seen device, encoded directly after it.
+/// Further fields of an EventStateRecord, encoded directly after it.
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventStateExtension {
+    /// Of a seen device.
     #[prost(message, optional, tag = "100")]
     pub checks: ::core::option::Option<DeviceChecks>,
     #[prost(message, optional, tag = "101")]
     pub history: ::core::option::Option<DeviceHistory>,
+    /// Of a meta record in format 3, which is the only record: the state is that of any fleet store with at least this `next_index`.
+    #[prost(uint64, tag = "102")]
+    pub store_next_index: u64,
+}
+/// The last row of a fleet store: what its other rows do not have. Each write replaces it.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FleetStoreState {
+    #[prost(uint32, tag = "1")]
+    pub format: u32,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub cluster_id: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub epoch: u64,
+    /// The first entry of the event log that is not applied.
+    #[prost(uint64, tag = "4")]
+    pub next_index: u64,
+    #[prost(int64, tag = "5")]
+    pub log_time_ms: i64,
+    /// As in crates/controller/src/health/counters.rs.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub counters: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "7")]
+    pub webhooks: ::prost::alloc::vec::Vec<WebhookState>,
+    #[prost(message, repeated, tag = "8")]
+    pub erasures: ::prost::alloc::vec::Vec<Erasure>,
+    #[prost(uint64, tag = "9")]
+    pub erasure_generation: u64,
 }
 /// What a device did before its current update.
 #[non_exhaustive]

@@ -1,26 +1,31 @@
 //! A sorted key-value store for rows that do not fit in memory, on `lsm-tree`.
 //!
-//! It is never reopened: its owner rebuilds it from the log after each start. So it needs no recovery and has no stable format.
+//! Each write is atomic and durable. There is no journal: the owner collects rows in memory, and has a log of its own.
+
+mod files;
 
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, Weak};
 
 use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use lsm_tree::config::PinningPolicy;
 use lsm_tree::{AbstractTree as _, AnyTree, Cache, Config, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter};
-use tidegate_platform::Vfs;
+use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
-use crate::limits::{SCRATCH_OPEN_FILES_MAX, SCRATCH_RUNS_MAX, SCRATCH_TABLE_BYTES};
+use self::files::TABLES;
+pub use self::files::{IncomingStore, Manifest, SortedFiles};
+use crate::limits::{SORTED_OPEN_FILES_MAX, SORTED_RUNS_MAX, SORTED_TABLE_BYTES};
 
 /// Tells by key and value whether a row may be deleted. If so, older values of the key must be garbage too.
 pub type IsGarbage = Arc<dyn Fn(&[u8], &[u8]) -> bool + Send + Sync>;
 
-/// The store. Its directory is deleted when it and all of its views are dropped.
-pub struct Scratch {
+/// The store.
+pub struct SortedStore {
     tree: AnyTree,
     visible: SequenceNumberCounter,
     views: Mutex<Vec<Weak<SeqNo>>>,
@@ -28,40 +33,64 @@ pub struct Scratch {
     compacting: Mutex<()>,
     /// Shared while files are created, and exclusive while those of a failed operation are deleted.
     files: RwLock<()>,
+    /// Excludes other writers of the directory. `None` once the store is closed.
+    writer_lock: Mutex<Option<Arc<dyn VfsFile>>>,
     // Last, so that the tree is closed first.
     directory: Directory,
 }
 
 /// The rows as of one write.
-pub struct ScratchView {
-    scratch: Arc<Scratch>,
+pub struct SortedView {
+    store: Arc<SortedStore>,
     seqno: Arc<SeqNo>,
 }
 
 struct Directory {
     vfs: Arc<dyn Vfs>,
     path: PathBuf,
+    is_discarded: AtomicBool,
 }
 
-impl Scratch {
+impl SortedStore {
     /// Creates an empty store in a directory that does not exist yet. It caches up to `cache_bytes`, including indexes and filters.
     pub fn create(vfs: Arc<dyn Vfs>, path: &Path, cache_bytes: u64) -> io::Result<Arc<Self>> {
-        let (visible, filter) = (SequenceNumberCounter::default(), Arc::default());
-        let directory = Directory { vfs, path: path.to_owned() };
-        let tree = Config::new(path, SequenceNumberCounter::default(), visible.clone())
+        let created = vfs.create_dir_all(path).and_then(|()| Self::load(Arc::clone(&vfs), path, cache_bytes));
+        created.inspect_err(|_| remove(&*vfs, path))
+    }
+
+    /// Opens a store with the rows of its last write. Fails with `WouldBlock` while another writer has it.
+    pub fn open(vfs: Arc<dyn Vfs>, path: &Path, cache_bytes: u64) -> io::Result<Arc<Self>> {
+        Manifest::read(&*vfs, path)?;
+        Self::load(vfs, path, cache_bytes)
+    }
+
+    fn load(vfs: Arc<dyn Vfs>, path: &Path, cache_bytes: u64) -> io::Result<Arc<Self>> {
+        let lock_path = path.join("lock");
+        let writer_lock = vfs.open(&lock_path, if vfs.exists(&lock_path)? { OpenMode::Write } else { OpenMode::CreateNew })?;
+        if !writer_lock.try_lock()? {
+            return Err(io::Error::new(io::ErrorKind::WouldBlock, format!("{} is still in use", path.display())));
+        }
+        let (next, visible, filter) = (SequenceNumberCounter::default(), SequenceNumberCounter::default(), Arc::default());
+        let tree = Config::new(path, next.clone(), visible.clone())
             .use_cache(Arc::new(Cache::with_capacity_bytes(cache_bytes)))
-            .use_descriptor_table(Some(Arc::new(DescriptorTable::new(SCRATCH_OPEN_FILES_MAX))))
+            .use_descriptor_table(Some(Arc::new(DescriptorTable::new(SORTED_OPEN_FILES_MAX))))
             // Otherwise one cache miss reads the filter or index of a whole file.
             .filter_block_partitioning_policy(PinningPolicy::all(true))
             .index_block_partitioning_policy(PinningPolicy::all(true))
             .with_compaction_filter_factory(Some(Arc::new(Filters(Arc::clone(&filter)))))
             .open()
             .map_err(io_error)?;
+        if let Some(highest) = tree.get_highest_persisted_seqno() {
+            next.set(highest + 1);
+            visible.set(highest + 1);
+        }
+        path.ancestors().skip(1).take(2).try_for_each(|parent| vfs.sync_dir(parent))?;
         Ok(Arc::new(Self {
             tree,
             visible,
             filter,
-            directory,
+            writer_lock: Mutex::new(Some(writer_lock)),
+            directory: Directory { vfs, path: path.to_owned(), is_discarded: AtomicBool::new(false) },
             views: Mutex::default(),
             compacting: Mutex::default(),
             files: RwLock::default(),
@@ -69,7 +98,7 @@ impl Scratch {
     }
 
     /// Writes rows in strictly ascending key order, all or none. A row without a value is deleted. Only one thread may write. It may retry after an error.
-    pub fn write(self: &Arc<Self>, rows: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) -> io::Result<ScratchView> {
+    pub fn write(self: &Arc<Self>, rows: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) -> io::Result<SortedView> {
         self.creating_files(|| {
             let mut run = self.tree.ingestion()?;
             rows.into_iter().try_for_each(|(key, value)| match value {
@@ -78,16 +107,58 @@ impl Scratch {
             })?;
             run.finish()
         })?;
+        Ok(self.view())
+    }
+
+    /// The rows as of the last write.
+    #[must_use]
+    pub fn view(self: &Arc<Self>) -> SortedView {
         let mut views = lock(&self.views);
         let seqno = Arc::new(self.visible.get());
         views.push(Arc::downgrade(&seqno));
-        Ok(ScratchView { scratch: Arc::clone(self), seqno })
+        SortedView { store: Arc::clone(self), seqno }
+    }
+
+    /// The current files.
+    pub fn files(&self) -> io::Result<SortedFiles> {
+        let Directory { vfs, path, .. } = &self.directory;
+        loop {
+            let version = self.tree.current_version();
+            let manifest = Manifest::read(&**vfs, path);
+            // A write or compaction may have replaced it meanwhile.
+            if self.tree.current_version().id() == version.id() {
+                let manifest = Some(manifest?).filter(|manifest| manifest.number() == Some(version.id()));
+                let manifest = manifest.ok_or_else(|| io::Error::other("the last write to the store has failed"))?;
+                return Ok(SortedFiles { vfs: Arc::clone(vfs), manifest, tables: version.iter_tables().cloned().collect() });
+            }
+        }
+    }
+
+    /// Refuses further writes and compactions. The directory can be opened again when those in progress have ended. Views remain.
+    pub fn close(&self) {
+        lock(&self.writer_lock).take();
+    }
+
+    /// Closes the store, and deletes its directory when it and all of its views are dropped.
+    pub fn discard(&self) {
+        self.close();
+        self.directory.is_discarded.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`Self::close`] was called.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        lock(&self.writer_lock).is_none()
+    }
+
+    fn as_writer(&self) -> io::Result<Arc<dyn VfsFile>> {
+        lock(&self.writer_lock).clone().ok_or_else(|| io::Error::other("the store is closed"))
     }
 
     /// Whether writes are so far ahead of [`Self::compact`] that reads suffer.
     #[must_use]
     pub fn is_backlogged(&self) -> bool {
-        self.tree.l0_run_count() >= SCRATCH_RUNS_MAX
+        self.tree.l0_run_count() >= SORTED_RUNS_MAX
     }
 
     /// Merges files, once, if that is due, and returns whether it was. The garbage in them is deleted, but remains in existing views.
@@ -95,7 +166,7 @@ impl Scratch {
     pub fn compact(&self, is_garbage: &IsGarbage) -> io::Result<bool> {
         let _compacting = lock(&self.compacting);
         *lock(&self.filter) = Some(Arc::clone(is_garbage));
-        let (strategy, before) = (Leveled::default().with_table_target_size(SCRATCH_TABLE_BYTES), self.visible.get());
+        let (strategy, before) = (Leveled::default().with_table_target_size(SORTED_TABLE_BYTES), self.visible.get());
         self.creating_files(|| self.tree.compact(Arc::new(strategy), self.oldest_view()))?;
         Ok(self.visible.get() != before)
     }
@@ -110,12 +181,12 @@ impl Scratch {
     pub fn compact_all(&self, is_garbage: &IsGarbage) -> io::Result<()> {
         let _compacting = lock(&self.compacting);
         *lock(&self.filter) = Some(Arc::clone(is_garbage));
-        self.creating_files(|| self.tree.major_compact(SCRATCH_TABLE_BYTES, self.oldest_view()))
+        self.creating_files(|| self.tree.major_compact(SORTED_TABLE_BYTES, self.oldest_view()))
     }
 
     /// Deletes the replaced files that no view needs.
     pub fn delete_replaced_files(&self) -> io::Result<()> {
-        let oldest = self.oldest_view();
+        let (_writer, oldest) = (self.as_writer()?, self.oldest_view());
         self.tree.get_version_history_lock().maintenance(&self.directory.path, oldest).map_err(io_error)
     }
 
@@ -135,12 +206,16 @@ impl Scratch {
 
     /// The tree leaves the files of a failed operation behind, and retries would keep a full disk full.
     fn creating_files(&self, operation: impl FnOnce() -> lsm_tree::Result<()>) -> io::Result<()> {
-        let (vfs, tables) = (&self.directory.vfs, self.directory.path.join("tables"));
+        let (_writer, vfs, tables) = (self.as_writer()?, &self.directory.vfs, self.directory.path.join(TABLES));
         let shared = self.files.read().expect("no panic happens under this lock");
         let mut kept: BTreeSet<String> = vfs.read_dir(&tables)?.into_iter().collect();
         let Err(error) = operation() else { return Ok(()) };
         drop(shared);
         let _exclusive = self.files.write().expect("no panic happens under this lock");
+        // If only the last sync has failed, the manifest on disk lists the new files.
+        if self.files().is_err() {
+            return Err(io_error(error));
+        }
         // No view needs a newer file that is not current: that takes both a write and a compaction, and one of them has failed.
         kept.extend(self.tree.current_version().iter_tables().map(|table| table.id().to_string()));
         for name in vfs.read_dir(&tables)?.iter().filter(|name| !kept.contains(*name)) {
@@ -150,24 +225,30 @@ impl Scratch {
     }
 }
 
-impl ScratchView {
+impl SortedView {
     /// The value of a key.
     pub fn get(&self, key: &[u8]) -> io::Result<Option<impl AsRef<[u8]> + use<>>> {
-        self.scratch.tree.get(key, *self.seqno).map_err(io_error)
+        self.store.tree.get(key, *self.seqno).map_err(io_error)
     }
 
     /// The keys and values from `first` up to, but excluding, `end`.
     pub fn range(&self, first: Vec<u8>, end: Vec<u8>) -> impl Iterator<Item = io::Result<[impl AsRef<[u8]> + use<>; 2]>> + '_ {
-        let rows = self.scratch.tree.range((Bound::Included(first), Bound::Excluded(end)), *self.seqno, None);
+        let rows = self.store.tree.range((Bound::Included(first), Bound::Excluded(end)), *self.seqno, None);
         rows.map(|row| row.into_inner().map(Into::into).map_err(io_error))
     }
 }
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        if let Err(error) = self.vfs.remove_dir_all(&self.path) {
-            tracing::debug!(%error, path = %self.path.display(), "cannot delete a scratch directory");
+        if *self.is_discarded.get_mut() {
+            remove(&*self.vfs, &self.path);
         }
+    }
+}
+
+fn remove(vfs: &dyn Vfs, path: &Path) {
+    if let Err(error) = vfs.remove_dir_all(path) {
+        tracing::debug!(%error, path = %path.display(), "cannot delete a store");
     }
 }
 

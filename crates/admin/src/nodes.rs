@@ -25,6 +25,18 @@ impl Admin {
         Ok(admin::GetStatusResponse { principal: caller.principal().to_string(), ..status })
     }
 
+    /// The background tasks of this node that fail.
+    pub async fn list_task_failures(
+        &self,
+        caller: &Caller,
+        _: admin::ListTaskFailuresRequest,
+    ) -> Result<admin::ListTaskFailuresResponse> {
+        let mut response = admin::ListTaskFailuresResponse::default();
+        response.failures = self.authorize(caller, Action::ReadCluster)?.replica.task_failures.list();
+        response.failures.retain(|_| caller.terms.covers(None));
+        Ok(response)
+    }
+
     /// The status of every member, over the peer connections. It needs no quorum.
     pub async fn probe_nodes(&self, caller: &Caller) -> Result<Vec<NodeProbe>> {
         let mut probes = self.authorize(caller, Action::ReadCluster)?.probe_nodes().await;

@@ -35,13 +35,14 @@ pub(crate) async fn renew_metadata(replica: Arc<Replica>) {
         };
         let mut delay = POLL_INTERVAL;
         for (product, trust) in products {
-            if let Some(repository) = &trust.repository
-                && (trust.revision < base || is_renewal_due(&repository.online, replica.decision_time()))
-                && replica.is_leader()
-                && replica.is_fresh()
-                && let Err(error) = renew(&replica, &product, repository).await
-            {
-                tracing::warn!(%product, %error, expires_at = %repository.online.expires_at, "cannot renew the TUF timestamp");
+            let task = format!("renew the TUF timestamp of product {product}");
+            let is_due =
+                |repository: &&Repository| trust.revision < base || is_renewal_due(&repository.online, replica.decision_time());
+            let result = match trust.repository.as_ref().filter(is_due).filter(|_| replica.is_leader() && replica.is_fresh()) {
+                Some(repository) => renew(&replica, &product, repository).await,
+                None => Ok(()),
+            };
+            if replica.report_task(&task, result).is_none() {
                 delay = RETRY_DELAY;
             }
         }

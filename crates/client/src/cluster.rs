@@ -19,6 +19,16 @@ use crate::options::Options;
 use crate::read::{Consistency, wire};
 
 impl Client {
+    /// The failing background tasks of the node that responds.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with `UNIMPLEMENTED` from a node that predates this call.
+    pub async fn task_failures(&self) -> Result<Vec<tidegate_proto::admin::v1::TaskFailure>, Error> {
+        use tidegate_proto::admin::v1::{ListTaskFailuresRequest, status_service_client::StatusServiceClient};
+        let request = ListTaskFailuresRequest::default();
+        self.call(Kind::Read, &request, rpc!(StatusServiceClient::list_task_failures)).await.map(|response| response.failures)
+    }
+
     /// The cluster status as one node sees it.
     pub async fn cluster_status(&self) -> Result<admin::GetStatusResponse, Error> {
         let message = admin::GetStatusRequest {};

@@ -26,7 +26,7 @@ pub(crate) async fn run(service: Arc<Events>) {
     let mut retries = StepRetries::default();
     loop {
         if !leadership.borrow_and_update().is_local {
-            retries = StepRetries::default();
+            service.clear_failures(retries.retain_due(std::iter::empty()));
             service.controller.reset().await;
             if leadership.changed().await.is_err() {
                 return;
@@ -111,7 +111,7 @@ impl Events {
             let Ok(Round { due, waiting, wait, config_version, began_at, took }) = self.evaluate(retries.clone()).await else {
                 return Next::Retry;
             };
-            retries.retain_due(due.iter().chain(&waiting));
+            self.clear_failures(retries.retain_due(due.iter().chain(&waiting)));
             computed_for += took;
             let mut unwritten = due.iter().filter(|command| is_verdict(command)).count();
             if unwritten == 0 {
@@ -152,15 +152,22 @@ impl Events {
     /// `config_version` is that of the state for which the step was computed.
     fn record_step(&self, task: String, result: StepResult, config_version: u64, retries: &mut StepRetries) {
         let error = match result {
-            StepResult::Applied => return retries.record_success(&task),
+            StepResult::Applied => {
+                self.replica.task_failures.clear(&task);
+                return retries.record_success(&task);
+            }
             StepResult::Conflict if self.replica.snapshots.load().state.config_version() == config_version => {
                 "the step conflicts with the state for which it was computed".to_owned()
             }
             StepResult::Conflict | StepResult::Failed => return,
             StepResult::Refused(error) => error,
         };
-        tracing::warn!(error, "cannot {task}");
+        self.replica.report_task::<()>(&task, Err(error));
         retries.record_failure(task, Instant::now());
+    }
+
+    fn clear_failures(&self, tasks: Vec<String>) {
+        tasks.iter().for_each(|task| self.replica.task_failures.clear(task));
     }
 
     /// Proposes only verdicts, as reports arrive: a step that keeps being rejected must not let a bad release continue. Never returns.

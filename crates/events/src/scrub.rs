@@ -71,15 +71,12 @@ impl Scrubber {
                 ("event log", self.service.log.scrub().await.map_err(|error| error.to_string())),
                 ("fleet store", self.service.purge_fleet_store().await.map_err(|error| error.to_string())),
             ];
-            if results.iter().all(|(_, result)| result.is_ok()) {
+            let report =
+                |(part, result)| self.service.replica.report_task(&format!("remove erased data from the {part}"), result);
+            if results.map(report).iter().all(Option::is_some) {
                 tracing::info!(generation, elapsed_ms = self.now_ms() - began_ms, "removed erased data from disk");
                 let has_more = self.service.records.erasures().generation() > generation;
                 return ScrubState { generation, pending_since_ms: has_more.then_some(began_ms) };
-            }
-            for (part, result) in results {
-                if let Err(error) = result {
-                    tracing::warn!(part, error, retry_in = ?backoff, "cannot remove erased data from disk");
-                }
             }
             sleep(backoff).await;
             backoff = (backoff * 2).min(SCRUB_BACKOFF_MAX);

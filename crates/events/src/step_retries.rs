@@ -12,7 +12,7 @@ use crate::limits::{STEP_BACKOFF_MAX, STEP_BACKOFF_MIN};
 #[derive(Clone, Default)]
 pub(crate) struct StepRetries(BTreeMap<String, (Backoff, Instant)>);
 
-/// What a command is for, as the log names it.
+/// What a command is for, as the status of the node names it.
 pub(crate) fn task(command: &Command) -> String {
     let first = if let Command::Apply(documents) = command { documents.first().map(|document| &document.spec) } else { None };
     match (command, first) {
@@ -37,10 +37,10 @@ impl StepRetries {
         !self.0.is_empty() && self.0.get(&task(command)).is_some_and(|(_, retry_at)| now < *retry_at)
     }
 
-    /// Forgets the tasks for which no command is due any more.
-    pub(crate) fn retain_due<'a>(&mut self, due: impl Iterator<Item = &'a Command>) {
+    /// Forgets the tasks for which no command is due any more, and returns them.
+    pub(crate) fn retain_due<'a>(&mut self, due: impl Iterator<Item = &'a Command>) -> Vec<String> {
         let due: BTreeSet<String> = due.take_while(|_| !self.0.is_empty()).map(task).collect();
-        self.0.retain(|task, _| due.contains(task));
+        self.0.extract_if(.., |task, _| !due.contains(task)).map(|(task, _)| task).collect()
     }
 
     pub(crate) fn next_retry_at(&self) -> Option<Instant> {
@@ -65,9 +65,7 @@ mod tests {
         assert!(!retries.is_waiting(&failing, now + STEP_BACKOFF_MIN));
         retries.record_failure(task(&failing), now);
         assert_eq!(retries.next_retry_at(), Some(now + 2 * STEP_BACKOFF_MIN));
-        retries.retain_due([&failing, &other].into_iter());
-        assert!(retries.is_waiting(&failing, now));
-        retries.retain_due([&other].into_iter());
-        assert_eq!(retries.next_retry_at(), None);
+        assert!(retries.retain_due([&failing, &other].into_iter()).is_empty());
+        assert_eq!(retries.retain_due([&other].into_iter()), [task(&failing)]);
     }
 }

@@ -41,9 +41,7 @@ pub(crate) async fn run_gc(service: Arc<Payloads>) {
             Some(bucket) => service.collect_in_bucket(bucket).await,
             None => service.collect_on_disk().await,
         };
-        if let Err(error) = result {
-            tracing::warn!(%error, "garbage collection of files failed");
-        }
+        service.replica.report_task("delete unused files", result);
     }
 }
 

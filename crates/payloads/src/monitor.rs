@@ -18,6 +18,8 @@ use crate::inventory::Inventory;
 use crate::limits::{BUCKET_SCAN_INTERVAL, CHECKS_MAX, DISK_SCAN_INTERVAL, MONITOR_TICK};
 use crate::payloads::{Payloads, file_request, scan_interval, wanted};
 
+const SCAN_TASK: &str = "scan for missing files";
+
 /// Scans for missing files while this node leads, starting as soon as it does.
 pub(crate) async fn run_monitor(service: Arc<Payloads>) {
     let (mut due_at, mut synced_version) = (Instant::now(), None);
@@ -26,9 +28,10 @@ pub(crate) async fn run_monitor(service: Arc<Payloads>) {
         let version = Some(service.replica.snapshots.load().state.config_version());
         if !service.leads() {
             *service.findings() = Findings::default();
+            service.replica.task_failures.clear(SCAN_TASK);
             due_at = Instant::now();
         } else if Instant::now() >= due_at {
-            let delay = service.scan_files().await.inspect_err(|error| tracing::warn!(%error, "cannot scan for missing files"));
+            let delay = service.replica.report_task(SCAN_TASK, service.scan_files().await);
             due_at = Instant::now() + delay.unwrap_or(BUCKET_SCAN_INTERVAL);
         } else if std::mem::replace(&mut synced_version, version) != version
             && service.findings().presence.values().any(|presence| *presence == FilePresence::Missing)

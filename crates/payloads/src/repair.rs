@@ -23,10 +23,10 @@ pub(crate) async fn run_repair(service: Arc<Payloads>) {
         if !service.replica.is_fresh() {
             continue;
         }
-        match scrub_next(&service.pieces, &mut unscrubbed).await {
-            Ok(true) => {}
-            Ok(false) => due_at = Instant::now(),
-            Err(error) => tracing::warn!(%error, "cannot scrub the stored pieces"),
+        if service.replica.report_task("scrub the stored pieces", scrub_next(&service.pieces, &mut unscrubbed).await)
+            == Some(false)
+        {
+            due_at = Instant::now();
         }
         let wanted = wanted(service.replica.snapshots.load().state.catalog());
         if wanted == last_wanted && Instant::now() < due_at {
@@ -40,7 +40,7 @@ pub(crate) async fn run_repair(service: Arc<Payloads>) {
             Some(bucket) => service.copy_to_bucket(bucket, &wanted, &mut copied).await.map(|()| BUCKET_SCAN_INTERVAL),
             None => service.fetch_missing(&wanted).await,
         };
-        let delay = delay.inspect_err(|error| tracing::warn!(%error, "cannot repair the stored files"));
+        let delay = service.replica.report_task("repair the stored files", delay);
         (due_at, last_wanted) = (Instant::now() + delay.unwrap_or_default(), wanted);
     }
 }

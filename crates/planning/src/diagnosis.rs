@@ -8,6 +8,7 @@ mod held;
 mod quota;
 mod reboots;
 mod storage;
+mod tasks;
 mod trust;
 
 pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
@@ -18,6 +19,7 @@ pub use held::of_held;
 pub use quota::{of_quota, used_percent};
 pub use reboots::of_reboot_groups;
 pub use storage::of_storage;
+pub use tasks::of_task;
 pub use trust::{of_reviewers, of_trust};
 
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.

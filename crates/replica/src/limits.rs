@@ -61,3 +61,5 @@ pub const INITIAL_VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 pub const INITIAL_VERSION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Catalog changes compiled on the Raft thread (about 20 ms). Larger batches and product changes use a separate thread.
 pub const INLINE_COMPILE_CHANGES_MAX: usize = 2_048;
+/// Failing background tasks that a status lists. Further ones are only logged.
+pub const TASK_FAILURES_MAX: usize = 100;

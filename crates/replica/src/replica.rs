@@ -19,6 +19,7 @@ use crate::error::{RequestError, Result};
 use crate::journal::JournalReader;
 use crate::limits::WATCHERS_MAX;
 use crate::published::{Published, SnapshotStore};
+use crate::task_failures::TaskFailures;
 
 /// The settings that the replica and its users need.
 #[derive(Clone, Debug)]
@@ -63,6 +64,8 @@ pub struct Replica {
     pub platform: Platform,
     /// The edges that follow this node.
     pub followers: Followers,
+    /// Its background tasks that fail.
+    pub task_failures: TaskFailures,
     /// Weak, because its implementation holds the replica.
     pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
     /// Held while a new cluster gets its initial version.
@@ -100,6 +103,7 @@ impl Replica {
             initial_version_lock: Mutex::new(()),
             watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
             followers: Followers::default(),
+            task_failures: Default::default(),
             is_drained: AtomicBool::new(false),
             is_open: AtomicBool::new(false),
             drain_deadline: watch::Sender::new(None),
@@ -123,6 +127,18 @@ impl Replica {
         let result =
             published.state.requests().get(principal, id).and_then(|record| crate::codec::result_out(&record.result).kind);
         Ok(if let Some(types::result::Kind::Outcome(outcome)) = result { Some(outcome) } else { None })
+    }
+
+    /// Logs a failure of a background task, and lists it until the task succeeds. `task` completes the sentence "cannot ...".
+    pub fn report_task<T>(&self, task: &str, result: std::result::Result<T, impl std::fmt::Display>) -> Option<T> {
+        match &result {
+            Ok(_) => self.task_failures.clear(task),
+            Err(error) => {
+                tracing::warn!(%error, "cannot {task}");
+                self.task_failures.record(task, error.to_string(), self.now().as_millis());
+            }
+        }
+        result.ok()
     }
 
     /// The cluster version, which decides the features that all members support.

@@ -67,6 +67,10 @@ fn peer_address(address: &str) -> Outcome<&str> {
 
 async fn status(client: &Client, output: Output) -> Outcome {
     let status = client.cluster_status().await?;
+    let present = status.members.iter().filter(|member| member.state() != tidegate_client::admin::v1::MemberState::Away);
+    let tasks =
+        super::doctor::failing_tasks(client, present).await.into_iter().map(|task| format!("{} {}", task.about, task.found));
+    let alarms: Vec<String> = alarms(&status).into_iter().chain(tasks).collect();
     if output == Output::Table {
         print_members(output, &status.members);
         note(format!(
@@ -81,7 +85,7 @@ async fn status(client: &Client, output: Output) -> Outcome {
         if !status.unready.is_empty() {
             note(format!("node {} is not serving checks: {}", status.node, status.unready));
         }
-        alarms(&status).iter().for_each(|alarm| note(format!("ALARM: {alarm}")));
+        alarms.iter().for_each(|alarm| note(format!("ALARM: {alarm}")));
         return Ok(());
     }
     let value = map([
@@ -103,7 +107,7 @@ async fn status(client: &Client, output: Output) -> Outcome {
         ("disk_low", Value::Bool(status.is_disk_low)),
         ("clock_ahead_ms", signed(status.clock_ahead_ms)),
         ("build", text(&status.build)),
-        ("alarms", Value::List(alarms(&status).into_iter().map(Value::text).collect())),
+        ("alarms", Value::List(alarms.into_iter().map(Value::text).collect())),
         ("members", Value::List(status.members.iter().map(member).collect())),
     ]);
     print(output, &value, &[]);

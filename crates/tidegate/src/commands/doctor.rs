@@ -15,7 +15,7 @@ use tidegate_model::ReleaseId;
 use tidegate_model::{Hold, ObjectKind, StoredBody as _};
 use tidegate_planning::diagnosis::{
     Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_quota, of_reboot_groups,
-    of_storage, of_trust,
+    of_storage, of_task, of_trust,
 };
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
@@ -47,6 +47,8 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(of_cluster(&nodes, tokens.as_ref().map(Vec::len), time::now()));
             findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
+            findings
+                .extend(failing_tasks(client, nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member)).await);
             findings.extend(freezes(client).await);
             findings.extend(held_rollouts(client).await);
             if status.cluster_version >= FLEET_LIMITS {
@@ -161,6 +163,15 @@ async fn stuck_rollback(client: &Client, rollout: &RolloutSummary) -> Option<Fin
 async fn quotas(client: &Client) -> Vec<Finding> {
     let products = client.fleet_usage(Consistency::Local).await.map(|response| response.products).unwrap_or_default();
     products.iter().filter_map(of_quota).collect()
+}
+
+/// Asks each of these members. An older build has none to report.
+pub async fn failing_tasks(client: &Client, members: impl Iterator<Item = &Member>) -> Vec<Finding> {
+    let ask = async |member: &Member| {
+        let failures = timeout(CONNECT_TIMEOUT, client_of(client, member).ok()?.task_failures()).await.ok()?.ok()?;
+        Some(failures.iter().map(|failure| of_task(member.id, failure)).collect::<Vec<_>>())
+    };
+    futures_util::future::join_all(members.map(ask)).await.into_iter().flatten().flatten().collect()
 }
 
 /// Probes a member at its advertised addresses.

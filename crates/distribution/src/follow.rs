@@ -203,7 +203,9 @@ impl<S: Sink> Following<S> {
         let open = edge::FollowOpen { enforces_trust: true, name: self.name.clone(), ..self.replica.open() };
         let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(open)) };
         requests.try_send(open).expect("an empty channel has capacity");
-        let responses = client.follow(self.upstreams.authorized(ReceiverStream::new(receiver))).await?;
+        let mut request = self.upstreams.authorized(ReceiverStream::new(receiver));
+        request.metadata_mut().insert(crate::roster_deltas::HEADER, tonic::metadata::MetadataValue::from_static("1"));
+        let responses = client.follow(request).await?;
         Ok(Session {
             requests,
             responses: responses.into_inner(),

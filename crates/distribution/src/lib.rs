@@ -18,6 +18,7 @@ pub mod origin;
 pub mod replica;
 mod reporter;
 pub mod roots;
+mod roster_deltas;
 mod sabotage;
 pub mod scope;
 pub mod serve;

@@ -69,3 +69,5 @@ pub const ADMIN_PING: Duration = Duration::from_secs(20);
 pub const ADMIN_STREAMS_MAX: u32 = 256;
 /// How long reports stay with an upstream that has no recent proof of monitoring. It limits reconnects while no upstream has one.
 pub const UNMONITORED_STAY: Duration = Duration::from_secs(2);
+/// From this many devices on, a follower gets only the changes of a roster.
+pub const ROSTER_DELTA_KEYS_MIN: usize = 16;

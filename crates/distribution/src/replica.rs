@@ -324,9 +324,9 @@ impl Replica {
             .changes
             .into_iter()
             .filter(|_| !self.fault.loses(stamp.config_version))
-            .map(CatalogChange::try_from)
+            .map(|change| crate::roster_deltas::decode(change, &current.catalog))
             .collect::<Result<_, _>>()
-            .map_err(|malformed| ReplicaError::malformed(malformed.to_string()))?;
+            .map_err(ReplicaError::malformed)?;
         let mut catalog = current.catalog.clone();
         for change in &changes {
             catalog.apply(change);

@@ -23,6 +23,7 @@ use crate::full_snapshot::{self, FullSnapshot};
 use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
 use crate::monitoring_age;
 use crate::origin::{Origin, StampedCatalog};
+use crate::roster_deltas::{self, SentRosters};
 use crate::scope::Scope;
 use crate::shutdown::is_true;
 use crate::stamp::encode_stamp;
@@ -102,6 +103,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
     async fn follow(&self, request: Request<Streaming<edge::FollowRequest>>) -> Result<Response<Self::FollowStream>, Status> {
         let refuse = |refused| self.0.status(refused);
         let limit = self.limit(&request).clone();
+        let rosters = request.metadata().contains_key(roster_deltas::HEADER).then(SentRosters::default);
         let mut requests = request.into_inner();
         let first = tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, requests.message()).await;
         let first = first.map_err(|_| refuse(first_must_open()))??;
@@ -125,6 +127,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
                 stops_sent: 0,
                 enforces_trust: open.enforces_trust,
                 guards_sent: None,
+                rosters,
                 upstream_stops,
                 registration,
             };
@@ -166,6 +169,8 @@ struct Follower<O> {
     stops_sent: u64,
     enforces_trust: bool,
     guards_sent: Option<Guards>,
+    /// `None` if the follower needs whole rosters.
+    rosters: Option<SentRosters>,
     /// Stops that the origin received from its own upstream.
     upstream_stops: watch::Receiver<Arc<[Stop]>>,
 }
@@ -293,15 +298,16 @@ impl<O: Origin> Follower<O> {
             }
             for batch in rest {
                 self.send_new_stops().await?;
-                self.send(Message::Delta(self.delta(base, batch, &current))).await?;
+                let delta = self.delta(base, batch, &current);
+                self.send(Message::Delta(delta)).await?;
                 base = batch.config_version;
             }
             self.sent = last;
         }
     }
 
-    fn delta(&self, base: u64, batch: &Batch, current: &StampedCatalog) -> edge::Delta {
-        delta(self.origin.cluster_id(), base, batch, current, &self.scope)
+    fn delta(&mut self, base: u64, batch: &Batch, current: &StampedCatalog) -> edge::Delta {
+        delta(self.origin.cluster_id(), base, batch, current, &self.scope, self.rosters.as_mut())
     }
 
     /// Sends new stops in the middle of a long transfer.
@@ -359,8 +365,16 @@ impl<O: Origin> Follower<O> {
 }
 
 /// Encodes a batch. `current` is the origin's newest catalog.
-pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, current: &StampedCatalog, scope: &Scope) -> edge::Delta {
-    let changes: Vec<types::Change> = scope.changes(batch, &current.catalog).map(Into::into).collect();
+pub(crate) fn delta(
+    cluster_id: u128,
+    base: u64,
+    batch: &Batch,
+    current: &StampedCatalog,
+    scope: &Scope,
+    mut rosters: Option<&mut SentRosters>,
+) -> edge::Delta {
+    let encode = |change| rosters.as_mut().map_or_else(|| types::Change::from(change), |rosters| rosters.encode(change));
+    let changes = scope.changes(batch, &current.catalog).map(encode).collect();
     let is_current = current.stamp.config_version == batch.config_version;
     let applied_index = if is_current { current.stamp.applied_index } else { 0 };
     let stamp = encode_stamp(cluster_id, Stamp { config_version: batch.config_version, applied_index, ..current.stamp });

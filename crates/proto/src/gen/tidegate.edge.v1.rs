@@ -462,6 +462,8 @@ pub mod snapshot_service_client {
         }
         /// The whole catalog once (or nothing, if `have` is recent enough), then each change as it happens, in order. The
         /// caller sends `open` first and probes afterwards; each probe is answered in the same ordered stream. Needs role read.
+        /// With the header `tidegate-roster-deltas`, the lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
+        /// then have only the changes since its previous version: `+KEY` and `-KEY`.
         pub async fn follow(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::FollowRequest>,
@@ -621,6 +623,8 @@ pub mod snapshot_service_server {
             + 'static;
         /// The whole catalog once (or nothing, if `have` is recent enough), then each change as it happens, in order. The
         /// caller sends `open` first and probes afterwards; each probe is answered in the same ordered stream. Needs role read.
+        /// With the header `tidegate-roster-deltas`, the lists `admitted` and `dismissed` of a changed release may begin with an empty key, and
+        /// then have only the changes since its previous version: `+KEY` and `-KEY`.
         async fn follow(
             &self,
             request: tonic::Request<tonic::Streaming<super::FollowRequest>>,

@@ -115,10 +115,14 @@ async fn measure(nodes: &mut Nodes, options: &Options, run: &mut Run, report: &R
     }
 
     let fleet = Fleet { rollouts: run.rollouts.len() as u64, ..fleet };
+    // Before the restarts, which reset the peaks of memory.
+    run.full = nodes.footprints();
+    report.checkpoint(nodes, run);
+    if fleet.rollouts > 0 {
+        run.recovery = timings::recovery(nodes, fleet).await?;
+    }
     run.pause = timings::pause(nodes, fleet).await.map_err(|error| format!("{error:#}"));
     eprintln!("failure report until pause: {:.1?}", run.pause);
-    run.full = nodes.footprints();
-    // Before the restart, which resets the follower's peak.
     report.checkpoint(nodes, run);
     run.restart_full = timings::restart(nodes, &fleet.probe(fleet.rollouts)).await?;
     Ok(())

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use super::devices::Fleet;
 use super::load::Phase;
 use super::nodes::Footprint;
-use super::timings::{Restart, Timing};
+use super::timings::{Recovery, Restart, Timing};
 use crate::table;
 use crate::usage::Usage;
 
@@ -16,7 +16,7 @@ pub struct Run {
     pub fleet: Fleet,
     /// Each node before the first check.
     pub empty: Vec<Footprint>,
-    /// Each node after the pause.
+    /// Each node after the last rollout.
     pub full: Vec<Footprint>,
     /// The largest resident memory of each node.
     pub peak_bytes: [Option<u64>; 3],
@@ -29,6 +29,7 @@ pub struct Run {
     pub pause: Timing,
     pub restart_empty: Restart,
     pub restart_full: Restart,
+    pub recovery: Recovery,
     /// Nodes that exited by themselves.
     pub exits: Vec<String>,
     /// Why the run ended early, or that it has not ended yet.
@@ -85,6 +86,7 @@ impl Run {
             pause: timing(),
             restart_empty: Restart { checks: timing(), fleet_state: timing() },
             restart_full: Restart { checks: timing(), fleet_state: timing() },
+            recovery: Recovery { offers: timing(), counters: timing() },
             exits: Vec::new(),
             aborted: Some("not finished".to_owned()),
         }
@@ -163,13 +165,15 @@ impl Run {
         ]
     }
 
-    fn timings(&self) -> [(&'static str, &Timing); 5] {
+    fn timings(&self) -> [(&'static str, &Timing); 7] {
         [
             ("failure_report_until_pause", &self.pause),
             ("empty_restart_until_checks", &self.restart_empty.checks),
             ("empty_restart_until_fleet_queries", &self.restart_empty.fleet_state),
             ("full_restart_until_checks", &self.restart_full.checks),
             ("full_restart_until_fleet_queries", &self.restart_full.fleet_state),
+            ("restart_of_all_nodes_until_offers", &self.recovery.offers),
+            ("restart_of_all_nodes_until_counters", &self.recovery.counters),
         ]
     }
 }

@@ -9,7 +9,8 @@ use crate::table;
 const EMPTY_MB_MAX: f64 = 80.0;
 const PEAK_MB_MAX: f64 = 1_000.0;
 const PAUSE_MS_MAX: f64 = 1_000.0;
-/// The limit of a full restart against an empty one, and of memory and query times against a tenth of the fleet.
+const RECOVERY_MS_MAX: f64 = 10_000.0;
+/// The limit of a full restart against an empty one, and of memory, recovery and query times against a tenth of the fleet.
 const RATIO_MAX: f64 = 2.0;
 
 /// One figure and its limit.
@@ -73,6 +74,7 @@ fn absolute(run: &Run) -> impl Iterator<Item = Target> {
         ("acknowledged successes not counted", count(successes_lost), 0.0),
         ("restart until checks, against an empty fleet", restart, RATIO_MAX),
         ("ms from failure report until pause", ms(&run.pause), PAUSE_MS_MAX),
+        ("ms from restarting all nodes until counters", ms(&run.recovery.counters), RECOVERY_MS_MAX),
     ];
     let devices = run.fleet.devices;
     figures.into_iter().map(move |(name, value, limit)| Target { devices, name: name.to_owned(), value, limit: Some(limit) })
@@ -92,6 +94,7 @@ fn growth(run: &Run, smaller: &Run) -> Vec<Target> {
             targets.push(target(&format!("{name} after {}", ours.events.name), ratio(ms(time), ms(base_time))));
         }
     }
+    targets.push(target("restart of all nodes", ratio(ms(&run.recovery.counters), ms(&smaller.recovery.counters))));
     targets
 }
 

@@ -1,11 +1,11 @@
-//! Times queries, a pause and a restart. All of them go to a follower, so that the role of the node is the same in every run.
+//! Times queries, a pause and restarts. Requests go to a follower, so that the role of the node is the same in every run.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use tidegate_client::{Consistency, DeviceFilter};
 use tidegate_harness::fleet::client;
-use tidegate_model::ProductId;
+use tidegate_model::{ProductId, ReleaseId};
 
 use super::devices::{self, Fleet};
 use super::nodes::{Nodes, poll};
@@ -40,6 +40,15 @@ pub struct Restart {
     pub checks: Timing,
     /// Until it also answers a linearizable query about devices.
     pub fleet_state: Timing,
+}
+
+/// The times from starting all nodes, after they were killed during a rollout.
+#[derive(Clone, Debug)]
+pub struct Recovery {
+    /// Until the release is offered again, which needs a gate that takes reports.
+    pub offers: Timing,
+    /// Until the leader has counted all devices, and the gate can reach every verdict.
+    pub counters: Timing,
 }
 
 /// Times each query on the first product, while `release` is rolling out.
@@ -111,6 +120,28 @@ pub async fn restart(nodes: &mut Nodes, probe: &[u8]) -> anyhow::Result<Restart>
         eprintln!("fleet queries are served after {:.1?}", began.elapsed());
     }
     Ok(Restart { checks: Ok(median(checks)), fleet_state: Ok(median(loads)) })
+}
+
+/// Kills and starts all nodes, while the last rollout of `fleet` is active.
+pub async fn recovery(nodes: &mut Nodes, fleet: Fleet) -> anyhow::Result<Recovery> {
+    eprintln!("restarting all nodes");
+    let (release, all) = (ReleaseId::new(&devices::release_id(0, fleet.rollouts))?, [0, 1, 2]);
+    nodes.cluster.nodes.iter_mut().for_each(|node| node.kill());
+    let began = Instant::now();
+    all.into_iter().for_each(|node| nodes.cluster.start_node(node));
+    let time = |result: anyhow::Result<()>| result.map(|()| began.elapsed()).map_err(|error| format!("{error:#}"));
+
+    let (mut sender, probe) = (Sender::new(nodes.address(0)), devices::check(0, fleet.devices, fleet.rollouts - 1));
+    let is_loaded = nodes.wait_for_fleet_state(0, RESTART_TIMEOUT).await;
+    let is_offered = wait_for_reason(&mut sender, &probe, RESTART_TIMEOUT, |reason| reason.starts_with("OFFER")).await;
+    let offers = time(is_loaded.and(is_offered));
+    let admin = client(&nodes.cluster, &all, TIMEOUT);
+    let has_progress = async || {
+        admin.rollout_status(&release, Consistency::Linearizable).await?.value.progress.map(drop).context("still counting")
+    };
+    let counters = time(poll(RESTART_TIMEOUT, POLL_INTERVAL, has_progress).await);
+    eprintln!("offers after {offers:.1?}, counters after {counters:.1?}");
+    Ok(Recovery { offers, counters })
 }
 
 async fn wait_for_reason(sender: &mut Sender, check: &[u8], timeout: Duration, accepts: fn(&str) -> bool) -> anyhow::Result<()> {

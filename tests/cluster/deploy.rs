@@ -624,3 +624,28 @@ async fn an_active_release_that_admits_everybody_stays_the_way_back() {
     site.run("rollout complete app-3.0.0 --reason test", 0).await;
     assert_has(&site.run("rollback app --dry-run", 0).await.1, &["back to app-2.0.0"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_releases_are_deleted_on_request_or_by_a_rule_unless_a_device_runs_them() {
+    let site = Site::start("").await;
+    site.introduce(&["d1"]).await;
+    for major in 2..8 {
+        site.run(&format!("deploy FILE --product app --version {major}.0.0 --no-wait"), 0).await;
+        site.run(&format!("rollout complete app-{major}.0.0 --reason test"), 0).await;
+    }
+    let left = || async {
+        let (out, _) = site.run("-o json release prune -p app --dry-run", 0).await;
+        let rows: Vec<Value> = serde_json::from_str(&out).expect("the plan is JSON");
+        rows.iter().map(|row| &row["version"].as_str().expect("it has a version")[..1]).collect::<String>()
+    };
+    assert_has(&site.run("release prune -p app --keep 2 --dry-run", 0).await.1, &["4 releases can be deleted"]);
+    assert_has(&site.run("release prune -p app 1.0.0 2.0.0", 1).await.1, &["app-1.0.0 must be kept (IN_USE)"]);
+    assert_eq!(left().await, "1234567");
+
+    site.run("release prune -p app 2.0.0", 0).await;
+    assert_eq!(left().await, "134567");
+    assert_has(&site.run("release retention -p app --keep 3", 0).await.0, &["app keeps the 3 newest"]);
+    wait::until("the rule is applied", TIMEOUT, || async { (left().await == "1567").then_some(()) }).await;
+    assert_has(&site.run("release retention -p app --off", 0).await.0, &["app keeps all releases"]);
+    assert!(site.is_offered("d1").await);
+}

@@ -36,6 +36,7 @@ mod proposals;
 mod queries;
 mod reboots;
 mod repairs;
+mod retention;
 mod rollback;
 mod rollout;
 mod scans;

@@ -64,3 +64,5 @@ pub const SCAN_REUSE_FACTOR: u32 = 5;
 pub const SCAN_REFRESH_FACTOR: u32 = 50;
 /// Characters of the reason for a confirmed action. A longer one is refused, because the audit log would cut it.
 pub const REASON_CHARS_MAX: usize = 240;
+/// How often the leader applies the retention rules of releases.
+pub const PRUNE_INTERVAL: Duration = Duration::from_secs(5);

@@ -108,10 +108,11 @@ fn unary_operations() -> Vec<(String, Route)> {
         PayloadService: begin_upload, put_piece, finish_upload, get_storage_status, adopt_bucket, get_payload;
         ProductService: put_product, get_product, list_products, delete_product;
         ReleaseService: put_release_config, get_release, list_releases, delete_release;
+        RetentionService: prune_releases, get_retention, set_retention;
         RollbackService: rollback, get_rollback_progress, get_rollback_settings, set_rollback_settings;
         RolloutService: transition_rollout_state, put_rollout_policy, get_rollout_policy, list_rollout_policies,
             delete_rollout_policy, get_rollout_status, check_fleet;
-        StatusService: list_rollouts;
+        StatusService: list_rollouts, list_task_failures;
         TrustService: get_trust, change_trust, push_metadata, list_proposals, get_proposal;
     }
 }

@@ -35,6 +35,7 @@ mod payload;
 mod pool;
 mod read;
 mod reconnect;
+mod retention;
 mod rollback;
 mod snapshot;
 mod sniff;

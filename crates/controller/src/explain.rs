@@ -113,7 +113,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         verdict: verdict_of(None),
         known: counted.stage.known,
         cells,
-        admitted: view.rollout().admitted.len(),
+        admitted: tidegate_model::roster::size(view.rollout()) as usize,
         new_codes: new_codes(health, &view),
         next_at,
         waits: Vec::new(),

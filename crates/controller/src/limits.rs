@@ -226,7 +226,7 @@ pub const QUERY_MISSES_MAX: u32 = 3;
 
 /// A device's metrics are logged whenever the age of its release has doubled, up to 2 to this power of soaks.
 pub const METRIC_AGES: u32 = 5;
-/// Beyond this many attempts at a release, only for the devices on its roster.
+/// Beyond this many attempts at a release, only for the devices on its roster or, after completion, a sample of this size.
 pub const METRIC_DEVICES_MAX: u64 = 10_000;
 /// From one to two times this many of the other devices have their metrics logged once per soak.
 pub const METRIC_CONTROL_DEVICES: u64 = 500;

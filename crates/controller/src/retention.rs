@@ -8,14 +8,14 @@ use tidegate_model::{Catalog, DeviceKey, ProductId, Timestamp};
 use crate::health::{Finished, Health};
 use crate::quota::Shedding;
 
-/// The finished releases whose attempts are older than their product's retention. A product that nears its quota also loses those of
-/// its oldest one, so that history never stops a rollout.
+/// The deleted releases, and the finished ones whose attempts are older than their product's retention. A product that nears its quota also
+/// loses those of its oldest one, so that history never stops a rollout.
 #[must_use]
 pub fn expired_attempts(state: &State, health: &Health, now: Timestamp) -> Vec<Finished> {
     let (mut expired, mut oldest) = (Vec::new(), BTreeMap::new());
     for (finished, product, last_at) in health.finished(state.catalog()) {
         let retention = state.fleet_limits(product).attempt_retention;
-        if retention.is_some_and(|retention| last_at.is_none_or(|at| at.plus(retention) <= now)) {
+        if finished.is_deleted || retention.is_some_and(|retention| last_at.is_none_or(|at| at.plus(retention) <= now)) {
             expired.push(finished);
         } else if Shedding::of(state, health, product) > Shedding::Nothing
             && oldest.get(product).is_none_or(|(at, _)| last_at < *at)

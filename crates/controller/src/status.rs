@@ -216,7 +216,7 @@ impl Statuses {
             online: counters.map(|counters| counters.online),
             admitted: tidegate_model::pacing::current_exposure(status.release, &status.policy)
                 .filter(|exposure| exposure.needs_roster())
-                .map(|_| rollout.admitted.len() as u64),
+                .map(|_| tidegate_model::roster::size(rollout)),
         }
     }
 }

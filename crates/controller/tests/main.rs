@@ -20,6 +20,7 @@ mod missing_files;
 mod outcomes;
 mod problems;
 mod prometheus;
+mod pruning;
 mod queries;
 mod quotas;
 mod rollback;

@@ -2,8 +2,8 @@
 
 use crate::canonical::{Canonical, SCHEMA};
 use crate::{
-    CascadeDelete, ControllerStep, Delete, Digest, Document, FleetLimitsChange, Principal, RequestId, Rollback,
-    RollbackSettingsChange, Seed, Timestamp, TokenChange, Transition, TrustChange, released,
+    CascadeDelete, ControllerStep, Delete, Digest, Document, FleetLimitsChange, Principal, PruneReleases, RequestId,
+    RetentionChange, Rollback, RollbackSettingsChange, Seed, Timestamp, TokenChange, Transition, TrustChange, released,
 };
 
 /// A command. It is applied atomically.
@@ -31,6 +31,10 @@ pub enum Command {
     Rollback(Rollback),
     /// Changes how a product is rolled back.
     RollbackSettings(RollbackSettingsChange),
+    /// Deletes published releases that nothing needs.
+    PruneReleases(PruneReleases),
+    /// Changes which releases of a product are deleted automatically.
+    Retention(RetentionChange),
     /// A released settings change whose fields exclude each other. It is always rejected, but stored logs can contain it.
     Ambiguous(Box<released::SettingsChange>),
 }
@@ -117,6 +121,8 @@ impl Canonical for Command {
             Self::ControllerStep(step) => (7, step),
             Self::Rollback(rollback) => (8, rollback),
             Self::RollbackSettings(change) => (9, change),
+            Self::PruneReleases(prune) => (10, prune),
+            Self::Retention(change) => (11, change),
         };
         tagged.encode(out);
     }

@@ -8,11 +8,14 @@ pub mod command;
 mod from_released;
 pub mod metrics;
 mod proposal;
+mod retention;
 mod rollback;
+pub mod roster;
 
 pub use tidegate_model as released;
 pub use tidegate_model::*;
 
 pub use self::command::{Command, Entry, SettingsChange};
 pub use self::proposal::Proposal;
+pub use self::retention::{PruneReleases, RetentionChange, RetentionRule};
 pub use self::rollback::{Rollback, RollbackSettings, RollbackSettingsChange};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, Role, TrustChange};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
-use crate::commands::attempt;
+use crate::commands::{attempt, drop_rosters};
 use crate::edit::Edit;
 use crate::limits;
 use crate::outcome::Outcome;
@@ -186,6 +186,7 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
 
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
     review::lapse_with_objects(&mut edit);
+    drop_rosters(&mut edit, state.settings.cluster_version);
     let config_version = edit.config_version;
     let done = edit.finish();
     let replaced = done.changes.iter().map(|change| Replaced::by(&state.catalog, change)).collect();

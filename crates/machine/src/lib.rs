@@ -31,6 +31,7 @@ pub mod rejection;
 mod replaced;
 pub mod requests;
 mod reserve;
+pub mod retention;
 mod review;
 pub mod rollback;
 mod roster;

@@ -83,3 +83,5 @@ pub const PROPOSALS_MAX: usize = 512;
 pub const INTERIM_HOLDS_MAX: u32 = 16;
 /// Rollouts of a cohort that continue behind its latest one. Beyond that, a new release supersedes the latest.
 pub const OVERTAKEN_MAX: usize = 8;
+/// Later releases among which one must replace a release before it can be deleted. Otherwise it stays.
+pub const REPLACEMENT_DISTANCE_MAX: usize = 64;

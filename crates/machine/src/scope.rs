@@ -23,6 +23,8 @@ pub(crate) fn outside_catalog(command: &Command) -> Option<Option<ProductId>> {
         (_, Some(TrustChange::Permit(permit))) => Some(permit.product.clone()),
         (Command::CascadeDelete(delete), _) => Some(Some(delete.product.clone())),
         (Command::RollbackSettings(change), _) => Some(Some(change.product.clone())),
+        (Command::PruneReleases(prune), _) => Some(Some(prune.product.clone())),
+        (Command::Retention(change), _) => Some(Some(change.product.clone())),
         (Command::Settings(_) | Command::Token(_) | Command::Trust(_) | Command::Ambiguous(_), _) => Some(None),
         (
             Command::Apply(_)

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 use tidegate_model::{
-    Command, Digest, IdentityMode, LoginRule, Owner, Principal, ProductId, Proposal, ProposalState, RollbackSettings, Timestamp,
-    TokenTerms, TrustChange, TrustTable,
+    Command, Digest, IdentityMode, LoginRule, Owner, Principal, ProductId, Proposal, ProposalState, RetentionRule,
+    RollbackSettings, Timestamp, TokenTerms, TrustChange, TrustTable,
 };
 
 /// Everything that trust commands change, apart from the tokens themselves.
@@ -23,6 +23,8 @@ pub struct Trust {
     pub products: TrustTable,
     /// The rollback settings of the products that have any.
     pub rollbacks: OrdMap<ProductId, RollbackSettings>,
+    /// The rules of the products whose releases are deleted automatically.
+    pub retention: OrdMap<ProductId, RetentionRule>,
     /// Open and recent proposals by id.
     pub proposals: OrdMap<u64, Arc<Proposal>>,
     /// Derived: the name of each token, by the hash of its secret.

@@ -92,6 +92,7 @@ fn requested_version(command: &Command) -> Option<u32> {
 fn version_needed(command: &Command) -> u32 {
     match command {
         Command::Rollback(_) | Command::RollbackSettings(_) => tidegate_machine::settings::EXPOSURE_RULES,
+        Command::PruneReleases(_) | Command::Retention(_) => tidegate_machine::settings::RETENTION,
         Command::Trust(_) => TRUST,
         Command::Ambiguous(change) if change.trust.is_some() => TRUST,
         Command::CascadeDelete(_) | Command::Ambiguous(_) => CASCADE_DELETE,

@@ -143,10 +143,10 @@ impl Replica {
         )
     }
 
-    /// Executes a trust change that no caller's token stands behind: a login, or a renewal of metadata.
-    pub async fn write_as_node(&self, change: TrustChange) -> Result<()> {
+    /// Executes a command that no caller's token stands behind: a login, a renewal of metadata, or the pruning of releases.
+    pub async fn write_as_node(&self, command: impl Into<Command>) -> Result<()> {
         let principal = Principal::new(CONTROLLER).expect("the reserved name is an id");
-        self.write(Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command: change.into() })
+        self.write(Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command: command.into() })
             .await
             .map(drop)
     }

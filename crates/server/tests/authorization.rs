@@ -27,21 +27,21 @@ const OPERATE: &str = "Apply Batch DeleteObject PutBundle DeleteBundle PutAttest
     RequestDeployPayloadToTargets ReportRunningVersion PutDevice DeleteDevice RecordInstallEvent PutExclusion
     DeleteExclusion SetRebootSlots ReleaseReboot PutHold DeleteHold PutOverride DeleteOverride BeginUpload PutPiece
     FinishUpload PutProduct DeleteProduct PutReleaseConfig DeleteRelease TransitionRolloutState PutRolloutPolicy
-    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy Rollback apply";
+    DeleteRolloutPolicy ForgetDevices PushMetadata Deploy Rollback PruneReleases apply";
 const READ: &str =
     "GetObject ListObjects GetHistory Export ListAudit TailAudit GetBundle ListBundles ListAttestations GetStatus GetSettings
     ListWebhooks Verify GetCohort ListCohorts GetDevice ListDevices CheckForUpdate ListEvents TailEvents GetExclusion
     ListExclusions ListKnownDevices GetKnownDevice CountVersions CountOutcomes ListReboots GetHold ListHolds GetOverride
     ListOverrides GetStorageStatus GetPayload GetProduct ListProducts GetRelease ListReleases GetRolloutPolicy
     ListRolloutPolicies ListRollouts GetRolloutStatus CheckFleet GetFleetUsage Watch FetchSnapshot Follow Report Relay
-    GetTrust ChangeTrust GetRollbackProgress GetRollbackSettings
+    GetTrust ChangeTrust GetRollbackProgress GetRollbackSettings GetRetention ListTaskFailures
     ListProposals GetProposal ServerReflectionInfo objects events openapi.json";
 
 /// The tokens that may call `path`. These roles are a released interface.
 fn allowed(path: &str) -> &'static [&'static str] {
     let table: [(&str, &[&str]); 6] = [
         (ADMIN, &["admin"]),
-        ("SetRollbackSettings", &["admin"]),
+        ("SetRollbackSettings SetRetention", &["admin"]),
         (OPERATE, &["admin", "operate"]),
         (READ, &["admin", "operate", "read"]),
         ("Backup", &["admin", "backup"]),

@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_controller::{
-    CheckTiming, Controller, Event, EventKind, Health, Outage, ReleaseFinder, ReportedRelease, Series, Sighting,
+    CheckTiming, Controller, Event, EventKind, Health, Outage, ReleaseFinder, ReportedRelease, Series, Sighting, plan_pruning,
 };
 use tidegate_eligibility::{Decision, Reason, Request, Snapshot, Stamp, compile};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
-use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State};
+use tidegate_machine::{Code, Genesis, NewEpoch, Origin, Precautions, Rejection, State, retention, rollback};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{
-    BundleId, BundleState, Command, DeviceKey, Digest, Document, Entry, Principal, ProductId, ReleaseId, RequestId, Seed, Span,
-    Spec, Timestamp, Transition, Verb,
+    BundleId, BundleState, Command, DeviceKey, Digest, Document, Entry, Principal, ProductId, PruneReleases, ReleaseId,
+    RequestId, RetentionRule, Seed, Span, Spec, Timestamp, Transition, Verb,
 };
 
 use crate::device::{Device, Offer, Response, Version};
 use crate::fault::Fault;
 use crate::history::{Group, TICK_SECS, Tick};
-use crate::oracle::{Property, Verdict};
+use crate::oracle::{Property, Verdict, Violation};
 
 pub const PRODUCT: &str = "app";
 const STALENESS_MAX: Duration = Duration::from_secs(5);
@@ -193,6 +193,33 @@ impl Cluster {
         let (_, changes) = tidegate_machine::preview(&mut copy, &entry).expect("the rollout is active");
         let snapshot = compile(&self.snapshot, copy.catalog(), &changes, self.stamp());
         devices.map(|device| (device, Server::healthy(&snapshot).respond(device, self.now))).collect()
+    }
+
+    /// Prunes a copy of the cluster, keeping no release that it need not. Returns how many it has deleted.
+    pub fn probe_pruning(&self, fleet: &[Device]) -> Result<usize, Violation> {
+        let rule = RetentionRule { keep: 0, min_age: Span::ZERO };
+        let plan = plan_pruning(&self.state, &self.health, &product(), rule, &Default::default(), self.now);
+        let releases = retention::first_batch(&self.state, &product(), &plan);
+        if releases.is_empty() {
+            return Ok(0);
+        }
+        let command = Command::PruneReleases(PruneReleases { product: product(), releases: releases.clone() });
+        let (request_id, seed) = (RequestId::new("prune").expect("it is an id"), Seed([0; 32]));
+        let entry = Entry { proposed_at: self.now, principal: principal(CONTROLLER), auth_epoch: 0, request_id, seed, command };
+        let mut copy = self.state.clone();
+        let (_, changes) = tidegate_machine::preview(&mut copy, &entry).expect("the plan is valid");
+        let snapshot = compile(&self.snapshot, copy.catalog(), &changes, self.stamp());
+        for device in fleet {
+            let [before, after] = [&self.snapshot, &snapshot].map(|snapshot| Server::healthy(snapshot).respond(device, self.now));
+            let describe = || format!("without {releases:?}, {} gets {after:?} instead of {before:?}", device.key);
+            Property::Retention.require(before == after, describe)?;
+        }
+        for latest in copy.catalog().releases().values().filter(|stored| stored.body.linked && stored.body.next.is_none()) {
+            let [before, after] =
+                [&self.state, &copy].map(|it| rollback::last_healthy(it.catalog(), &latest.body).map(|it| &it.id));
+            Property::Retention.require(before == after, || format!("without {releases:?}, a rollback leads to {after:?}"))?;
+        }
+        Ok(releases.len())
     }
 
     /// Like a gateway, this repeats an unchanged check once, and then suppresses it for an hour or until the catalog changes, unless

@@ -30,6 +30,8 @@ pub enum Property {
     Progress,
     /// Previews and status agree with what devices are offered.
     Agreement,
+    /// Deleting all releases that can be deleted changes no offer, and no target of a rollback.
+    Retention,
     /// The product does not panic, and its controller converges.
     Termination,
 }

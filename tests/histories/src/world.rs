@@ -75,6 +75,7 @@ impl World<'_> {
             self.last_step_at = self.now;
             self.step(*step)?;
             self.run_controller()?;
+            self.cluster.probe_pruning(&self.fleet)?;
         }
         let freezes = self.oracle.journal.freezes.iter().filter_map(|freeze| freeze.until);
         let calm_at = freezes.chain([self.edge_cut_until, self.refusing_until]).max().unwrap_or(0);
@@ -82,6 +83,9 @@ impl World<'_> {
         let deadline = self.now + ARRIVAL_TICKS;
         while self.now < deadline && self.judge_progress().is_err() {
             self.wait(5)?;
+        }
+        if let deleted @ 1.. = self.cluster.probe_pruning(&self.fleet)? {
+            self.done("prune", &format!("{deleted} releases of a copy"));
         }
         self.judge_progress()
     }

@@ -124,7 +124,7 @@ pub fn add_rollout(table: &mut Table, cx: &Context<'_>, release: &Release) {
                 let open = rollout.cells.values().filter(|cell| cell.state != CellState::Closed).count();
                 format!("{open} of {} open", text::count(rollout.cells.len() as u64, "domain"))
             }
-            _ if exposure.needs_roster() => format!("{} admitted", text::count(rollout.admitted.len() as u64, "device")),
+            _ if exposure.needs_roster() => format!("{} admitted", text::count(tidegate_model::roster::size(rollout), "device")),
             Some(share) => format!("{share}% admitted"),
             None => String::new(),
         };

@@ -45,6 +45,9 @@ impl Health {
             self.tables.drop_table(table);
             if *is_deleted {
                 self.crashes.stats.remove(release);
+                if self.trials.values().all(|other| other.bundle != bundle) {
+                    self.roll_backs = self.roll_backs.iter().filter(|(_, of, _)| *of != bundle).cloned().collect();
+                }
             } else {
                 totals.iter().for_each(|(stage, counted)| forgotten.add(stage, counted));
                 self.trials

@@ -60,6 +60,8 @@ pub(crate) struct Rules {
     pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
     salt: Option<Salt>,
+    /// Whether the devices with an attempt stand in for the roster.
+    pub(crate) has_dropped_roster: bool,
     active_window: Span,
     acknowledged: Option<(Timestamp, Baseline)>,
     /// The gate's deadline, allowing for refused reports.
@@ -130,6 +132,7 @@ impl Rules {
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
             has_passed,
+            has_dropped_roster: tidegate_model::roster::was_dropped(rollout),
             limiting_records: match pacing::samples_all_targets(stage) {
                 true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,
                 true => LimitingRecords::NamingCohort,

@@ -86,7 +86,8 @@ impl Tracked {
             is_in_cohort: cohort == Some(&release.cohort),
             targeting: fleet.classify(&self.ledger.rules().targets, &known),
             trial,
-            is_on_roster: release.rollout.admitted.contains(known.key),
+            is_on_roster: release.rollout.admitted.contains(known.key)
+                || self.ledger.rules().has_dropped_roster && trial.is_some(),
             is_dismissed: release.rollout.dismissed.contains(known.key),
             has_bundle: self.ledger.rules().has_passed && runs().is_some_and(|runs| runs.body.bundle == release.bundle),
         };

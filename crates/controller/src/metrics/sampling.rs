@@ -1,7 +1,7 @@
 //! Which unchanged checks are logged for their metrics: a few for each updated device, and those of a sample of the others.
 
 use tidegate_model::metrics::soak;
-use tidegate_model::{Catalog, DeviceKey, Span, Timestamp, continuous, waitlist};
+use tidegate_model::{Catalog, DeviceKey, Span, Timestamp, continuous, roster, waitlist};
 
 use crate::health::{Health, Seen};
 use crate::limits::{METRIC_AGES, METRIC_CONTROL_DEVICES, METRIC_DEVICES_MAX};
@@ -16,6 +16,7 @@ impl Health {
         let is_due = |at: &Timestamp| seen.checks.is_none_or(|checks| checks.last_at < *at);
         let own = soak(catalog, runs).filter(|soak| {
             let is_sampled = runs.rollout.admitted.contains(device)
+                || roster::was_dropped(&runs.rollout) && self.sample(&runs.product, METRIC_DEVICES_MAX).contains(device)
                 || self.trials(&runs.id).is_none_or(|trials| trials.rows.attempts <= METRIC_DEVICES_MAX);
             age < soak.times(1 << METRIC_AGES) && is_sampled && continuous::is_monitored(catalog, runs)
         });

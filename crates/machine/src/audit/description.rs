@@ -84,6 +84,11 @@ impl Summary<'_> {
                 let values = format!("automatic={is_automatic} trust_anonymous_reports={trusts} without_review_for={window}");
                 self.add("set rollback settings of", format!("product {product} ({values})"));
             }
+            Command::PruneReleases(prune) => prune.releases.iter().for_each(|id| self.add("prune", format!("release {id}"))),
+            Command::Retention(change) => {
+                let rule = change.rule.map_or("off".to_owned(), |rule| format!("keep={} older_than={}", rule.keep, rule.min_age));
+                self.add("set release retention of", format!("product {} ({rule})", change.product));
+            }
             // A batch that contains one of these is refused.
             Command::Batch(_) | Command::Trust(_) => {}
         }
@@ -178,7 +183,9 @@ fn brief(command: &Command) -> String {
         | Command::Trust(_)
         | Command::CascadeDelete(_)
         | Command::Ambiguous(_)
+        | Command::Retention(_)
         | Command::RollbackSettings(_) => "settings".to_owned(),
+        Command::PruneReleases(prune) => format!("prune {}", prune.releases.len()),
         Command::Rollback(rollback) => format!("roll back {}", rollback.release),
         Command::Token(change) if change.grant.is_none() => format!("revoke token {}", change.name),
         Command::Token(change) => format!("grant token {}", change.name),

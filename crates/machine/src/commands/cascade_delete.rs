@@ -26,6 +26,7 @@ pub(super) fn execute(edit: &mut Edit, CascadeDelete { product, expected_version
     }
     objects.iter().for_each(|object| edit.remove(object));
     remove_fleet_limits(edit, product);
+    super::retention::remove_rule(edit, product);
     Ok(())
 }
 

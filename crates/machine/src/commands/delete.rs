@@ -15,7 +15,7 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
     match name {
         ObjectRef::Release(id) => {
             if edit.release(id).is_some_and(|release| release.body.linked) {
-                let rule = "is linked and cannot be deleted; disable it instead";
+                let rule = "is linked and cannot be deleted; disable it, or use `tidegate release prune`";
                 return Err(Cause::guard(Code::ReleaseLinked, name.clone(), rule));
             }
             remove_draft(edit, id)
@@ -49,6 +49,7 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             edit.remove(name);
             if let ObjectRef::Product(product) = name {
                 remove_fleet_limits(edit, product);
+                super::retention::remove_rule(edit, product);
             }
             Ok(())
         }

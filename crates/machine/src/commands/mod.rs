@@ -7,6 +7,7 @@ mod controller_step;
 mod delete;
 mod overtaken;
 mod product_trust;
+mod retention;
 mod rollback;
 mod stage_change;
 mod tokens;
@@ -15,6 +16,7 @@ mod waitlist;
 
 use tidegate_model::{Command, Entry, Invalid, TrustChange};
 
+pub(crate) use self::retention::drop_rosters;
 pub(crate) use self::rollback::needs_no_review;
 pub(crate) use self::transition::progress::halt;
 pub(crate) use self::transition::withdraw::roll_back;
@@ -35,6 +37,8 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
                 rule(command.as_trust().is_none(), "batch", "trust", || "must not contain trust changes".to_owned())?;
                 let is_rollback = matches!(command, Command::Rollback(_) | Command::RollbackSettings(_));
                 rule(!is_rollback, "batch", "rollback", || "must not contain rollbacks".to_owned())?;
+                let is_retention = matches!(command, Command::PruneReleases(_) | Command::Retention(_));
+                rule(!is_retention, "batch", "retention", || "must not prune releases".to_owned())?;
                 // Other commands could reuse the deleted ids, which followers would take for updates of the old objects.
                 let is_allowed = commands.len() == 1 || !matches!(command, Command::CascadeDelete(_));
                 rule(is_allowed, "batch", commands.len(), || "must have no other command beside cascade_delete".to_owned())?;
@@ -52,6 +56,8 @@ pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
         Command::CascadeDelete(delete) => cascade_delete::execute(edit, delete),
         Command::Rollback(command) => rollback::execute(edit, command),
         Command::RollbackSettings(change) => rollback::change_settings(edit, change),
+        Command::PruneReleases(prune) => retention::prune(edit, prune),
+        Command::Retention(change) => retention::change_rule(edit, change),
         Command::Ambiguous(change) => {
             let (field, value) =
                 change.cascade_delete.as_ref().map_or(("trust", ""), |delete| ("cascade_delete", delete.product.as_str()));

@@ -18,6 +18,8 @@ pub(super) fn impact(before: &State, after: &Edit) -> Impact {
     if !Arc::ptr_eq(&before.trust, &after.trust) {
         let is_granted = |(product, new): &(&ProductId, &RollbackSettings)| before.trust.rollback_settings(product) != **new;
         impact.widened.extend(after.trust.rollbacks.iter().filter(is_granted).map(|(product, _)| Some(product.clone())));
+        let new_rules = after.trust.retention.iter().filter(|(product, new)| before.trust.retention.get(*product) != Some(new));
+        impact.widened.extend(new_rules.map(|(product, _)| Some(product.clone())));
         for (product, new) in &after.trust.products {
             let old = before.trust.products.get(product).cloned().unwrap_or_default();
             if !Arc::ptr_eq(&old, new) && !only_revokes(&old, new) {
@@ -49,8 +51,17 @@ fn grants_access(before: &State, after: &Edit) -> bool {
     if before.auth_epoch == after.auth_epoch && Arc::ptr_eq(&before.trust, &after.trust) {
         return false;
     }
-    let Trust { terms, rules, requires_edge_role, used_jwts: _, products: _, rollbacks: _, proposals: _, token_names: _ } =
-        &*after.trust;
+    let Trust {
+        terms,
+        rules,
+        requires_edge_role,
+        used_jwts: _,
+        products: _,
+        rollbacks: _,
+        retention: _,
+        proposals: _,
+        token_names: _,
+    } = &*after.trust;
     let old = &before.trust;
     *requires_edge_role != old.requires_edge_role
         || rules.iter().any(|(name, rule)| old.rules.get(name) != Some(rule))

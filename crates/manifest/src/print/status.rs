@@ -59,7 +59,7 @@ fn rollout(map: Map, rollout: &Rollout) -> Map {
         .some_map("cells", cells)
         .optional_instant("paused_at", rollout.paused_at)
         .optional_text("paused_total", some_span(rollout.paused_total))
-        .optional("admitted", (rollout.admitted_max > 0).then(|| Value::number(rollout.admitted.len() as u64)))
+        .optional("admitted", (rollout.admitted_max > 0).then(|| Value::number(tidegate_model::roster::size(rollout))))
         .some_texts("approvals", &rollout.approvals)
         .flag("gate_failed", rollout.gate_failed)
         .optional_text("revert_to", rollout.revert_to.as_ref())

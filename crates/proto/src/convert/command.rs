@@ -45,7 +45,9 @@ impl From<&Command> for wire::Command {
             Command::Token(change) => Op::Token(change.into()),
             Command::ControllerStep(step) => Op::Steer(step.into()),
             // See `command_out`.
-            Command::Rollback(_) | Command::RollbackSettings(_) => return Self { op: None },
+            Command::Rollback(_) | Command::RollbackSettings(_) | Command::PruneReleases(_) | Command::Retention(_) => {
+                return Self { op: None };
+            }
         };
         Self { op: Some(op) }
     }

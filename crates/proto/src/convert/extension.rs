@@ -1,6 +1,9 @@
 //! `extension.proto`: the commands that the released `Command` message cannot hold.
 
-use tidegate_model::{Command, ProductId, ReleaseId, Rollback, RollbackSettings, RollbackSettingsChange, Span};
+use tidegate_model::{
+    Command, ProductId, PruneReleases, ReleaseId, RetentionChange, RetentionRule, Rollback, RollbackSettings,
+    RollbackSettingsChange, Span,
+};
 
 use super::fields::{inner, must, text};
 use crate::error::Malformed;
@@ -25,6 +28,11 @@ pub fn command_out(command: &Command) -> WireCommand {
         Command::RollbackSettings(change) => {
             storage::CoreCommand { rollback_settings: Some(change.into()), ..Default::default() }
         }
+        Command::PruneReleases(PruneReleases { product, releases }) => {
+            let (product, releases) = (product.to_string(), releases.iter().map(ToString::to_string).collect());
+            storage::CoreCommand { prune_releases: Some(storage::PruneReleases { product, releases }), ..Default::default() }
+        }
+        Command::Retention(change) => storage::CoreCommand { retention: Some(change.into()), ..Default::default() },
         released => return (Some(released.into()), None),
     };
     (None, Some(core))
@@ -46,6 +54,11 @@ pub fn command_in(command: WireCommand) -> Result<Command, Malformed> {
         (None, Some(storage::CoreCommand { rollback_settings: Some(change), .. })) => {
             inner("rollback_settings", change).map(Command::RollbackSettings)
         }
+        (None, Some(storage::CoreCommand { prune_releases: Some(prune), .. })) => Ok(Command::PruneReleases(PruneReleases {
+            product: text("product", &prune.product, ProductId::new)?,
+            releases: prune.releases.iter().map(|id| text("releases", id, ReleaseId::new)).collect::<Result<_, _>>()?,
+        })),
+        (None, Some(storage::CoreCommand { retention: Some(change), .. })) => inner("retention", change).map(Command::Retention),
         (released, _) => inner("command", must("command", released)?),
     }
 }
@@ -71,5 +84,21 @@ impl TryFrom<storage::RollbackSettingsChange> for RollbackSettingsChange {
             without_review_for: Span::from_millis(value.without_review_for_ms),
         };
         Ok(Self { product: text("product", &value.product, ProductId::new)?, settings })
+    }
+}
+
+impl From<&RetentionChange> for storage::RetentionChange {
+    fn from(RetentionChange { product, rule }: &RetentionChange) -> Self {
+        let min_age_ms = rule.map_or(0, |rule| rule.min_age.as_millis());
+        Self { product: product.to_string(), keep: rule.map(|rule| rule.keep), min_age_ms }
+    }
+}
+
+impl TryFrom<storage::RetentionChange> for RetentionChange {
+    type Error = Malformed;
+
+    fn try_from(value: storage::RetentionChange) -> Result<Self, Malformed> {
+        let rule = value.keep.map(|keep| RetentionRule { keep, min_age: Span::from_millis(value.min_age_ms) });
+        Ok(Self { product: text("product", &value.product, ProductId::new)?, rule })
     }
 }

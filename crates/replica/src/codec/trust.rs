@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_machine::Trust;
-use tidegate_model::{Digest, LoginRule, Principal, Proposal, RollbackSettingsChange, Timestamp};
+use tidegate_model::{Digest, LoginRule, Principal, Proposal, RetentionChange, RollbackSettingsChange, Timestamp};
 use tidegate_proto::convert::{command_in, command_out};
 use tidegate_proto::storage::v1::trust_record::Kind;
 use tidegate_proto::storage::v1::{NamedTerms, ProposedCommand, StateExtension, TrustRecord, UsedJwt};
@@ -45,13 +45,23 @@ pub(super) fn extensions(trust: &Trust) -> impl Iterator<Item = StateExtension> 
         record.proposed_command = Some(proposed);
         Some(record)
     });
-    settings.chain(commands)
+    let retention = trust.retention.iter().map(|(product, rule)| {
+        let mut record = StateExtension::default();
+        record.retention = Some((&RetentionChange { product: product.clone(), rule: Some(*rule) }).into());
+        record
+    });
+    settings.chain(retention).chain(commands)
 }
 
 pub(super) fn add_extension(trust: &mut Trust, record: StateExtension) -> Result<(), Box<dyn std::error::Error>> {
     if let Some(change) = record.rollback_settings {
         let RollbackSettingsChange { product, settings } = change.try_into()?;
         trust.rollbacks.insert(product, settings);
+        return Ok(());
+    }
+    if let Some(change) = record.retention {
+        let RetentionChange { product, rule } = change.try_into()?;
+        trust.retention.insert(product, rule.ok_or("a retention has no rule")?);
         return Ok(());
     }
     let proposed = record.proposed_command.ok_or(tidegate_proto::RecordError::UnknownKind)?;

@@ -57,7 +57,7 @@ fn field_of(status: &Status<'_>, field: RolloutField) -> ExpectedValue {
         RolloutField::Stage => status.stage().map_or(ExpectedValue::Nothing, |stage| text(&stage.name)),
         RolloutField::SubStatus => status.sub_status().map_or(ExpectedValue::Nothing, |status| text(status.as_str())),
         RolloutField::Reason => text(&rollout.reason),
-        RolloutField::Admitted => ExpectedValue::Number(u64::try_from(rollout.admitted.len()).unwrap_or(u64::MAX)),
+        RolloutField::Admitted => ExpectedValue::Number(tidegate_model::roster::size(rollout)),
         // A finished rollout holds no domain, whatever its cell states.
         RolloutField::OpenDomains if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) => {
             ExpectedValue::Set(BTreeSet::new())

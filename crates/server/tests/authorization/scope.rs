@@ -17,7 +17,7 @@ const CLUSTER_WIDE: &str = "Backup PutExclusion DeleteExclusion ListReboots SetR
 /// These return only what the scope has. Every other call is refused if it names another product.
 const FILTERED: &str =
     "ListAudit TailAudit ListAttestations GetStatus GetSettings ListWebhooks Verify GetExclusion ListExclusions GetFleetUsage
-    ListProducts ListRolloutPolicies ListProposals GetProposal";
+    ListProducts ListRolloutPolicies ListProposals GetProposal ListTaskFailures";
 /// These name no product here. A file belongs to none until a bundle lists it.
 const UNOWNED: &str = "BeginUpload PutPiece FinishUpload FetchPiece ChangeTrust";
 const EDGE: &str = "FetchSnapshot Follow Report Relay FetchPieceList FetchPiece";

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
-use tidegate_model::Protocol;
+use tidegate_model::{Protocol, Span};
 
 use super::trust::Sign;
 use super::{RequestId, Yes};
@@ -14,6 +14,54 @@ use crate::complete;
 pub enum Release {
     /// Create the bundle, release and policy of a new version atomically
     Create(Box<ReleaseCreate>),
+    /// Delete old releases and their files, except those that devices run, must pass through or would roll back to
+    Prune(Prune),
+    /// Show or set the rule by which the cluster prunes a product's releases; by default it keeps all
+    Retention(Retention),
+}
+
+#[derive(Debug, Args)]
+pub struct Prune {
+    /// Delete only these, by version or ID
+    #[arg(value_name = "VERSION")]
+    pub releases: Vec<String>,
+    /// The product
+    #[arg(short, long)]
+    pub product: String,
+    #[command(flatten)]
+    pub keep: Keep,
+    /// Only show what would be deleted, and why the other releases stay
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Skip the confirmation; implied without a terminal
+    #[arg(short = 'y', long)]
+    pub yes: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct Retention {
+    /// The product
+    #[arg(short, long)]
+    pub product: String,
+    #[command(flatten)]
+    pub keep: Keep,
+    /// Remove the rule, so that nothing is deleted automatically
+    #[arg(long, conflicts_with_all = ["keep", "older_than"])]
+    pub off: bool,
+    /// Skip the confirmation; implied without a terminal
+    #[arg(short = 'y', long)]
+    pub yes: bool,
+}
+
+/// Which releases stay although nothing needs them.
+#[derive(Debug, Args)]
+pub struct Keep {
+    /// Keep the N newest releases of each cohort [default: 10]
+    #[arg(long, value_name = "N")]
+    pub keep: Option<u32>,
+    /// Delete only releases that were published longer ago than this, e.g. 90d
+    #[arg(long, value_name = "DURATION", value_parser = |text: &str| Span::parse(text).ok_or("must be a duration such as 90d"))]
+    pub older_than: Option<Span>,
 }
 
 /// Delta generation.

@@ -4,6 +4,7 @@ mod artifacts;
 mod inputs;
 pub mod operation;
 mod protocols;
+mod retention;
 pub mod targets;
 
 use tidegate_client::Client;
@@ -33,6 +34,8 @@ use crate::{flags, lookup, names, time};
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
     match command {
         Release::Create(arguments) => create(client, output, arguments, Caller::ReleaseCreate).await.map(drop),
+        Release::Prune(arguments) => retention::prune(client, output, arguments).await,
+        Release::Retention(arguments) => retention::retention(client, output, arguments).await,
     }
 }
 

@@ -1,0 +1,157 @@
+//! Deletes old releases, on request and by each product's rule.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tidegate_controller::plan_pruning;
+use tidegate_events::Events;
+use tidegate_machine::retention::{self, Kept, Plan};
+use tidegate_machine::settings::RETENTION;
+use tidegate_model::{
+    Catalog, Command, ObjectRef, ProductId, PruneReleases, Release, ReleaseId, RetentionChange, RetentionRule, Span,
+};
+use tidegate_planning::graph;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::{Published, Replica, RequestError, Result};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::fields::id;
+use crate::limits::PRUNE_INTERVAL;
+
+/// What can be deleted at one instant.
+struct Planned {
+    published: Arc<Published>,
+    plan: Plan,
+    /// The releases of the next command.
+    batch: Vec<ReleaseId>,
+}
+
+impl Admin {
+    /// Deletes the releases that nothing needs.
+    pub async fn prune_releases(
+        &self,
+        caller: &Caller,
+        request: admin::PruneReleasesRequest,
+    ) -> Result<admin::PruneReleasesResponse> {
+        let action = if request.dry_run { Action::ReadFleet } else { Action::WriteCatalog };
+        let node = self.authorize_for(caller, action, Some(&request.product))?;
+        let product = id("product", &request.product, ProductId::new)?;
+        node.replica.require_version(RETENTION)?;
+        let state = &node.replica.read_linearizable().await?.state;
+        let only = select(state.catalog(), &product, &request.releases)?;
+        let stored = state.trust().retention.get(&product).copied().unwrap_or_default();
+        let default = if only.is_empty() { stored } else { RetentionRule { keep: 0, min_age: Span::ZERO } };
+        let rule = request.rule.map_or(default, rule_in);
+        let Planned { published, plan, batch } =
+            plan_now(&node.replica, &node.events, product.clone(), rule, only.clone()).await?;
+
+        let mut response = admin::PruneReleasesResponse::default();
+        let catalog = published.state.catalog();
+        let mut listed: Vec<_> = plan.iter().filter_map(|(id, kept)| Some((catalog.releases().get(id)?, *kept))).collect();
+        listed.retain(|(stored, _)| only.is_empty() || only.contains(&stored.body.id));
+        listed.sort_by_key(|(stored, _)| (stored.body.rollout.activated_at, stored.created));
+        response.releases = listed.into_iter().map(|(stored, kept)| release_out(catalog, &stored.body, kept)).collect();
+        if !request.dry_run && !batch.is_empty() {
+            let deleted = BTreeSet::from_iter(batch.iter().map(ReleaseId::as_str));
+            response.releases.iter_mut().for_each(|it| it.is_deleted = deleted.contains(it.release.as_str()));
+            self.execute(caller, "", Command::PruneReleases(PruneReleases { product, releases: batch })).await?;
+        }
+        Ok(response)
+    }
+
+    /// Reads a product's rule.
+    pub async fn get_retention(&self, caller: &Caller, request: admin::GetRetentionRequest) -> Result<admin::Retention> {
+        let node = self.authorize_for(caller, Action::ReadCatalog, Some(&request.product))?;
+        let (product, published) = (id("product", &request.product, ProductId::new)?, node.replica.read_linearizable().await?);
+        select(published.state.catalog(), &product, &[])?;
+        let mut response = admin::Retention::default();
+        if let Some(RetentionRule { keep, min_age }) = published.state.trust().retention.get(&product) {
+            let rule = response.rule.insert(admin::RetentionRule::default());
+            (rule.keep, rule.min_age_ms) = (*keep, min_age.as_millis());
+        }
+        Ok(response)
+    }
+
+    /// Replaces it.
+    pub async fn set_retention(&self, caller: &Caller, request: admin::SetRetentionRequest) -> Result<admin::Retention> {
+        self.authorize_for(caller, Action::ManageProduct, Some(&request.product))?;
+        let change =
+            RetentionChange { product: id("product", &request.product, ProductId::new)?, rule: request.rule.map(rule_in) };
+        self.execute(caller, &request.request_id, Command::Retention(change)).await?;
+        Ok(admin::Retention { rule: request.rule })
+    }
+}
+
+/// On the leader: applies the rule of each product.
+pub(crate) async fn apply_rules(replica: Arc<Replica>, events: Arc<Events>) {
+    let mut failing = Vec::<String>::new();
+    loop {
+        tokio::time::sleep(PRUNE_INTERVAL).await;
+        let (rules, mut failed) = (replica.snapshots.peek().state.trust().retention.clone(), Vec::new());
+        for (product, rule) in rules.into_iter().filter(|_| replica.is_leader() && events.is_loaded()) {
+            let task = format!("delete the old releases of product {product}");
+            let prune = async {
+                let releases = plan_now(&replica, &events, product.clone(), rule, BTreeSet::new()).await?.batch;
+                if releases.is_empty() {
+                    Ok(())
+                } else {
+                    replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases })).await
+                }
+            };
+            failed.extend(replica.report_task(&task, prune.await).is_none().then_some(task));
+        }
+        failing.iter().filter(|task| !failed.contains(task)).for_each(|task| replica.task_failures.clear(task));
+        failing = failed;
+    }
+}
+
+/// Plans with everything that devices have reported so far.
+async fn plan_now(
+    replica: &Replica,
+    events: &Events,
+    product: ProductId,
+    rule: RetentionRule,
+    only: BTreeSet<ReleaseId>,
+) -> Result<Planned> {
+    events.sync_registers().await?;
+    let (published, health, now) = (replica.read_linearizable().await?, events.evidence(), replica.now());
+    events.require_loaded()?;
+    let work = move || {
+        let plan = plan_pruning(&published.state, &health, &product, rule, &only, now);
+        Planned { batch: retention::first_batch(&published.state, &product, &plan), published, plan }
+    };
+    replica.blocking("prune releases", work).await
+}
+
+/// The published releases with these ids or versions.
+fn select(catalog: &Catalog, product: &ProductId, names: &[String]) -> Result<BTreeSet<ReleaseId>> {
+    catalog.products().get(product).ok_or_else(|| RequestError::not_found(&ObjectRef::Product(product.clone())))?;
+    let (wanted, mut found, mut selected) =
+        (BTreeSet::from_iter(names.iter().map(String::as_str)), BTreeSet::new(), BTreeSet::new());
+    for release in catalog.releases().values().map(|stored| &stored.body).filter(|it| it.product == *product && it.linked) {
+        let own = [Some(release.id.as_str()), graph::version_of(catalog, release).map(|version| version.as_str())];
+        for name in own.into_iter().flatten().filter(|name| wanted.contains(name)) {
+            found.insert(name);
+            selected.insert(release.id.clone());
+        }
+    }
+    match wanted.difference(&found).next() {
+        Some(unknown) => Err(RequestError::field("releases", *unknown, format!("must be a published release of {product}"))),
+        None => Ok(selected),
+    }
+}
+
+fn rule_in(rule: admin::RetentionRule) -> RetentionRule {
+    RetentionRule { keep: rule.keep, min_age: Span::from_millis(rule.min_age_ms) }
+}
+
+fn release_out(catalog: &Catalog, release: &Release, kept: Option<Kept>) -> admin::PrunedRelease {
+    let mut out = admin::PrunedRelease::default();
+    let files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
+    (out.release, out.cohort) = (release.id.to_string(), release.cohort.to_string());
+    out.version = graph::version_of(catalog, release).map(ToString::to_string).unwrap_or_default();
+    out.kept = kept.map_or("", Kept::as_str).to_owned();
+    out.file_bytes = files.filter(|file| file.url.is_none()).fold(0, |sum, file| file.size.saturating_add(sum));
+    out
+}

@@ -98,10 +98,8 @@ impl Admin {
         let backends = Arc::new(backends);
         peers.add(&backends, |node: Arc<Backends>, request| async move { node.handle_peer(request) });
         tasks.spawn("metadata renewal", renew_metadata(Arc::clone(&backends.replica)));
-        tasks.spawn(
-            "release retention",
-            crate::retention::apply_rules(Arc::clone(&backends.replica), Arc::clone(&backends.events)),
-        );
+        tasks
+            .spawn("release retention", crate::pruning::apply_rules(Arc::clone(&backends.replica), Arc::clone(&backends.events)));
         Self { backends }
     }
 

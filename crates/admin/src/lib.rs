@@ -33,6 +33,7 @@ mod pages;
 mod payloads;
 mod preview;
 mod proposals;
+mod pruning;
 mod queries;
 mod reboots;
 mod repairs;

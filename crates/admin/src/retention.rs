@@ -1,31 +1,20 @@
-//! Deletes old releases, on request and by each product's rule.
+//! The operations that delete old releases, and read and set each product's retention rule.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use tidegate_controller::plan_pruning;
-use tidegate_events::Events;
-use tidegate_machine::retention::{self, Kept, Plan};
+use tidegate_machine::retention::Kept;
 use tidegate_machine::settings::RETENTION;
 use tidegate_model::{
     Catalog, Command, ObjectRef, ProductId, PruneReleases, Release, ReleaseId, RetentionChange, RetentionRule, Span,
 };
 use tidegate_planning::graph;
 use tidegate_proto::admin::v1 as admin;
-use tidegate_replica::{Published, Replica, RequestError, Result};
+use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
-use crate::limits::PRUNE_INTERVAL;
-
-/// What can be deleted at one instant.
-struct Planned {
-    published: Arc<Published>,
-    plan: Plan,
-    /// The releases of the next command.
-    batch: Vec<ReleaseId>,
-}
+use crate::pruning::{Planned, plan_now};
 
 impl Admin {
     /// Deletes the releases that nothing needs.
@@ -79,49 +68,10 @@ impl Admin {
         let change =
             RetentionChange { product: id("product", &request.product, ProductId::new)?, rule: request.rule.map(rule_in) };
         self.execute(caller, &request.request_id, Command::Retention(change)).await?;
-        Ok(admin::Retention { rule: request.rule })
+        let mut response = admin::Retention::default();
+        response.rule = request.rule;
+        Ok(response)
     }
-}
-
-/// On the leader: applies the rule of each product.
-pub(crate) async fn apply_rules(replica: Arc<Replica>, events: Arc<Events>) {
-    let mut failing = Vec::<String>::new();
-    loop {
-        tokio::time::sleep(PRUNE_INTERVAL).await;
-        let (rules, mut failed) = (replica.snapshots.peek().state.trust().retention.clone(), Vec::new());
-        for (product, rule) in rules.into_iter().filter(|_| replica.is_leader() && events.is_loaded()) {
-            let task = format!("delete the old releases of product {product}");
-            let prune = async {
-                let releases = plan_now(&replica, &events, product.clone(), rule, BTreeSet::new()).await?.batch;
-                if releases.is_empty() {
-                    Ok(())
-                } else {
-                    replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases })).await
-                }
-            };
-            failed.extend(replica.report_task(&task, prune.await).is_none().then_some(task));
-        }
-        failing.iter().filter(|task| !failed.contains(task)).for_each(|task| replica.task_failures.clear(task));
-        failing = failed;
-    }
-}
-
-/// Plans with everything that devices have reported so far.
-async fn plan_now(
-    replica: &Replica,
-    events: &Events,
-    product: ProductId,
-    rule: RetentionRule,
-    only: BTreeSet<ReleaseId>,
-) -> Result<Planned> {
-    events.sync_registers().await?;
-    let (published, health, now) = (replica.read_linearizable().await?, events.evidence(), replica.now());
-    events.require_loaded()?;
-    let work = move || {
-        let plan = plan_pruning(&published.state, &health, &product, rule, &only, now);
-        Planned { batch: retention::first_batch(&published.state, &product, &plan), published, plan }
-    };
-    replica.blocking("prune releases", work).await
 }
 
 /// The published releases with these ids or versions.

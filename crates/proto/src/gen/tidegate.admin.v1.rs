@@ -12273,6 +12273,7 @@ pub mod release_service_server {
     }
 }
 /// Which releases stay although nothing needs them.
+#[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RetentionRule {
     /// So many of the newest of each cohort.
@@ -12282,6 +12283,7 @@ pub struct RetentionRule {
     #[prost(uint64, tag = "2")]
     pub min_age_ms: u64,
 }
+#[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PruneReleasesRequest {
     #[prost(string, tag = "1")]
@@ -12296,12 +12298,14 @@ pub struct PruneReleasesRequest {
     #[prost(bool, tag = "4")]
     pub dry_run: bool,
 }
+#[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PruneReleasesResponse {
     /// The published releases of the product, or the selected ones, oldest first.
     #[prost(message, repeated, tag = "1")]
     pub releases: ::prost::alloc::vec::Vec<PrunedRelease>,
 }
+#[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PrunedRelease {
     #[prost(string, tag = "1")]
@@ -12320,11 +12324,13 @@ pub struct PrunedRelease {
     #[prost(bool, tag = "6")]
     pub is_deleted: bool,
 }
+#[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetRetentionRequest {
     #[prost(string, tag = "1")]
     pub product: ::prost::alloc::string::String,
 }
+#[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetRetentionRequest {
     #[prost(string, tag = "1")]
@@ -12336,6 +12342,7 @@ pub struct SetRetentionRequest {
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
+#[non_exhaustive]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Retention {
     /// Absent if nothing is deleted automatically.

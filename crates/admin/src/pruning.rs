@@ -1,0 +1,61 @@
+//! Plans which releases can be deleted now, and applies the retention rules in the background.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tidegate_controller::plan_pruning;
+use tidegate_events::Events;
+use tidegate_machine::retention::{self, Plan};
+use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionRule};
+use tidegate_replica::{Published, Replica, Result};
+
+use crate::limits::PRUNE_INTERVAL;
+
+/// What can be deleted at one instant.
+pub(crate) struct Planned {
+    pub(crate) published: Arc<Published>,
+    pub(crate) plan: Plan,
+    /// The releases of the next command.
+    pub(crate) batch: Vec<ReleaseId>,
+}
+
+/// On the leader: applies the rule of each product.
+pub(crate) async fn apply_rules(replica: Arc<Replica>, events: Arc<Events>) {
+    let mut failing = Vec::<String>::new();
+    loop {
+        tokio::time::sleep(PRUNE_INTERVAL).await;
+        let (rules, mut failed) = (replica.snapshots.peek().state.trust().retention.clone(), Vec::new());
+        for (product, rule) in rules.into_iter().filter(|_| replica.is_leader() && events.is_loaded()) {
+            let task = format!("delete the old releases of product {product}");
+            let prune = async {
+                let releases = plan_now(&replica, &events, product.clone(), rule, BTreeSet::new()).await?.batch;
+                if releases.is_empty() {
+                    Ok(())
+                } else {
+                    replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases })).await
+                }
+            };
+            failed.extend(replica.report_task(&task, prune.await).is_none().then_some(task));
+        }
+        failing.iter().filter(|task| !failed.contains(task)).for_each(|task| replica.task_failures.clear(task));
+        failing = failed;
+    }
+}
+
+/// Plans with everything that devices have reported so far.
+pub(crate) async fn plan_now(
+    replica: &Replica,
+    events: &Events,
+    product: ProductId,
+    rule: RetentionRule,
+    only: BTreeSet<ReleaseId>,
+) -> Result<Planned> {
+    events.sync_registers().await?;
+    let (published, health, now) = (replica.read_linearizable().await?, events.evidence(), replica.now());
+    events.require_loaded()?;
+    let work = move || {
+        let plan = plan_pruning(&published.state, &health, &product, rule, &only, now);
+        Planned { batch: retention::first_batch(&published.state, &product, &plan), published, plan }
+    };
+    replica.blocking("prune releases", work).await
+}

@@ -30,7 +30,7 @@ use crate::records::Records;
 use crate::registers::{self, Registers};
 use crate::shared_controller::SharedController;
 use crate::shedding::{ShedCounter, check_register};
-use crate::store_transfer::Transfers;
+use crate::transfers::Transfers;
 
 /// Records and reads install events, sightings and registers, from any node.
 pub struct Events {

@@ -67,6 +67,7 @@ mod stored_rows;
 mod stored_state;
 #[cfg(test)]
 mod tests;
+mod transfers;
 mod unnamed;
 mod usage;
 

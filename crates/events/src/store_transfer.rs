@@ -1,16 +1,15 @@
 //! Copies the files of a fleet store between nodes. It uses the connections of the configuration's group, because the receiver's event
 //! log may be stopped.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, MutexGuard};
 
 use tidegate_consensus::{Loading, RpcRejection, Target};
 use tidegate_proto::peer::v1::{StoreChunkQuestion, StoreFilesAnswer, StoreFilesQuestion, StoreTable, answer, question};
 use tidegate_replica::peer;
-use tidegate_store::{IncomingStore, Manifest, SortedFiles};
+use tidegate_store::{IncomingStore, Manifest};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
@@ -26,16 +25,6 @@ pub(crate) struct Wanted {
     path: PathBuf,
     loading: Arc<Loading>,
     done: SyncSender<io::Result<()>>,
-}
-
-/// The files that peers are reading, by transfer, and when each last did.
-#[derive(Default)]
-pub(crate) struct Transfers(Mutex<BTreeMap<u64, (Arc<SortedFiles>, Instant)>>);
-
-impl Transfers {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, (Arc<SortedFiles>, Instant)>> {
-        self.0.lock().expect("no panic happens under this lock")
-    }
 }
 
 /// Lets a blocking thread wait for [`receive`], until its run is cancelled.

@@ -180,7 +180,7 @@ impl Controller {
         let (reports, _) = self.update(state, health, now, scan_rows_max);
         Some(match reports.ledgers.coverage(&state.catalog().releases().get(release)?.body) {
             Some(Coverage::All) => Lookup::Found(Box::new(explain::progress(state, &reports, release, now)?)),
-            Some(Coverage::Attempts { .. } | Coverage::Part) => Lookup::Scanning,
+            Some(Coverage::Failures(_) | Coverage::Part) => Lookup::Scanning,
             None => Lookup::Untracked,
         })
     }

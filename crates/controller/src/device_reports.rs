@@ -9,7 +9,7 @@ use crate::gate_counts::StageCounts;
 use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
-use crate::ledgers::Ledgers;
+use crate::ledgers::{Ledgers, Unread};
 use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -38,21 +38,24 @@ impl DeviceReports<'_> {
         counted
     }
 
-    /// The counts so far, from a ledger with [`Coverage::Attempts`](crate::ledgers::Coverage::Attempts). Of the tests that depend on the
-    /// devices that it lacks, only those fail that these devices cannot change.
-    pub(crate) fn counted_attempts(&self, rollout: &RolloutView<'_>, offered_max: u64) -> StageCounts {
+    /// The counts so far, from an incomplete ledger. Of the tests that depend on the devices that it lacks, only those fail that these
+    /// devices cannot change.
+    pub(crate) fn counted_so_far(&self, rollout: &RolloutView<'_>, unread: Unread) -> StageCounts {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else {
             return StageCounts::default();
         };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         (counted.stage.is_silent, counted.stage.metrics) = Default::default();
+        if unread.attempts > 0 {
+            (counted.stage.fails_with_age, counted.by_age) = Default::default();
+        }
         if let Some(tests) = Tests::of(stage, ledger.rules().timing, ledger.summary().contact) {
             let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
             let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
-            counted.stage.adaptive.failure = tests.certain_failure(&summary.population, offered_max, waiting_max);
+            let failure = |population| tests.certain_failure(population, unread.attempts + unread.offers, waiting_max);
+            counted.stage.adaptive.failure = failure(&summary.population);
             for (domain, population) in &summary.cell_populations {
-                counted.cells.entry(domain.clone()).or_default().adaptive.failure =
-                    tests.certain_failure(population, offered_max, waiting_max);
+                counted.cells.entry(domain.clone()).or_default().adaptive.failure = failure(population);
             }
         }
         counted

@@ -15,7 +15,7 @@ use crate::domains::Tokens;
 use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
 use crate::judge::GATE_FAILED;
-use crate::ledgers::Coverage;
+use crate::ledgers::{Coverage, Unread};
 use crate::metrics::MetricVerdict;
 use crate::rollout_view::RolloutView;
 use crate::stale::Stale;
@@ -142,9 +142,7 @@ impl<'a> Round<'a> {
         }
         match self.reports.ledgers.coverage(view.release()) {
             Some(Coverage::Part) => return None,
-            Some(Coverage::Attempts { offered_max }) => {
-                return self.early_failure(view, offered_max).map(|step| view.command(step));
-            }
+            Some(Coverage::Failures(unread)) => return self.early_failure(view, unread).map(|step| view.command(step)),
             Some(Coverage::All) | None => {}
         }
         let is_frozen = self.is_suspended(view);
@@ -193,18 +191,17 @@ impl<'a> Round<'a> {
     }
 
     /// A failure that the devices which the ledger still lacks cannot refute. No other step is taken before the ledger is complete.
-    fn early_failure(&self, view: &RolloutView<'_>, offered_max: u64) -> Option<StepAction> {
+    fn early_failure(&self, view: &RolloutView<'_>, unread: Unread) -> Option<StepAction> {
         // Whether a hold replaces the failure depends on how rare a value is in the whole fleet.
         let may_isolate = view.stage()?.gate.as_ref().is_some_and(|gate| !gate.isolate.is_empty());
-        // The control group consists of the devices that the ledger still lacks.
-        let is_compared = |it: &crate::ledger::Summary| it.crashes.updated.now.affected + it.silence.updated.now.affected > 0;
-        let needs_control = self.reports.ledgers.get(view.release()).is_some_and(|it| is_compared(it.summary()));
-        if may_isolate || needs_control || !is_judged(view) || !needs_counts(view) {
+        if may_isolate || !is_judged(view) || !needs_counts(view) {
             return None;
         }
-        let counted = self.reports.counted_attempts(view, offered_max);
-        let failure = judge::certain_failure(view, &counted, offered_max, self.now)
-            .or_else(|| late::failure(self.catalog, view, &counted))?;
+        let counted = self.reports.counted_so_far(view, unread);
+        let best = judge::at_best(view, &counted, unread);
+        let late = |counts| late::failure(self.catalog, view, counts);
+        // A late failure carries its counts, which must be the real ones.
+        let failure = judge::step(view, &best, self.now, true).or_else(|| late(&best).and_then(|_| late(&counted)))?;
         Some(self.with_evidence(failure, &counted))
     }
 

@@ -354,6 +354,11 @@ impl Health {
         self.trials.get(release).map(|trials| self.tables.attempts.range(trials.table, first)).into_iter().flatten()
     }
 
+    /// The devices that have reported a failure of a release, in key order from `first` on. It reads no rows.
+    pub(crate) fn failed_devices<'a>(&'a self, release: &'a ReleaseId, first: DeviceKey) -> impl Iterator<Item = &'a DeviceKey> {
+        self.failed_trials.range((release.clone(), first)..).map_while(move |((of, key), _)| (of == release).then_some(key))
+    }
+
     /// The device's row, and a copy as of a contact at `at`, which the caller must put. A new device gets the `presumed` facts.
     fn touch(
         &mut self,

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::isolation;
+use crate::ledgers::Unread;
 use crate::rollout_view::RolloutView;
 
 /// Reason of a rollout whose gate failed.
@@ -192,21 +193,19 @@ pub(crate) fn step(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp
     if is_frozen { None } else { steps().next() }
 }
 
-/// The failure of the current stage that remains even if `offered_max` more devices without an attempt were offered the release.
-pub(crate) fn certain_failure(
-    view: &RolloutView<'_>,
-    counted: &StageCounts,
-    offered_max: u64,
-    now: Timestamp,
-) -> Option<StepAction> {
-    let mut diluted = counted.clone();
-    // An adaptive gate counts an offer as an attempt. Devices that may not exist must not complete the sample.
-    if let Some(gate) = view.stage().and_then(|stage| stage.gate.as_ref()).filter(|gate| gate.adaptive) {
-        let targets = std::iter::once(&mut diluted.stage).chain(diluted.cells.values_mut());
-        let sampled = targets.filter(|counts| counts.all.attempted >= u64::from(gate.min_sample));
-        sampled.for_each(|counts| counts.all.attempted += offered_max);
+/// The counts if all unread devices were healthy, and in every stage and cell. A failure that remains in these is certain.
+pub(crate) fn at_best(view: &RolloutView<'_>, counted: &StageCounts, unread: Unread) -> StageCounts {
+    let mut best = counted.clone();
+    best.earlier.values_mut().for_each(|tally| tally.healthy += unread.attempts);
+    let Some(gate) = view.stage().and_then(|stage| stage.gate.as_ref()) else { return best };
+    for counts in std::iter::once(&mut best.stage).chain(best.cells.values_mut()) {
+        counts.in_progress += unread.attempts;
+        // An adaptive gate counts an offer as an attempt. Devices that may not exist must not complete the sample.
+        if counts.all.attempted >= u64::from(gate.min_sample) {
+            counts.all.attempted += unread.attempts + if gate.adaptive { unread.offers } else { 0 };
+        }
     }
-    step(view, &diluted, now, true)
+    best
 }
 
 /// A failure outside the current targets: of the stage while cells are pending, of a passed cell, or a new problem reported

@@ -54,6 +54,8 @@ pub(crate) struct Ledger {
 /// The totals of the current entries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Summary {
+    /// Whether the ledger has all devices. Until then its control group is partial, so no crash or silence counts as a failure.
+    is_complete: bool,
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
@@ -199,8 +201,11 @@ impl Ledger {
     }
 
     /// Moves to `now` and brings the summary up to date. Returns whether anything has changed since the last call.
-    pub(crate) fn advance(&mut self, catalog: &Catalog, now: Timestamp) -> bool {
-        let is_current = |summary: &Summary| summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, id) == *was);
+    pub(crate) fn advance(&mut self, catalog: &Catalog, now: Timestamp, is_complete: bool) -> bool {
+        let is_current = |summary: &Summary| {
+            summary.is_complete == is_complete
+                && summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, id) == *was)
+        };
         let is_outdated = !self.summary.as_ref().is_some_and(is_current);
         let has_changed = self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | is_outdated;
         if has_changed {
@@ -209,8 +214,8 @@ impl Ledger {
                 .current
                 .iter()
                 .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
-            self.summary =
-                Some(summary::of(catalog, &self.rules, &self.labels, current).with_metrics(catalog, &self.rules, &self.metrics));
+            let summary = summary::of(catalog, &self.rules, &self.labels, current, is_complete);
+            self.summary = Some(summary.with_metrics(catalog, &self.rules, &self.metrics));
             let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
             // The time of a freeze is taken out of the stage's age instead.
             self.blocked = (

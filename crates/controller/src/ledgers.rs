@@ -42,12 +42,19 @@ pub(crate) struct Ledgers {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Coverage {
     All,
-    /// All with an attempt at the release. Of those that it lacks, at most `offered_max` were offered the release.
-    Attempts {
-        offered_max: u64,
-    },
-    /// It may lack attempts too.
+    /// All that have reported a failure of the release, and some others.
+    Failures(Unread),
+    /// It may lack failures too.
     Part,
+}
+
+/// Upper bounds on the devices that an incomplete ledger lacks. They come from counters that the fleet store keeps across restarts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Unread {
+    /// Those with an attempt at the release.
+    pub(crate) attempts: u64,
+    /// Those without one that were offered the release, or run it.
+    pub(crate) offers: u64,
 }
 
 impl Ledgers {
@@ -62,13 +69,16 @@ impl Ledgers {
         if tracked.is_complete() {
             return Some(Coverage::All);
         }
-        if tracked.attempts != Cursor::End {
+        if tracked.failures != Cursor::End {
             return Some(Coverage::Part);
         }
         let offers = health.offers(&release.product, &release.id).into_iter().flat_map(|offers| offers.iter());
         let running = health.current_versions(&release.product).filter(|(runs, _)| *runs == Some(&release.id));
         let exposed: u64 = offers.map(|(_, devices)| devices).chain(running.map(|(_, devices)| devices)).sum();
-        Some(Coverage::Attempts { offered_max: exposed.saturating_sub(tracked.exposed) })
+        let attempts = health.trials(&release.id).map_or(0, |trials| trials.rows.attempts);
+        let without_attempt = health.usage(&release.product).devices.saturating_sub(attempts);
+        let offers = exposed.saturating_sub(tracked.exposed).min(without_attempt);
+        Some(Coverage::Failures(Unread { attempts: attempts.saturating_sub(tracked.attempted), offers }))
     }
 
     /// The releases whose ledger is incomplete.
@@ -149,7 +159,7 @@ impl Ledgers {
             self.scan(Budget(scan_rows_max));
         }
         for (id, tracked) in self.by_product.values_mut().flatten() {
-            if tracked.ledger.advance(catalog, tracked.as_of) {
+            if tracked.ledger.advance(catalog, tracked.as_of, tracked.devices == Cursor::End) {
                 stale.insert(id);
             }
         }

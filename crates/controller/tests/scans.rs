@@ -40,6 +40,36 @@ fn offers_that_are_not_scanned_yet_count_as_healthy() {
     }
 }
 
+/// Leaders change, and the new one has no ledger.
+fn restart(runner: &mut Runner) {
+    runner.sliced = Sliced::new(16);
+}
+
+#[test]
+fn a_new_leader_fails_a_gate_at_once_although_most_devices_have_tried_the_release() {
+    let fixed = Gate { bake: Span::from_secs(HOUR), min_sample: 5, max_failure_share: Some(share(5)), ..Gate::default() };
+    for gate in [gate(), fixed] {
+        let mut runner = published(Exposure::All, gate);
+        runner.reported(0..300, "r1", EventKind::Succeeded);
+        (300..360).for_each(|device| _ = runner.notes(device, "r1", EventKind::RolledBackLocally, ""));
+        restart(&mut runner);
+        let stops = (0..40).position(|_| runner.due().iter().any(tidegate_controller::is_gate_failure));
+        assert!(stops.is_some() && is_scanning(&runner), "{stops:?}");
+    }
+}
+
+#[test]
+fn attempts_that_are_not_scanned_yet_count_as_healthy() {
+    let fixed = Gate { bake: Span::from_secs(HOUR), min_sample: 5, max_failure_share: Some(share(5)), ..Gate::default() };
+    for gate in [gate(), fixed] {
+        let mut runner = published(Exposure::All, gate);
+        runner.reported(10..DEVICES, "r1", EventKind::Succeeded).reported(0..10, "r1", EventKind::RolledBackLocally);
+        restart(&mut runner);
+        let has_ended = (0..DEVICES).any(|_| runner.due().is_empty() && !is_scanning(&runner));
+        assert!(has_ended && runner.sliced.early_failures == 0);
+    }
+}
+
 #[test]
 fn progress_is_withheld_until_the_scan_ends() {
     let Runner { state, health, now, sliced: Sliced { mut controller, .. }, .. } = published(Exposure::All, gate());
@@ -72,6 +102,12 @@ fn changes_during_a_scan_are_counted_once() {
                 runner.notes(draw(&format!("device {number}"), DEVICES + 20), "r1", kind, "");
             }
             runner.offer(draw("offered", DEVICES));
+            if seed % 2 == 1 && round % 5 == 0 {
+                let first = draw("updated", DEVICES / 2);
+                (first..first + DEVICES / 3).for_each(|device| _ = runner.notes(device, "r1", EventKind::Succeeded, ""));
+                early_failures += runner.sliced.early_failures;
+                restart(&mut runner);
+            }
             let first = draw("first", DEVICES);
             runner.sees(first..first + 20, &[("cohort", ["stable", "other"][draw("cohort", 2)])]);
             let _may_be_refused = runner.try_act("r1", Verb::Resume { acknowledge: true }, Some("because"));

@@ -104,7 +104,7 @@ impl Tests {
         Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, loses_proven, census: *admitted }
     }
 
-    /// The failure that remains even if devices without an attempt are still to be added: at most `offered_max` with an offer, and
+    /// The failure that remains even if devices are still to be added: at most `offered_max` with an offer or an attempt, and
     /// `waiting_max` on the roster. Both count as healthy. The tests of single models need the number of models, and are left out.
     pub(crate) fn certain_failure(&self, population: &Population, offered_max: u64, waiting_max: u64) -> Option<Failure> {
         let diluted = |census: &Census| Census {

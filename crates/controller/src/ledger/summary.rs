@@ -20,10 +20,15 @@ pub(super) fn of(
     rules: &Rules,
     labels: &Labels,
     entries: impl Iterator<Item = (Entry, u64)> + Clone,
+    is_complete: bool,
 ) -> Summary {
-    let mut sums = Sums { rules, labels, summary: Summary::default() };
-    let counted_crashes = sums.compare_crashes(catalog, entries.clone());
-    let counted_silence = sums.compare_silence(catalog, entries.clone());
+    let mut sums = Sums { rules, labels, summary: Summary { is_complete, ..Summary::default() } };
+    let (counted_crashes, counted_silence) = if is_complete {
+        (sums.compare_crashes(catalog, entries.clone()), sums.compare_silence(catalog, entries.clone()))
+    } else {
+        (Counted::None, Counted::None)
+    };
+    (sums.summary.counted_crashes, sums.summary.counted_silence) = (counted_crashes, counted_silence);
     let mut site_failures = BTreeMap::new();
     let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
         site_hour.map_or(devices, |site_hour| {
@@ -132,7 +137,7 @@ struct Sums<'a> {
 
 impl Sums<'_> {
     fn compare_crashes(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { crashes, baseline, counted_crashes, .. }, labels) = (&mut self.summary, self.labels);
+        let (Summary { crashes, baseline, .. }, labels) = (&mut self.summary, self.labels);
         let mut is_usual = |crashed_on: Option<Label>| {
             let release = crashed_on.map(|release| labels.text(release));
             release.is_some_and(|id| !*baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
@@ -149,12 +154,11 @@ impl Sums<'_> {
                 counts.now.add(devices, is_crashing);
             }
         }
-        *counted_crashes = crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late);
-        *counted_crashes
+        crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late)
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { silence, contact, lost_proven, baseline, counted_silence, .. }, labels) = (&mut self.summary, self.labels);
+        let (Summary { silence, contact, lost_proven, baseline, .. }, labels) = (&mut self.summary, self.labels);
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
@@ -195,8 +199,7 @@ impl Sums<'_> {
         }
         *lost_proven = overdue.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
         contact.loses_proven = lost_proven.is_some();
-        *counted_silence = silence.counted(tolerated(self.rules), false);
-        *counted_silence
+        silence.counted(tolerated(self.rules), false)
     }
 
     fn attempt(&mut self, attempt: Attempt, devices: u64) {

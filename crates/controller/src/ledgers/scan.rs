@@ -1,7 +1,7 @@
 //! Fills incomplete ledgers, a slice of rows at a time.
 //!
-//! One scan reads all devices of the product. Beside it, a second one reads the attempts at each release if they are few, so that a gate
-//! can fail long before the first one ends.
+//! One scan reads all devices of the product. Beside it, a second one reads the failed attempts at each release, and then the others if
+//! they are few, so that a gate can fail long before the first one ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -53,25 +53,35 @@ pub(super) fn proceed(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<
     rows
 }
 
-/// Whether attempts are left to read, and looking up their devices is cheaper than scanning all devices.
 fn reads_attempts_first(id: &ReleaseId, tracked: &Tracked, fleet: &Fleet<'_>) -> bool {
+    !tracked.is_complete() && (tracked.failures != Cursor::End || has_few_attempts_left(id, tracked, fleet))
+}
+
+/// Whether attempts are left to read, and looking up their devices is cheaper than scanning all devices.
+fn has_few_attempts_left(id: &ReleaseId, tracked: &Tracked, fleet: &Fleet<'_>) -> bool {
     let attempts = fleet.health.trials(id).map_or(0, |trials| trials.rows.attempts);
-    !tracked.is_complete()
-        && tracked.attempts != Cursor::End
-        && attempts * LOOKUP_COST_ROWS <= fleet.health.usage(&fleet.product.id).devices
+    tracked.attempts != Cursor::End && attempts * LOOKUP_COST_ROWS <= fleet.health.usage(&fleet.product.id).devices
 }
 
 fn scan_attempts(release: &Release, tracked: &mut Tracked, fleet: &Fleet<'_>, budget: &mut Budget) -> u64 {
-    let first = (&tracked.attempts).max(&tracked.devices).next_key().cloned();
-    let (mut end, mut rows) = (Cursor::End, 0);
-    for (key, trial) in fleet.health.attempts_from(&release.id, first) {
-        if budget.0 == 0 {
-            end = Cursor::At(key);
-            break;
+    let (health, id, mut rows) = (fleet.health, &release.id, 0);
+    let mut add = |tracked: &mut Tracked, attempts: &mut dyn Iterator<Item = (DeviceKey, Option<Arc<Trial>>)>| {
+        for attempt in attempts {
+            if budget.0 == 0 {
+                return Cursor::At(attempt.0);
+            }
+            rows += add_attempt(release, tracked, attempt, fleet, budget);
         }
-        rows += add_attempt(release, tracked, (key, Some(trial)), fleet, budget);
+        Cursor::End
+    };
+    if let Some(first) = (&tracked.failures).max(&tracked.devices).next_key().cloned() {
+        let mut failed = health.failed_devices(id, first).map(|key| (key.clone(), health.trial(id, key)));
+        tracked.failures = add(tracked, &mut failed);
     }
-    tracked.attempts = end;
+    if tracked.failures == Cursor::End && has_few_attempts_left(id, tracked, fleet) {
+        let first = (&tracked.attempts).max(&tracked.devices).next_key().cloned();
+        tracked.attempts = add(tracked, &mut health.attempts_from(id, first).map(|(key, trial)| (key, Some(trial))));
+    }
     rows
 }
 

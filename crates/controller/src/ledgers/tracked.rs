@@ -30,7 +30,8 @@ impl Cursor {
     }
 }
 
-/// The ledger counts exactly the devices that `devices` has passed, and those with an attempt that `attempts` has passed.
+/// The ledger counts exactly the devices that `devices` has passed, those with an attempt that `attempts` has passed, and those with a
+/// reported failure that `failures` has passed.
 #[derive(Clone)]
 pub(super) struct Tracked {
     pub(super) ledger: Box<Ledger>,
@@ -38,6 +39,9 @@ pub(super) struct Tracked {
     pub(super) outsiders: BTreeSet<DeviceKey>,
     pub(super) devices: Cursor,
     pub(super) attempts: Cursor,
+    pub(super) failures: Cursor,
+    /// Counted devices with an attempt.
+    pub(super) attempted: u64,
     /// Counted devices that run the release, or have an open offer of it.
     pub(super) exposed: u64,
     /// The time up to which the ledger applies deadlines. It stands still during a grace period.
@@ -47,7 +51,8 @@ pub(super) struct Tracked {
 impl Tracked {
     pub(super) fn new(rules: Rules, as_of: Timestamp, now: Timestamp) -> Self {
         let (ledger, start) = (Box::new(Ledger::new(rules, as_of, now)), Cursor::At(min_key()));
-        Self { ledger, outsiders: BTreeSet::new(), devices: start.clone(), attempts: start, exposed: 0, as_of }
+        let (devices, attempts, failures) = (start.clone(), start.clone(), start);
+        Self { ledger, outsiders: BTreeSet::new(), devices, attempts, failures, attempted: 0, exposed: 0, as_of }
     }
 
     /// Starts an update at `now`.
@@ -66,7 +71,9 @@ impl Tracked {
     }
 
     pub(super) fn covers(&self, key: &DeviceKey, trial: Option<&Trial>) -> bool {
-        self.devices.has_passed(key) || (trial.is_some() && self.attempts.has_passed(key))
+        let is_read =
+            |trial: &Trial| self.attempts.has_passed(key) || !trial.failures.is_empty() && self.failures.has_passed(key);
+        self.devices.has_passed(key) || trial.is_some_and(is_read)
     }
 
     /// Adds or removes a device, with its cohort and its attempt.
@@ -101,9 +108,11 @@ impl Tracked {
         let is_exposed = known.seen.filter(|_| row.is_in_cohort || trial.is_some()).is_some_and(|seen| {
             seen.runs.as_ref() == Some(&release.id) || (seen.is_offer_open && seen.offered.as_ref() == Some(&release.id))
         });
-        match change {
-            Change::Add => self.exposed += u64::from(is_exposed),
-            Change::Remove => self.exposed -= u64::from(is_exposed),
+        for (count, is_counted) in [(&mut self.exposed, is_exposed), (&mut self.attempted, trial.is_some())] {
+            match change {
+                Change::Add => *count += u64::from(is_counted),
+                Change::Remove => *count -= u64::from(is_counted),
+            }
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Plans a release that does not exist yet.
 
 use tidegate_machine::stages::can_continue_behind;
-use tidegate_model::{Command, Document, RolloutState, Spec, Transition, Verb};
+use tidegate_model::{Command, Document, RolloutState, Spec, StageState, Transition, Verb};
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
@@ -29,7 +29,8 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
             let is_paused = latest.rollout.state == RolloutState::Paused;
             return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
         }
-        plan.notices.push(Notice::ContinuesBehind(latest.id.clone()));
+        let notice = if latest.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
+        plan.notices.push(notice(latest.id.clone()));
     }
     plan.notices.extend((!new_objects.is_empty()).then(|| Notice::CohortCreated(target.cohort.clone())));
 

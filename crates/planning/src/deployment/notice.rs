@@ -23,6 +23,8 @@ pub enum Notice {
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
     #[error("{0} is still rolling out, and continues behind this release; to withdraw it instead, add --supersede")]
     ContinuesBehind(ReleaseId),
+    #[error("{0} has passed its stages, and stays on offer to its targets until they get this release")]
+    StaysBehind(ReleaseId),
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
     #[error("these stages cannot take over the waitlist of {0}, so its {1} devices are offered the release at once")]
@@ -74,7 +76,7 @@ impl Notice {
             Self::CohortCreated(_) => "COHORT_CREATED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
-            Self::ContinuesBehind(_) => "CONTINUES_BEHIND",
+            Self::ContinuesBehind(_) | Self::StaysBehind(_) => "CONTINUES_BEHIND",
             Self::StagesAdded(_) => "STAGES_ADDED",
             Self::WaitlistEnded(..) => "PACING_ENDED",
             Self::DraftNarrowed(_) => "DRAFT_NARROWED",
@@ -101,6 +103,7 @@ impl Notice {
             Self::Unchanged(..)
                 | Self::CohortCreated(_)
                 | Self::ContinuesBehind(_)
+                | Self::StaysBehind(_)
                 | Self::DefaultPolicyUsed { .. }
                 | Self::DefaultPolicyReplaced { .. }
                 | Self::StagesAdded(_)

@@ -27,19 +27,24 @@ pub(crate) async fn apply_rules(replica: Arc<Replica>, events: Arc<Events>) {
         let (rules, mut failed) = (replica.snapshots.peek().state.trust().retention.clone(), Vec::new());
         for (product, rule) in rules.into_iter().filter(|_| replica.is_leader() && events.is_loaded()) {
             let task = format!("delete the old releases of product {product}");
-            let prune = async {
-                let releases = plan_now(&replica, &events, product.clone(), rule, BTreeSet::new()).await?.batch;
-                if releases.is_empty() {
-                    Ok(())
-                } else {
-                    replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases })).await
-                }
-            };
+            let prune = apply_rule(&replica, &events, product, rule);
             failed.extend(replica.report_task(&task, prune.await).is_none().then_some(task));
         }
         failing.iter().filter(|task| !failed.contains(task)).for_each(|task| replica.task_failures.clear(task));
         failing = failed;
     }
+}
+
+/// Deletes one batch of releases, or else clears one batch of the holds that prevent that.
+async fn apply_rule(replica: &Replica, events: &Events, product: ProductId, rule: RetentionRule) -> Result<()> {
+    let Planned { published, plan, batch } = plan_now(replica, events, product.clone(), rule, BTreeSet::new()).await?;
+    if !batch.is_empty() {
+        return replica.write_as_node(Command::PruneReleases(PruneReleases { product, releases: batch })).await;
+    }
+    let Some(command) = retention::clear_excess_holds(&published.state, &plan) else { return Ok(()) };
+    let write = replica.own_write(command);
+    events.clear_evidence(&write).await?;
+    replica.write(write).await.map(drop)
 }
 
 /// Plans with everything that devices have reported so far.

@@ -23,6 +23,21 @@ impl Admin {
         caller: &Caller,
         request: admin::PruneReleasesRequest,
     ) -> Result<admin::PruneReleasesResponse> {
+        let (mut response, batch) = self.plan_pruning(caller, &request).await?;
+        if let Some(batch) = batch.filter(|_| !request.dry_run) {
+            let deleted = BTreeSet::from_iter(batch.releases.iter().map(ReleaseId::as_str));
+            response.releases.iter_mut().for_each(|it| it.is_deleted = deleted.contains(it.release.as_str()));
+            self.execute(caller, "", Command::PruneReleases(batch)).await?;
+        }
+        Ok(response)
+    }
+
+    /// What [`Self::prune_releases`] would keep, and the command that it would execute now.
+    pub async fn plan_pruning(
+        &self,
+        caller: &Caller,
+        request: &admin::PruneReleasesRequest,
+    ) -> Result<(admin::PruneReleasesResponse, Option<PruneReleases>)> {
         let action = if request.dry_run { Action::ReadFleet } else { Action::WriteCatalog };
         let node = self.authorize_for(caller, action, Some(&request.product))?;
         let product = id("product", &request.product, ProductId::new)?;
@@ -41,12 +56,7 @@ impl Admin {
         listed.retain(|(stored, _)| only.is_empty() || only.contains(&stored.body.id));
         listed.sort_by_key(|(stored, _)| (stored.body.rollout.activated_at, stored.created));
         response.releases = listed.into_iter().map(|(stored, kept)| release_out(catalog, &stored.body, kept)).collect();
-        if !request.dry_run && !batch.is_empty() {
-            let deleted = BTreeSet::from_iter(batch.iter().map(ReleaseId::as_str));
-            response.releases.iter_mut().for_each(|it| it.is_deleted = deleted.contains(it.release.as_str()));
-            self.execute(caller, "", Command::PruneReleases(PruneReleases { product, releases: batch })).await?;
-        }
-        Ok(response)
+        Ok((response, (!batch.is_empty()).then_some(PruneReleases { product, releases: batch })))
     }
 
     /// Reads a product's rule.

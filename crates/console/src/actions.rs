@@ -11,6 +11,7 @@ mod nodes;
 mod pause;
 mod plan;
 mod preview;
+mod prune;
 mod rollback;
 mod rollout;
 mod ticket;
@@ -50,6 +51,8 @@ type Planner = fn(&Context<'_>, &mut Dialog<'_>) -> Result<Option<Plan>>;
 
 pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply> {
     let (planner, section): (Planner, _) = match name {
+        // Its planner waits for the cluster, and is called below.
+        "prune" => (|_, _| Ok(None), "/releases"),
         "publish" | "resume" | "advance" | "complete" | "approve" | "withdraw" | "discard" | "disable" | "enable" | "promote" => {
             (rollout::transition, "/rollouts")
         }
@@ -106,7 +109,8 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         }
         page.retry = (page.status == StatusCode::SERVICE_UNAVAILABLE).then(|| cx.params.get("ticket"));
     }
-    let previewed = match planner(cx, &mut page.dialog) {
+    let planned = if name == "prune" { prune::plan(cx, &mut page.dialog).await } else { planner(cx, &mut page.dialog) };
+    let previewed = match planned {
         _ if page.retry.is_some() => Ok(None),
         Ok(Some(plan)) => Preview::of(cx, &page.dialog, plan).await.map(Some),
         other => other.map(|_| None),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_controller::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::{expired_attempts, plan_pruning};
 use tidegate_machine::Code;
-use tidegate_machine::retention::{Kept, first_batch};
+use tidegate_machine::retention::{Kept, clear_excess_holds, first_batch};
 use tidegate_model::{
     Command, HoldKind, HoldScope, HoldSpec, ObjectRef, PruneReleases, ReleaseId, ReleaseSpec, RetentionChange, RetentionRule,
     Span, Spec, Verb, roster,
@@ -99,6 +99,24 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
     let expired = expired_attempts(&runner.state, &runner.health, runner.now);
     runner.health.forget(&expired);
     assert_eq!(runner.health.usage(&os()).attempts, 0);
+}
+
+#[test]
+fn holds_beyond_one_command_are_cleared_only_if_nothing_else_keeps_their_release() {
+    let plan = |runner: &Runner| {
+        let rule = RetentionRule { keep: 0, min_age: Span::ZERO };
+        plan_pruning(&runner.state, &runner.health, &os(), rule, &BTreeSet::new(), runner.now)
+    };
+    let mut runner = history(|_, _| {});
+    runner.reported(0..tidegate_machine::limits::CASCADE_OBJECTS_MAX, "r2", RolledBackLocally);
+    let mut needed = runner.clone();
+    needed.reported(0..1, "r3", Succeeded);
+    assert!(kept(&needed, 0, 0).starts_with("r2 ROLLBACK_TARGET") && clear_excess_holds(&needed.state, &plan(&needed)).is_none());
+
+    assert!(kept(&runner, 0, 0).starts_with("r2 TOO_MANY_HOLDS"));
+    let command = clear_excess_holds(&runner.state, &plan(&runner)).unwrap();
+    runner.propose("controller", command).unwrap();
+    assert_eq!(kept(&runner, 0, 0), "r6 ROLLBACK_TARGET, r7 NEWEST");
 }
 
 #[test]

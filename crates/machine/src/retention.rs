@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
-    Bundle, BundleId, Catalog, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Requirement, RolloutState,
-    Urgency, Version, VersionRequirement, VersionScheme, continuous, named_enum, waitlist,
+    Bundle, BundleId, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId,
+    Requirement, RolloutState, Transition, Urgency, Verb, Version, VersionRequirement, VersionScheme, continuous, named_enum,
+    waitlist,
 };
 
 use crate::index::Index;
-use crate::limits::{CASCADE_ID_BYTES_MAX, CASCADE_OBJECTS_MAX, REPLACEMENT_DISTANCE_MAX};
+use crate::limits::{BATCH_MAX, CASCADE_ID_BYTES_MAX, CASCADE_OBJECTS_MAX, REPLACEMENT_DISTANCE_MAX};
 use crate::rollback;
 use crate::state::State;
 
@@ -43,7 +44,7 @@ named_enum! {
         Referenced = "REFERENCED",
         /// Another release that stays has its bundle.
         SharedBundle = "SHARED_BUNDLE",
-        /// It has more holds than one command can delete.
+        /// Nothing needs it, but it has more holds than one command can delete.
         TooManyHolds = "TOO_MANY_HOLDS",
     }
 }
@@ -74,6 +75,24 @@ pub fn first_batch(state: &State, product: &ProductId, plan: &Plan) -> Vec<Relea
     pruning.plan(product, wanted).into_iter().filter(|(_, kept)| kept.is_none()).map(|(id, _)| id).collect()
 }
 
+/// A command that clears some of the automatic holds for which alone `plan` keeps a release.
+#[must_use]
+pub fn clear_excess_holds(state: &State, plan: &Plan) -> Option<Command> {
+    let catalog = state.catalog();
+    let too_large = plan.iter().filter(|(_, kept)| **kept == Some(Kept::TooManyHolds));
+    let clears = too_large.filter_map(|(id, _)| catalog.releases().get(id)).flat_map(|stored| {
+        let users = Vec::from_iter(state.index.users(&ObjectRef::Bundle(stored.body.bundle.clone())).cloned());
+        users.into_iter().filter_map(|user| {
+            let ObjectRef::Hold(id) = user else { return None };
+            let hold = &catalog.holds().get(&id).filter(|it| it.body.is_automatic_backoff())?.body;
+            let HoldScope::Device(device) = &hold.scope else { return None };
+            Some(Command::Transition(Transition::new(stored.body.id.clone(), Verb::Clear { device: device.clone() })))
+        })
+    });
+    let clears = Vec::from_iter(clears.take(BATCH_MAX));
+    (!clears.is_empty()).then_some(Command::Batch(clears))
+}
+
 pub(crate) fn fits_one_command(objects: &[ObjectRef]) -> bool {
     objects.len() <= CASCADE_OBJECTS_MAX && objects.iter().map(|object| object.id().len()).sum::<usize>() <= CASCADE_ID_BYTES_MAX
 }
@@ -98,13 +117,22 @@ impl<'a> Pruning<'a> {
             implied.extend(kept.iter().flat_map(|_| self.needed_by(release)));
             plan.insert(release.id.clone(), kept);
         }
-        while let Some((id, reason)) = implied.pop() {
+        self.keep(&mut plan, implied);
+        let unneeded = plan.iter().filter(|(_, kept)| kept.is_none()).filter_map(|(id, _)| self.catalog.releases().get(id));
+        let too_large = unneeded.filter(|it| !fits_one_command(&Vec::from_iter(self.objects_of(&it.body.bundle))));
+        let too_large = too_large.map(|it| (&it.body.id, Kept::TooManyHolds)).collect();
+        self.keep(&mut plan, too_large);
+        plan
+    }
+
+    /// Keeps these releases, and those that they need.
+    fn keep(self, plan: &mut Plan, mut releases: Vec<(&'a ReleaseId, Kept)>) {
+        while let Some((id, reason)) = releases.pop() {
             if let Some(kept @ None) = plan.get_mut(id) {
                 *kept = Some(reason);
-                implied.extend(self.catalog.releases().get(id).into_iter().flat_map(|stored| self.needed_by(&stored.body)));
+                releases.extend(self.catalog.releases().get(id).into_iter().flat_map(|stored| self.needed_by(&stored.body)));
             }
         }
-        plan
     }
 
     /// A bundle with everything that is deleted together with it.
@@ -153,7 +181,6 @@ impl<'a> Pruning<'a> {
             () if self.is_referenced(release) => Kept::Referenced,
             () if decides_offers && !later.iter().any(|it| self.replaces(it, release)) => Kept::NotReplaced,
             () if !self.has_way_forward(release, &later) => Kept::NoWayForward,
-            () if !fits_one_command(&Vec::from_iter(self.objects_of(&release.bundle))) => Kept::TooManyHolds,
             () => return None,
         })
     }

@@ -145,10 +145,14 @@ impl Replica {
 
     /// Executes a command that no caller's token stands behind: a login, a renewal of metadata, or the pruning of releases.
     pub async fn write_as_node(&self, command: impl Into<Command>) -> Result<()> {
+        self.write(self.own_write(command.into())).await.map(drop)
+    }
+
+    /// A write in the cluster's own name.
+    #[must_use]
+    pub fn own_write(&self, command: Command) -> Write {
         let principal = Principal::new(CONTROLLER).expect("the reserved name is an id");
-        self.write(Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command: command.into() })
-            .await
-            .map(drop)
+        Write { principal, auth_epoch: 0, request_id: self.generate_request_id(), command }
     }
 
     /// The write with its caller as the author of its approvals and attestations.

@@ -10,7 +10,7 @@ use tidegate_model::{Command, Digest, Document, Spec};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, codec};
 
-use super::nodes;
+use super::{nodes, prune};
 use crate::context::Context;
 use crate::params::Params;
 use crate::response::Reply;
@@ -57,7 +57,8 @@ impl Ticket {
         fn is_offered(command: &Command) -> bool {
             match command {
                 Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Rollback(_) => true,
-                Command::Batch(commands) => commands.iter().all(is_offered),
+                Command::Retention(_) | Command::PruneReleases(_) => true,
+                Command::Batch(commands) => commands.iter().all(|it| is_offered(it) && !matches!(it, Command::PruneReleases(_))),
                 _ => false, // The console only changes objects.
             }
         }
@@ -72,6 +73,9 @@ impl Ticket {
             cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
         } else {
             let mut command = self.command()?;
+            if matches!(command, Command::PruneReleases(_)) {
+                command = prune::confirm(cx, command).await?;
+            }
             if let ("hold", Command::Apply(documents)) = (action, &mut command) {
                 for Document { spec, .. } in documents {
                     let Spec::Hold(hold) = spec else { continue };

@@ -104,6 +104,7 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     let buttons = vec![
         Button::link("Edit product", "", link("/edit", &[("kind", "product"), ("id", id)])),
         Button::link("Edit cohort", "", link("/edit", &[("kind", "cohort"), ("id", &format!("{id}/{cohort}"))])),
+        Button::link("Delete old releases", "", link("/actions/prune", &[("product", id)])),
         Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary(),
     ];
     let page = Releases {

@@ -187,3 +187,26 @@ async fn a_preview_counts_the_stage_or_domain_that_opens_because_of_it() {
     browser.get("/actions/approve?release=r1").await.expect(400, &["already approved"]);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_releases_are_deleted_unless_a_device_has_come_to_need_one() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    cluster.clients[0].apply(super::product(4), "").await.unwrap();
+    for release in ["r1", "r2", "r3"] {
+        cluster.clients[0].publish(release).await;
+        browser.wait_for(&format!("/rollouts/{release}"), "until you complete it").await;
+        browser.act(&format!("/actions/complete?release={release}"), &[]).await;
+    }
+    let (action, url) = ("/actions/prune", "/actions/prune?product=os&keep=1");
+    browser.get("/actions/prune?product=os").await.expect(200, &["No release can be deleted now"]);
+    let preview = browser.get(url).await.expect(200, &["This deletes 2 releases and their files: r0, r1.", "cannot be undone"]);
+    check_in(&cluster, "d1", "a").await;
+    browser.wait_for(url, "Kept as in use: r0").await;
+    browser.submit(&preview, action, &[("reason", "tidy")]).await.expect(409, &["other releases are needed now"]);
+    browser.act(url, &["This deletes 1 release", "tidegate release prune --product os --keep 1"]).await;
+    browser.get("/rollouts/r1").await.expect(404, &[]);
+    browser.act(&format!("{url}&when=always"), &["tidegate release retention"]).await;
+    browser.act("/actions/prune?product=os&when=never", &["A rule keeps its 1 newest"]).await;
+    browser.get(&format!("{url}&older_than=soon")).await.expect(400, &["must be a duration"]);
+    cluster.stop().await;
+}

@@ -172,6 +172,10 @@ pub const PIECE_LIST_BYTES_MAX: u64 = 1536 * 1024;
 
 /// Target size of a file of a sorted store. A compaction rewrites a few of them.
 pub const SORTED_TABLE_BYTES: u64 = 8 * 1024 * 1024;
+/// Writes to a sorted store that one compaction merges. Each covers all keys, so fewer would rewrite the next level more often.
+pub const SORTED_RUNS_MERGED: u8 = 6;
+/// Rows of a block that a lookup decodes at most. Only the first of them stores its whole key.
+pub const SORTED_RESTART_ROWS: u8 = 4;
 /// Writes to a sorted store that are not compacted yet. Every read may consult each of them, so the writer then waits.
 pub const SORTED_RUNS_MAX: usize = 16;
 /// Files that a sorted store keeps open. It reopens others as needed.

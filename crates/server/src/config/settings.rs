@@ -141,7 +141,7 @@ pub const SETTINGS: &[Setting] = &[
     setting(
         "storage.fleet_cache_bytes",
         Kind::Number,
-        Some("134217728"),
+        Some("268435456"),
         "approximate memory for devices, attempts and event ids; the rest is read from disk",
     ),
     setting(

@@ -13,13 +13,13 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, Weak};
 
 use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
-use lsm_tree::config::PinningPolicy;
+use lsm_tree::config::{PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{AbstractTree as _, AnyTree, Cache, Config, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter};
 use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
 use self::files::TABLES;
 pub use self::files::{IncomingStore, Manifest, SortedFiles};
-use crate::limits::{SORTED_OPEN_FILES_MAX, SORTED_RUNS_MAX, SORTED_TABLE_BYTES};
+use crate::limits::{SORTED_OPEN_FILES_MAX, SORTED_RESTART_ROWS, SORTED_RUNS_MAX, SORTED_RUNS_MERGED, SORTED_TABLE_BYTES};
 
 /// Tells by key and value whether a row may be deleted. If so, older values of the key must be garbage too.
 pub type IsGarbage = Arc<dyn Fn(&[u8], &[u8]) -> bool + Send + Sync>;
@@ -77,6 +77,7 @@ impl SortedStore {
             // Otherwise one cache miss reads the filter or index of a whole file.
             .filter_block_partitioning_policy(PinningPolicy::all(true))
             .index_block_partitioning_policy(PinningPolicy::all(true))
+            .data_block_restart_interval_policy(RestartIntervalPolicy::all(SORTED_RESTART_ROWS))
             .with_compaction_filter_factory(Some(Arc::new(Filters(Arc::clone(&filter)))))
             .open()
             .map_err(io_error)?;
@@ -166,7 +167,8 @@ impl SortedStore {
     pub fn compact(&self, is_garbage: &IsGarbage) -> io::Result<bool> {
         let _compacting = lock(&self.compacting);
         *lock(&self.filter) = Some(Arc::clone(is_garbage));
-        let (strategy, before) = (Leveled::default().with_table_target_size(SORTED_TABLE_BYTES), self.visible.get());
+        let strategy = Leveled::default().with_l0_threshold(SORTED_RUNS_MERGED).with_table_target_size(SORTED_TABLE_BYTES);
+        let before = self.visible.get();
         self.creating_files(|| self.tree.compact(Arc::new(strategy), self.oldest_view()))?;
         Ok(self.visible.get() != before)
     }

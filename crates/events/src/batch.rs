@@ -1,11 +1,15 @@
 //! Batching: queued requests travel together, and the response has a byte for each event, then one for each register.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use tidegate_consensus::RpcRejection;
 use tidegate_proto::peer::v1::{Evidence, TakenIn};
 use tidegate_replica::Result;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
+
+use crate::limits::{BATCH_INTERVAL_MIN, SMALL_BATCH_BYTES};
 
 /// A request that waits to be forwarded to the leader.
 pub(crate) struct Outgoing {
@@ -20,17 +24,45 @@ pub(crate) struct Incoming {
     pub(crate) reply: oneshot::Sender<Result<TakenIn, RpcRejection>>,
 }
 
-/// Batches queued requests up to `bytes_max`, which the last one may exceed.
-pub(crate) fn drain_batch<T>(first: T, queue: &mut mpsc::Receiver<T>, bytes_max: usize, bytes_of: fn(&T) -> usize) -> Vec<T> {
-    let mut bytes = bytes_of(&first);
-    let mut batch = vec![first];
-    while bytes < bytes_max
-        && let Ok(next) = queue.try_recv()
-    {
-        bytes += bytes_of(&next);
-        batch.push(next);
+/// Takes queued requests in batches, of which a limited number is in flight.
+pub(crate) struct Batcher<T> {
+    queue: mpsc::Receiver<T>,
+    in_flight: Arc<Semaphore>,
+    bytes_max: usize,
+    bytes_of: fn(&T) -> usize,
+    /// Until then, requests gather for the next batch.
+    gather_until: Option<Instant>,
+}
+
+impl<T> Batcher<T> {
+    /// The last request of a batch may exceed `bytes_max`.
+    pub(crate) fn new(queue: mpsc::Receiver<T>, in_flight_max: usize, bytes_max: usize, bytes_of: fn(&T) -> usize) -> Self {
+        Self { queue, in_flight: Arc::new(Semaphore::new(in_flight_max)), bytes_max, bytes_of, gather_until: None }
     }
-    batch
+
+    /// The next batch, which is in flight until the permit is dropped. `None` once the queue is closed.
+    ///
+    /// A batch costs far more than a small request. So while small requests overlap, their batches are [`BATCH_INTERVAL_MIN`] apart. A
+    /// single client never waits.
+    pub(crate) async fn next(&mut self) -> Option<(Vec<T>, OwnedSemaphorePermit)> {
+        let first = self.queue.recv().await?;
+        let mut bytes = (self.bytes_of)(&first);
+        if let Some(until) = self.gather_until.filter(|until| bytes < SMALL_BATCH_BYTES && Instant::now() < *until) {
+            tokio::time::sleep_until(until).await;
+        }
+        let overlaps = Arc::strong_count(&self.in_flight) > 1;
+        let permit = Arc::clone(&self.in_flight).acquire_owned().await.ok()?;
+        let mut batch = vec![first];
+        while bytes < self.bytes_max
+            && let Ok(next) = self.queue.try_recv()
+        {
+            bytes += (self.bytes_of)(&next);
+            batch.push(next);
+        }
+        let should_gather = (overlaps || batch.len() > 1) && bytes < SMALL_BATCH_BYTES;
+        self.gather_until = should_gather.then(|| Instant::now() + BATCH_INTERVAL_MIN);
+        Some((batch, permit))
+    }
 }
 
 /// The status byte of an event in the response to an entry.
@@ -82,8 +114,24 @@ fn summarize(events: Bytes, registers: Bytes) -> TakenIn {
 }
 
 #[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_small_requests_that_overlap_wait_for_each_other() {
+        let (queue, queued) = mpsc::channel(8);
+        let mut batcher = Batcher::new(queued, 4, 2 * SMALL_BATCH_BYTES, |bytes: &usize| *bytes);
+        let mut waits = async |requests: &[usize]| {
+            requests.iter().for_each(|bytes| queue.try_send(*bytes).unwrap());
+            let began = Instant::now();
+            assert_eq!(batcher.next().await.unwrap().0, requests);
+            began.elapsed() >= BATCH_INTERVAL_MIN
+        };
+        assert!(!waits(&[1]).await && !waits(&[1]).await && !waits(&[1, 1]).await);
+        assert!(waits(&[1, 1, 1]).await);
+        assert!(!waits(&[SMALL_BATCH_BYTES, 1]).await && !waits(&[1]).await);
+    }
 
     #[test]
     fn each_caller_receives_its_own_status_bytes() {

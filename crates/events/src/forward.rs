@@ -10,18 +10,16 @@ use tidegate_proto::peer::v1::{Evidence, Sighting, TakenIn, answer, question};
 use tidegate_replica::codec::{decode_response, encode_request};
 use tidegate_replica::limits::LEADER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use crate::batch::{Outgoing, Waiters, drain_batch};
+use crate::batch::{Batcher, Outgoing, Waiters};
 use crate::events::Events;
 use crate::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX, RETRY_DELAY};
 
-pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Outgoing>) {
-    let in_flight = Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX));
-    while let Some(first) = queue.recv().await {
-        let Ok(slot) = Arc::clone(&in_flight).acquire_owned().await else { return };
-        let mut batch = drain_batch(first, &mut queue, REQUEST_BYTES_MAX, |request| request.evidence.encoded_len());
+pub(crate) async fn run(service: Arc<Events>, queue: mpsc::Receiver<Outgoing>) {
+    let mut batches = Batcher::new(queue, REQUESTS_IN_FLIGHT_MAX, REQUEST_BYTES_MAX, |request| request.evidence.encoded_len());
+    while let Some((mut batch, slot)) = batches.next().await {
         batch.retain(|request| !request.reply.is_closed());
         let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
         let request = async move {

@@ -36,6 +36,10 @@ pub const REQUESTS_MAX: usize = 4_096;
 pub const REQUEST_BYTES_MAX: usize = 128 * 1024;
 /// Bytes at which an entry is full. Its last request may exceed this.
 pub const ENTRY_BYTES: usize = 128 * 1024;
+/// Time between two small batches of requests that overlap. It bounds the log's writes and messages, which checks compete with.
+pub const BATCH_INTERVAL_MIN: Duration = Duration::from_millis(5);
+/// Bytes from which a batch is worth its cost, and waits for no others.
+pub const SMALL_BATCH_BYTES: usize = 8 * 1024;
 /// Concurrent proposals. Requests that arrive meanwhile are batched into the next entry.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum staleness of the registers behind a response to a device. Devices poll again within seconds.
@@ -159,8 +163,9 @@ pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// One in this many bytes of the fleet cache holds changed rows. When they exceed that, they are written. Applying waits only if the
 /// previous write has not ended.
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
-/// One in this many bytes of the fleet cache holds blocks of files. The rest is left for older versions that readers still use.
-pub const FLEET_BLOCK_CACHE_PART: u64 = 2;
+/// One in this many bytes of the fleet cache holds blocks of files. The rest is left for the rows that are being written, and for
+/// older versions that readers still use.
+pub const FLEET_BLOCK_CACHE_PART: u64 = 4;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
 /// Interval between probes of monitoring while a rollout has a gate. With an election, it must fit into the staleness bound.

@@ -10,10 +10,10 @@ use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
 use tidegate_replica::limits::PEER_TIMEOUT;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::batch::{Incoming, Waiters, drain_batch};
+use crate::batch::{Batcher, Incoming, Waiters};
 use crate::codec;
 use crate::convert::{TimedSighting, read_event, sightings_in, write_event};
 use crate::events::Events;
@@ -22,12 +22,9 @@ use crate::news::{News, NewsFilter};
 use crate::shedding::{ShedCounter, SightingBudget, is_far_over_quota};
 use crate::unnamed::UnnamedReleases;
 
-pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming>) {
-    let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
-    while let Some(first) = queue.recv().await {
-        // Requests that arrive during this wait join the batch.
-        let Ok(slot) = Arc::clone(&in_flight).acquire_owned().await else { return };
-        let batch = drain_batch(first, &mut queue, ENTRY_BYTES, |request| request.evidence.encoded_len());
+pub(crate) async fn run(service: Arc<Events>, queue: mpsc::Receiver<Incoming>) {
+    let mut batches = Batcher::new(queue, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, |request| request.evidence.encoded_len());
+    while let Some((batch, slot)) = batches.next().await {
         let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
         let entries = async move {
             let unreported = service.propose_batch(batch).await;

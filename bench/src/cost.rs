@@ -24,6 +24,7 @@ use crate::binary_size::Size;
 use crate::cost::catalog::Axis;
 pub use crate::cost::catalog::documents;
 pub use crate::cost::changes::KINDS;
+pub use crate::cost::edge::MeteredEdge;
 use crate::cost::point::Point;
 use crate::{binary_size, machine, table};
 

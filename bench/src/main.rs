@@ -57,6 +57,8 @@ enum Bench {
     Payloads(payloads::Arguments),
     /// Measure the web console's pages on a large fleet and a tenth of it, and what open pages cost update checks.
     Console(fleet::live::console::Arguments),
+    /// Measure whether the catalog, memory and edge traffic grow over a thousand releases with a retention rule.
+    Aging(fleet::live::aging::Arguments),
     /// Draw the charts in `docs/charts` from `bench/results`.
     Charts,
     /// Run microbenchmarks of decisions, snapshot compilation and memory.
@@ -77,6 +79,7 @@ async fn main() -> anyhow::Result<()> {
         Bench::Verdict(arguments) => verdict::run(&arguments).await,
         Bench::Payloads(arguments) => payloads::run(&arguments).await,
         Bench::Console(arguments) => fleet::live::console::run(&arguments).await,
+        Bench::Aging(arguments) => fleet::live::aging::run(&arguments).await,
         Bench::Charts => charts::run(),
         Bench::Micro(arguments) => tidegate_micro::command(&arguments),
         Bench::ServeFixed(arguments) => peers::hyper::serve(&arguments).await,

@@ -3,6 +3,7 @@
 //! Start with [`measure`]. [`load`] sends the requests of a [`Fleet`] to the [`Nodes`], [`timings`] times single operations, and
 //! [`targets`] judges the resulting [`Run`]s.
 
+pub mod aging;
 pub mod console;
 mod devices;
 mod load;

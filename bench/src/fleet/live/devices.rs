@@ -2,7 +2,6 @@
 //! release 0.
 
 use std::fmt::{self, Write as _};
-use std::ops::Range;
 
 use tidegate_model::Document;
 
@@ -76,7 +75,7 @@ pub fn check(product: u64, device: u64, release: u64) -> Vec<u8> {
 }
 
 /// The HTTP request with one event of this kind from each device.
-pub fn events(product: u64, devices: Range<u64>, release: u64, kind: &str) -> Vec<u8> {
+pub fn events(product: u64, devices: impl Iterator<Item = u64>, release: u64, kind: &str) -> Vec<u8> {
     let shared = format!(r#""product":"{}","release":"{}","kind":"{kind}""#, product_id(product), release_id(product, release));
     let mut body = r#"{"events":["#.to_owned();
     for (index, key) in devices.map(key).enumerate() {
@@ -103,7 +102,8 @@ pub fn release_documents(product: u64, release: u64) -> anyhow::Result<Vec<Docum
     documents(format!("{draft}---\n{{kind: policy, release: {id}, stages: [{{name: all, gate: {GATE}}}]}}\n"))
 }
 
-fn release_manifest(product: u64, release: u64, fields: &str) -> String {
+/// A bundle, and a release with these further fields.
+pub fn release_manifest(product: u64, release: u64, fields: &str) -> String {
     let id = release_id(product, release);
     let shared = format!("id: {id}, product: {}, version: {}.0.0", product_id(product), release + 1);
     format!("{{kind: bundle, {shared}}}\n---\n{{kind: release, {shared}, cohort: all, bundle: {id}, {fields}}}\n")

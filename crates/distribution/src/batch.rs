@@ -1,9 +1,9 @@
 //! Recent catalog changes, for followers and watchers.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, CatalogChange, ProductId};
+use tidegate_model::{Catalog, CatalogChange, Object, ObjectRef, ProductId, ReleaseId};
 
 use crate::limits::{RECENT_CHANGES_MAX, ROOTS_EVERY};
 use crate::roots::Roots;
@@ -92,8 +92,11 @@ impl Batch {
 /// Roots are several times larger than a change, so only the newest batch and one in [`ROOTS_EVERY`] retain them.
 #[derive(Debug, Default)]
 pub struct RecentBatches {
-    batches: VecDeque<Batch>,
-    changes: usize,
+    /// Each with its [weight](Self::weigh).
+    batches: VecDeque<(Batch, usize)>,
+    weight: usize,
+    /// The size of each roster after the last batch.
+    rosters: BTreeMap<ReleaseId, usize>,
     /// Batches since the last one that retained its roots.
     since_roots: usize,
     /// Everything after this config version is in `batches`.
@@ -110,20 +113,37 @@ impl RecentBatches {
     /// Appends batches, and evicts the oldest beyond the limit.
     pub fn extend(&mut self, batches: impl IntoIterator<Item = Batch>) {
         for batch in batches {
-            self.changes += batch.changes.len();
+            let weight = self.weigh(&batch);
+            self.weight += weight;
             self.forget_roots();
-            self.batches.push_back(batch);
+            self.batches.push_back((batch, weight));
         }
-        while self.changes > RECENT_CHANGES_MAX && self.batches.len() > 1 {
-            let Some(oldest) = self.batches.pop_front() else { return };
-            self.changes -= oldest.changes.len();
+        while self.weight > RECENT_CHANGES_MAX && self.batches.len() > 1 {
+            let Some((oldest, weight)) = self.batches.pop_front() else { return };
+            self.weight -= weight;
             self.floor = oldest.config_version;
         }
     }
 
+    /// Counts its changes, and the devices that it adds to rosters: those stay in memory with it after their rollout has ended.
+    fn weigh(&mut self, batch: &Batch) -> usize {
+        let mut added = 0;
+        for change in batch.changes.iter() {
+            let (id, size) = match change {
+                CatalogChange::Put(Object::Release(it)) => (&it.body.id, it.body.rollout.admitted.len()),
+                CatalogChange::Remove(ObjectRef::Release(id)) => (id, 0),
+                CatalogChange::Put(_) | CatalogChange::Remove(_) => continue,
+            };
+            let before = if size == 0 { self.rosters.remove(id) } else { self.rosters.insert(id.clone(), size) };
+            added += size.saturating_sub(before.unwrap_or_default());
+        }
+        // One roster must not evict what followers are still receiving.
+        batch.changes.len() + added.min(RECENT_CHANGES_MAX / 2)
+    }
+
     /// Drops the roots of the last batch, unless it is due to retain them.
     fn forget_roots(&mut self) {
-        let Some(last) = self.batches.back_mut() else { return };
+        let Some((last, _)) = self.batches.back_mut() else { return };
         if last.roots.is_some() && self.since_roots + 1 >= ROOTS_EVERY {
             self.since_roots = 0;
         } else {
@@ -144,8 +164,8 @@ impl RecentBatches {
         if config_version < self.floor {
             return None;
         }
-        let start = self.batches.partition_point(|batch| batch.config_version <= config_version);
-        Some(self.batches.range(start..).cloned().collect())
+        let start = self.batches.partition_point(|(batch, _)| batch.config_version <= config_version);
+        Some(self.batches.range(start..).map(|(batch, _)| batch.clone()).collect())
     }
 }
 
@@ -169,6 +189,21 @@ mod tests {
     fn with_roots(recent: &RecentBatches) -> Vec<u64> {
         let all = recent.since(0).into_iter().flatten();
         all.filter(|batch| batch.roots().is_some()).map(|batch| batch.config_version).collect()
+    }
+
+    #[test]
+    fn a_roster_counts_once_towards_the_limit_however_many_steps_repeat_it() {
+        let keys = (0..RECENT_CHANGES_MAX / 4).filter_map(|number| tidegate_model::DeviceKey::new(&number.to_string()).ok());
+        let (roster, mut recent) = (imbl::OrdSet::from_iter(keys), RecentBatches::from(0));
+        let mut step = |config_version, id: &str| {
+            let mut release = crate::history::release(id, "b1", tidegate_model::RolloutState::Active);
+            let Object::Release(stored) = &mut release else { unreachable!() };
+            Arc::make_mut(stored).body.rollout.admitted = roster.clone();
+            recent.extend([Batch::bare(config_version, Arc::new([CatalogChange::Put(release)]))]);
+            recent.floor()
+        };
+        assert!((1..=100).all(|config_version| step(config_version, "r1") == 0));
+        assert_eq!([step(101, "r2"), step(102, "r3"), step(103, "r4")], [0, 0, 1]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Products that one follower may name. More are refused.
 pub const PRODUCTS_MAX: usize = 64;
-/// Changes retained in memory. Older ones are evicted, and a follower that needs them gets a full snapshot.
+/// Changes retained in memory; a device that joins a roster is one. Older ones are evicted, and a follower that needs them gets a full snapshot.
 pub const RECENT_CHANGES_MAX: usize = 50_000;
 /// One in this many batches retains its root hashes. A follower that catches up buffers the batches in between, and serves them
 /// only after verification.

@@ -108,14 +108,15 @@ fn holds_beyond_one_command_are_cleared_only_if_nothing_else_keeps_their_release
         plan_pruning(&runner.state, &runner.health, &os(), rule, &BTreeSet::new(), runner.now)
     };
     let mut runner = history(|_, _| {});
-    runner.reported(0..tidegate_machine::limits::CASCADE_OBJECTS_MAX, "r2", RolledBackLocally);
+    runner.reported(0..8_000, "r2", RolledBackLocally);
     let mut needed = runner.clone();
     needed.reported(0..1, "r3", Succeeded);
     assert!(kept(&needed, 0, 0).starts_with("r2 ROLLBACK_TARGET") && clear_excess_holds(&needed.state, &plan(&needed)).is_none());
 
     assert!(kept(&runner, 0, 0).starts_with("r2 TOO_MANY_HOLDS"));
-    let command = clear_excess_holds(&runner.state, &plan(&runner)).unwrap();
-    runner.propose("controller", command).unwrap();
+    while let Some(command) = clear_excess_holds(&runner.state, &plan(&runner)) {
+        runner.propose("controller", command).unwrap();
+    }
     assert_eq!(kept(&runner, 0, 0), "r6 ROLLBACK_TARGET, r7 NEWEST");
 }
 

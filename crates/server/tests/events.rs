@@ -23,6 +23,10 @@ impl Cluster {
         let dirs = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
         let mut cluster = Self { dirs, ports: (0..3).map(|_| free_port()).collect(), nodes: vec![None, None, None] };
         cluster.start_all().await;
+        // Creating the event log takes every voter, so no test may stop one earlier.
+        for node in cluster.nodes.iter().flatten() {
+            until("the event log", || node.services().events.log.status().is_member()).await;
+        }
         cluster
     }
 

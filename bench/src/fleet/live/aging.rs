@@ -139,7 +139,10 @@ impl Site {
     async fn sample(&self, part: u64, edge_bytes_per_release: u64) -> anyhow::Result<Vec<(&'static str, u64)>> {
         let count =
             async |kind| Ok::<_, anyhow::Error>(self.admin.list(kind, None, Consistency::Linearizable).await?.value.len());
-        let is_pruned = async || Ok(ensure!(count(ObjectKind::Release).await? <= 2 * KEPT_RELEASES, "old releases remain"));
+        let is_pruned = async || {
+            ensure!(count(ObjectKind::Release).await? <= 2 * KEPT_RELEASES, "old releases remain");
+            Ok(())
+        };
         if let Err(error) = poll(TIMEOUT, POLL_INTERVAL, is_pruned).await {
             eprintln!("warning: {error:#}");
         }

@@ -74,6 +74,7 @@ pub fn duration(field: &str, text: &str) -> Result<Option<Span>> {
 pub fn usage(name: &str) -> &'static str {
     match name {
         "create" => "tidegate release create VERSION --product PRODUCT --file FILE",
+        "prune" => "tidegate release prune --product PRODUCT --dry-run",
         "edit" | "hold" | "move" | "override" => "tidegate diff -f manifest.yaml\ntidegate apply -f manifest.yaml",
         _ => "",
     }

@@ -197,6 +197,8 @@ async fn old_releases_are_deleted_unless_a_device_has_come_to_need_one() {
         browser.wait_for(&format!("/rollouts/{release}"), "until you complete it").await;
         browser.act(&format!("/actions/complete?release={release}"), &[]).await;
     }
+    // Devices with a deleted version need a way in.
+    apply(&mut browser, "{kind: cohort, id: stable, product: os, entry_release: r3}").await;
     let (action, url) = ("/actions/prune", "/actions/prune?product=os&keep=1");
     browser.get("/actions/prune?product=os").await.expect(200, &["No release can be deleted now"]);
     let preview = browser.get(url).await.expect(200, &["This deletes 2 releases and their files: r0, r1.", "cannot be undone"]);

@@ -30,7 +30,7 @@ pub async fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
     if when == "never" {
         return Ok(Some(Plan {
             verb: "Turn off",
-            effects: vec!["Releases stay until somebody deletes them.".to_owned()],
+            effects: vec!["Releases are retained until you delete them.".to_owned()],
             command_line: format!("tidegate release retention{flags} --off"),
             command: Some(Command::Retention(RetentionChange { product, rule: None })),
             ..Plan::default()

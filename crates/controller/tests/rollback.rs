@@ -519,6 +519,26 @@ fn a_device_that_only_updates_to_the_target_is_no_part_of_the_rollback() {
 }
 
 #[test]
+fn a_device_that_went_back_in_an_earlier_rollback_is_not_counted_again() {
+    let mut runner = Runner::new();
+    runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test").reported(0..2, "r1", Succeeded);
+    (0..2).for_each(|device| checks(&mut runner, device, "r1", None));
+    roll_back(runner.at(60), "r1", None, false).unwrap();
+    checks(runner.at(70), 0, "r1", Some("r0"));
+    checks(runner.at(80).reported(0..1, "r0", Succeeded), 0, "r0", None);
+    assert_eq!(progress(&runner, "r1"), "BACK 1, PENDING 1");
+
+    checks(runner.at(90).act("r2", PUBLISH).reported(2..3, "r2", Succeeded), 2, "r2", None);
+    roll_back(runner.at(100), "r2", None, false).unwrap();
+    assert_eq!(progress_of(&runner, &["r2", "r1"]), "PENDING 2");
+    for (device, runs) in [(1, "r1"), (2, "r2")] {
+        checks(runner.at(110), device, runs, Some("r0"));
+        checks(&mut runner, device, "r0", None);
+    }
+    assert_eq!([progress_of(&runner, &["r2", "r1"]), progress(&runner, "r2")], ["BACK 2", "BACK 1"]);
+}
+
+#[test]
 fn a_device_that_has_refused_is_awaited_while_its_window_is_closed() {
     let mut runner = completed();
     roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();

@@ -66,6 +66,9 @@ pub struct RollbackScan {
 struct Subject {
     /// Has the rollback in effect.
     snapshot: Snapshot,
+    /// The bad release and its copies.
+    own: BTreeSet<ReleaseId>,
+    /// Those, and the releases that go back with them.
     releases: BTreeSet<ReleaseId>,
     /// The revert targets of those.
     targets: BTreeSet<ReleaseId>,
@@ -106,10 +109,11 @@ impl RollbackScan {
     pub fn new(snapshot: Snapshot, bad: &ReleaseId, releases: &[ReleaseId]) -> Option<Self> {
         let catalog = snapshot.catalog();
         let bad = &catalog.releases().get(bad)?.body;
+        let own = copies(catalog, &bad.id).into_iter().chain([bad.id.clone()]).collect();
         let releases: BTreeSet<_> = releases.iter().flat_map(|id| copies(catalog, id)).chain(releases.iter().cloned()).collect();
         let targets = releases.iter().filter_map(|id| catalog.releases().get(id)?.body.rollout.revert_to.clone()).collect();
         let (cursor, since) = (Cursor::new([bad.product.clone()]), withdrawal::rollback_since(&bad.rollout));
-        let subject = Subject { patience: withdrawal::patience(catalog, bad), snapshot, releases, targets, since };
+        let subject = Subject { patience: withdrawal::patience(catalog, bad), snapshot, own, releases, targets, since };
         Some(Self { cursor, subject, counts: BTreeMap::new() })
     }
 }
@@ -146,7 +150,7 @@ impl Scan for RollbackScan {
 }
 
 impl Subject {
-    /// `None` if the device never had one of the releases.
+    /// `None` if the rollback does not concern the device.
     fn standing(
         &self,
         inputs: Inputs<'_>,
@@ -187,7 +191,11 @@ impl Subject {
             let is_unsure = outcomes.any(|last| {
                 last.ending == Ending::Failed && !last.is_download_error && now < last.ingested.at.plus(ROLLBACK_FOLLOW_UP)
             });
-            return Some((attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back }), Reason::Withdrawn));
+            let state = attempt.unwrap_or(if is_unsure { Return::Pending } else { Return::Back });
+            // It left another of the releases without this rollback's help, for example in an earlier one.
+            let is_unaffected =
+                state == Return::Back && !was_sent_back && self.own.iter().all(|id| health.trial(id, known.key).is_none());
+            return (!is_unaffected).then_some((state, Reason::Withdrawn));
         };
         let reason = self.next_reason(product, known, cohort, now);
         let state = match reason {

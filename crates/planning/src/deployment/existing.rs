@@ -2,7 +2,7 @@
 
 use tidegate_model::{
     Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Selector, Spec, Stage, Stored, Transition, Verb,
-    waitlist,
+    continuous, waitlist,
 };
 
 use super::order::Allowed;
@@ -25,8 +25,10 @@ pub(super) fn plan(request: &Request<'_>, stored: &Stored<Release>) -> Result<Pl
     if plan.command.is_none() {
         plan.notices.push(Notice::Unchanged(id.clone(), rollout.state));
     }
-    let next = release.next.clone().filter(|_| !wanted.insert_unphased);
-    plan.notices.extend(next.map(|next| Notice::NotLatest { release: id.clone(), next }));
+    // The devices of a reverted release do go back.
+    let next = continuous::successors(cx.catalog, release).find(|later| later.rollout.revert_to.is_none());
+    let next = next.filter(|_| !wanted.insert_unphased);
+    plan.notices.extend(next.map(|next| Notice::NotLatest { release: id.clone(), next: next.id.clone() }));
     Ok(plan)
 }
 
@@ -47,7 +49,7 @@ fn require_same_release(request: &Request<'_>, release: &Release) -> Result<(), 
 fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan) -> Result<(), Refusal> {
     let (catalog, release @ Release { id, rollout, .. }) = (request.cx.catalog, &stored.body);
     let (current, revision) = (graph::policy(catalog, id), catalog.policies().get(id).map_or(0, |policy| policy.version));
-    let is_limited = tidegate_model::continuous::has_stages(catalog, release)
+    let is_limited = continuous::has_stages(catalog, release)
         && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
     // Without a policy, a draft would go to all devices at once, whatever the request says.
     let lacks_policy = revision == 0 && !release.linked && !matches!(release.place, GraphPlacement::Before(_));

@@ -132,6 +132,33 @@ fn a_minimal_request_is_staged_and_can_be_repeated() {
 }
 
 #[test]
+fn a_repeated_request_warns_only_of_later_releases_that_keep_their_devices() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let warnings = |cluster: &Cluster| {
+        Vec::from_iter(cluster.plan(new("2.0.0")).unwrap().notices.iter().filter(|it| it.is_warning()).map(Notice::to_string))
+    };
+    cluster.deploy(new("2.0.0"));
+    cluster.deploy(new("3.0.0"));
+    assert!(warnings(&cluster)[0].starts_with("web-3.0.0 follows web-2.0.0"));
+    let revert_to = Some(ReleaseId::new("web-2.0.0").unwrap());
+    cluster.transition("web-3.0.0", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false });
+    assert_eq!(warnings(&cluster), [""; 0]);
+    cluster.deploy(NewRelease { supersede: true, ..new("4.0.0") });
+    assert!(warnings(&cluster)[0].starts_with("web-4.0.0 follows web-2.0.0"));
+}
+
+#[test]
+fn a_release_that_has_passed_its_stages_is_not_said_to_be_rolling_out() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let to_all = |version| NewRelease { stages: None, ..to(version, "prod") };
+    let behind = |cluster: &Cluster| cluster.plan(new("3.0.0")).unwrap().notices;
+    let id = cluster.deploy(to_all("2.0.0")).release;
+    assert_eq!(behind(&cluster), [Notice::ContinuesBehind(id.clone())]);
+    (0..cluster.stages("web-2.0.0").len()).for_each(|_| cluster.transition("web-2.0.0", ADVANCE));
+    assert_eq!(behind(&cluster), [Notice::StaysBehind(id)]);
+}
+
+#[test]
 fn deploying_a_draft_without_a_policy_stages_it() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(NewRelease { manual: true, draft: true, ..new("2.0.0") });

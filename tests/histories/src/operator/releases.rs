@@ -89,7 +89,8 @@ impl World<'_> {
         }
         self.note_release(plan.release.as_str(), plan.cohort.as_str(), deployment);
         for release in &mut self.oracle.journal.releases {
-            release.is_overtaken |= plan.notices.contains(&Notice::ContinuesBehind(release_id(&release.id)));
+            let notices = [Notice::ContinuesBehind, Notice::StaysBehind].map(|notice| notice(release_id(&release.id)));
+            release.is_overtaken |= notices.iter().any(|notice| plan.notices.contains(notice));
         }
         if let Some(release) = self.oracle.journal.releases.iter_mut().find(|release| release.id == plan.release.as_str())
             && plan.notices.iter().any(|notice| matches!(notice, Notice::StageSkipped { .. }))

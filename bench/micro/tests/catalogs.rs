@@ -51,6 +51,6 @@ fn a_catalog_has_the_counts_of_its_shape() {
     let (world, _, _) = cost::build(TYPICAL);
     let (shape, catalog) = (TYPICAL.shape, &world.catalog);
     let of_first = catalog.releases().values().filter(|release| release.body.product.as_str() == "product-0").count();
-    let counts = (catalog.products().len(), of_first, catalog.devices().len(), catalog.overrides().len(), catalog.holds().len());
+    let counts = (catalog.products().len(), of_first, catalog.records().len(), catalog.overrides().len(), catalog.holds().len());
     assert_eq!(counts, (shape.products, shape.releases, shape.devices, shape.overrides, shape.holds));
 }

@@ -11,8 +11,8 @@ use tidegate_machine::limits::{AUDIT_NAMES_MAX, BATCH_MAX};
 use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
 use tidegate_model::{
-    Catalog, Command, Delete, Device, DeviceKey, DeviceState, Digest, Document, HoldId, HoldScope, ObjectBody as _, ObjectRef,
-    Override, OverrideSpec, OverrideTarget, Product, Role, Spec, Stored,
+    Catalog, Command, Delete, Device, DeviceKey, DeviceRecord, DeviceState, Digest, Document, HoldId, HoldScope, ObjectBody as _,
+    ObjectRef, Override, OverrideSpec, OverrideTarget, Product, Role, Spec, Stored,
 };
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
@@ -90,7 +90,7 @@ impl Erasure {
     /// What the cluster has of each device.
     fn found(&self, catalog: &Catalog, health: &Health) -> Vec<admin::ForgottenDevice> {
         let find = |key: &DeviceKey| {
-            let state = self.record(catalog, key).map(|record| record.body.state);
+            let state = self.record(catalog, key).map(DeviceRecord::state);
             admin::ForgottenDevice {
                 key: key.to_string(),
                 was_seen: known_device(catalog, health, &self.product, key).is_some_and(|device| device.seen_at.is_some()),
@@ -114,7 +114,8 @@ impl Erasure {
     /// Deletes the devices' records, or replaces them with decommissioned ones.
     fn record_commands(&self, catalog: &Catalog) -> Vec<Command> {
         if !self.decommission {
-            return deletions(self.keys.iter().filter_map(|key| self.record(catalog, key)).map(|record| record.body.reference()));
+            let registered = self.keys.iter().filter(|key| self.record(catalog, key).is_some());
+            return deletions(registered.map(|key| ObjectRef::Device(self.product.id.clone(), key.clone())));
         }
         let document = |key: &DeviceKey| {
             let device = Device { state: DeviceState::Decommissioned, ..Device::new(key.clone(), self.product.id.clone()) };
@@ -139,8 +140,8 @@ impl Erasure {
         commands
     }
 
-    fn record<'a>(&self, catalog: &'a Catalog, key: &DeviceKey) -> Option<&'a Arc<Stored<Device>>> {
-        catalog.devices().get(&(self.product.id.clone(), key.clone()))
+    fn record<'a>(&self, catalog: &'a Catalog, key: &DeviceKey) -> Option<&'a DeviceRecord> {
+        catalog.records().get(&self.product.id, key.as_str())
     }
 
     /// The holds on one of the devices, each with that device.

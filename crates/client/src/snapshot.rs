@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, Request, Snapshot, Stamp, compile, decide};
+use tidegate_eligibility::{Decision, Request, Snapshot, Stamp, decide};
 use tidegate_model::{Catalog, CatalogChange, Object, ProductId, Timestamp};
 use tidegate_platform::BootTime;
 use tidegate_platform::freshness::padded;
@@ -70,11 +70,11 @@ impl Client {
         let message = edge::FetchSnapshotRequest { products: products.iter().map(ToString::to_string).collect() };
         let mut stream = self.open(&message, rpc!(SnapshotServiceClient::fetch_snapshot)).await?;
         let header = self.header(&mut stream).await?;
-        let (catalog, changes) = self.records(&mut stream, header.objects).await?;
+        let catalog = self.records(&mut stream, header.objects).await?;
         let stamp = header.stamp.ok_or_else(|| Error::bad_response("a snapshot without stamp"))?;
         let stamp = Stamp { config_version: stamp.config_version, epoch: stamp.epoch, applied_index: stamp.applied_index };
         Ok(LocalSnapshot {
-            snapshot: compile(&Snapshot::empty(), &catalog, &changes, stamp),
+            snapshot: Snapshot::of(&catalog, stamp),
             requested_at,
             sender_staleness: header.staleness_ms.map(Duration::from_millis),
             sender_time: Timestamp::from_millis(header.decision_time_ms),
@@ -92,34 +92,28 @@ impl Client {
     }
 
     /// Reads the objects and checks them against the trailer.
-    async fn records(
-        &self,
-        stream: &mut Streaming<edge::FetchSnapshotResponse>,
-        announced: u64,
-    ) -> Result<(Catalog, Vec<CatalogChange>), Error> {
-        let mut catalog = Catalog::default();
-        let mut changes: Vec<CatalogChange> = Vec::new();
+    async fn records(&self, stream: &mut Streaming<edge::FetchSnapshotResponse>, announced: u64) -> Result<Catalog, Error> {
+        let (mut catalog, mut count) = (Catalog::default(), 0);
         loop {
             match self.part(stream).await? {
                 Message::Header(_) => return Err(Error::bad_response("a snapshot with two headers")),
                 Message::Records(records) => {
                     for object in records.objects {
-                        if changes.len() as u64 == announced {
+                        if count == announced {
                             return Err(Error::bad_response(format!(
                                 "a snapshot of more than the announced {announced} objects"
                             )));
                         }
-                        let change = CatalogChange::Put(Object::try_from(object).map_err(Error::bad_response)?);
-                        catalog.apply(&change);
-                        changes.push(change);
+                        catalog.apply(&CatalogChange::Put(Object::try_from(object).map_err(Error::bad_response)?));
+                        count += 1;
                     }
                 }
                 Message::Trailer(trailer) => {
-                    if changes.len() as u64 != announced {
-                        return Err(Error::bad_response(format!("{} objects of {announced} announced", changes.len())));
+                    if count != announced {
+                        return Err(Error::bad_response(format!("{count} objects of {announced} announced")));
                     }
                     verify(&catalog, trailer.roots.as_ref())?;
-                    return Ok((catalog, changes));
+                    return Ok(catalog);
                 }
             }
         }

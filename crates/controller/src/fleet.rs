@@ -8,10 +8,10 @@ use std::sync::Arc;
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Restriction, Targeting, Targets};
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
-use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, HoldKind, Product, ProductId, Release, ReleaseId};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, DeviceRecord, HoldKind, Product, ProductId, Release, ReleaseId};
 
 use crate::adaptive::Habits;
-use crate::health::index::{Term, min_key};
+use crate::health::index::Term;
 use crate::health::{Health, Seen};
 use crate::restrictions::Restrictions;
 
@@ -21,14 +21,14 @@ pub(crate) const LOOKUP_COST_ROWS: u64 = 4;
 /// A device's record, and its last sighting as read from the evidence.
 pub(crate) struct Loaded<'a> {
     pub(crate) key: DeviceKey,
-    record: Option<&'a Device>,
+    record: Option<&'a DeviceRecord>,
     seen: Option<Arc<Seen>>,
 }
 
 impl<'a> Loaded<'a> {
     /// Looks up a device; record and sighting may both be absent.
     pub(crate) fn find(catalog: &'a Catalog, health: &Health, product: &ProductId, key: &DeviceKey) -> Self {
-        let record = catalog.devices().get(&(product.clone(), key.clone())).map(|stored| &stored.body);
+        let record = catalog.records().get(product, key.as_str());
         Self { key: key.clone(), record, seen: health.device(product, key) }
     }
 
@@ -43,13 +43,13 @@ impl<'a> Loaded<'a> {
         let mut seen = health.devices(product, first).peekable();
         std::iter::from_fn(move || {
             let order = match (records.peek(), seen.peek()) {
-                (Some(record), Some((seen, _))) => record.key.cmp(seen),
+                (Some(record), Some((seen, _))) => record.key().cmp(seen.as_str()),
                 (Some(_), None) => Ordering::Less,
                 (None, _) => Ordering::Greater,
             };
             let record = if order.is_le() { records.next() } else { None };
             let (key, seen) = if order.is_ge() { seen.next() } else { None }.unzip();
-            Some(Self { key: key.or_else(|| Some(record?.key.clone()))?, record, seen })
+            Some(Self { key: key.or_else(|| Some(record?.device_key()))?, record, seen })
         })
     }
 
@@ -63,10 +63,11 @@ impl<'a> Loaded<'a> {
     ) -> Box<dyn Iterator<Item = Self> + 'a> {
         let indexed = health.devices_with(product, terms, first.clone()).filter(|_| has_few_records(catalog, health, product));
         let Some(indexed) = indexed else { return Box::new(Self::scan(catalog, health, product, first)) };
-        let (mut indexed, mut registered) = (indexed.peekable(), records(catalog, product, first).peekable());
+        let (mut indexed, mut registered) =
+            (indexed.peekable(), records(catalog, product, first).map(DeviceRecord::device_key).peekable());
         Box::new(std::iter::from_fn(move || {
-            let key = indexed.peek().into_iter().chain(registered.peek().map(|record| &record.key)).min()?.clone();
-            let _ = (indexed.next_if_eq(&key), registered.next_if(|record| record.key == key));
+            let key = indexed.peek().into_iter().chain(registered.peek()).min()?.clone();
+            let _ = (indexed.next_if_eq(&key), registered.next_if_eq(&key));
             Some(Self::find(catalog, health, product, &key))
         }))
     }
@@ -80,7 +81,7 @@ impl<'a> Loaded<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct Known<'a> {
     pub(crate) key: &'a DeviceKey,
-    pub(crate) record: Option<&'a Device>,
+    pub(crate) record: Option<&'a DeviceRecord>,
     pub(crate) seen: Option<&'a Seen>,
 }
 
@@ -92,9 +93,9 @@ impl<'a> Known<'a> {
     /// An attribute as decisions see it: authoritative attributes of a registered device come only from its record.
     pub(crate) fn resolved_attribute(&self, name: &str) -> Option<&'a str> {
         let Some(record) = self.record else { return self.reported(name) };
-        let recorded = || record.attributes.get(name);
+        let recorded = || record.attribute(name);
         if name == "cohort" {
-            return record.cohort.as_ref().map(CohortId::as_str).or_else(recorded);
+            return record.cohort().or_else(recorded);
         }
         if AUTHORITATIVE_ATTRIBUTES.contains(&name) { recorded() } else { self.reported(name).or_else(recorded) }
     }
@@ -111,7 +112,7 @@ impl DeviceFacts for Known<'_> {
 
     fn has_tag(&self, tag: &str) -> bool {
         match self.record {
-            Some(record) => record.tags.contains(tag),
+            Some(record) => record.has_tag(tag),
             None => self.seen.is_some_and(|seen| seen.facts.tags().any(|own| own == tag)),
         }
     }
@@ -186,7 +187,7 @@ impl<'a> Fleet<'a> {
     /// `None` if the device is unknown, or the product does not serve it.
     pub(crate) fn cohort_of(&self, known: &Known<'_>) -> Option<&'a CohortId> {
         let is_served = known.record.is_some() || (known.seen.is_some() && self.product.allow_unregistered);
-        if is_served { self.membership.cohort(known.record, known) } else { None }
+        if is_served { self.membership.cohort_of(known.record, known) } else { None }
     }
 
     /// The registered and the seen devices in key order, from `first` on.
@@ -200,9 +201,8 @@ pub(crate) fn records<'a>(
     catalog: &'a Catalog,
     product: &'a ProductId,
     first: Option<DeviceKey>,
-) -> impl Iterator<Item = &'a Device> {
-    let records = catalog.devices().range((product.clone(), first.unwrap_or_else(min_key))..);
-    records.take_while(move |((of, _), _)| of == product).map(|(_, device)| &device.body)
+) -> impl Iterator<Item = &'a DeviceRecord> {
+    catalog.records().of_product(product, first.as_ref().map_or("", DeviceKey::as_str))
 }
 
 /// Whether looking up each registered device of a product is cheaper than scanning all devices.

@@ -95,7 +95,7 @@ pub fn known_devices<'a>(
     let devices = Loaded::search(catalog, health, &product.id, filter.terms(), last.cloned());
     devices.skip_while(move |device| Some(&device.key) == last).map(move |loaded| {
         let known = loaded.known();
-        let cohort = membership.cohort(known.record, &known);
+        let cohort = membership.cohort_of(known.record, &known);
         let device = filter.admits(&known, cohort).then(|| to_known_device(&known, cohort));
         Scanned { key: loaded.key, device }
     })
@@ -107,7 +107,7 @@ pub fn known_device(catalog: &Catalog, health: &Health, product: &Product, key: 
     let loaded = Loaded::find(catalog, health, &product.id, key);
     let known = loaded.known();
     let is_known = known.record.is_some() || known.seen.is_some();
-    is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort(known.record, &known)))
+    is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort_of(known.record, &known)))
 }
 
 /// Counts known devices by release (`None` if unreported) and attribute value.
@@ -121,7 +121,7 @@ pub fn count_versions(
     let mut counts = BTreeMap::new();
     if attribute.is_none() && has_few_records(catalog, health, &product.id) {
         counts.extend(health.current_versions(&product.id).map(|(runs, devices)| ((runs.cloned(), String::new()), devices)));
-        for _ in records(catalog, &product.id, None).filter(|record| health.device(&product.id, &record.key).is_none()) {
+        for _ in records(catalog, &product.id, None).filter(|record| health.device(&product.id, &record.device_key()).is_none()) {
             *counts.entry((None, String::new())).or_default() += 1;
         }
         return counts;
@@ -139,14 +139,14 @@ pub fn count_versions(
 pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attribute: Option<&str>) -> &'a str {
     let value = match attribute {
         None => None,
-        Some("cohort") => membership.cohort(known.record, known).map(CohortId::as_str),
+        Some("cohort") => membership.cohort_of(known.record, known).map(CohortId::as_str),
         Some(name) => known.resolved_attribute(name),
     };
     value.unwrap_or_default()
 }
 
 pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
-    let recorded = known.record.iter().flat_map(|record| record.attributes.iter().map(|(name, _)| name));
+    let recorded = known.record.iter().flat_map(|record| record.attributes().map(|(name, _)| name));
     let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes().map(|(name, _)| name));
     let names: BTreeSet<&str> = recorded.chain(reported).collect();
     let attribute = |name: &str| Some((name.to_owned(), known.attribute(name)?.to_owned()));
@@ -159,7 +159,7 @@ pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> K
         seen_at: known.seen.map(|seen| seen.at),
         attributes: names.into_iter().filter(|name| *name != "cohort").filter_map(attribute).collect(),
         tags: match known.record {
-            Some(record) => record.tags.iter().cloned().collect(),
+            Some(record) => record.tags().map(str::to_owned).collect(),
             None => known.seen.map(|seen| seen.facts.tags().map(str::to_owned).collect()).unwrap_or_default(),
         },
     }

@@ -112,8 +112,8 @@ impl Ledgers {
         // An upgrade enables steps that were not due before.
         let concerns_all = cluster_version != previous.cluster_version || !restrictions.has_same_groups(&previous.restrictions);
         let mut stale = if concerns_all { Stale::All } else { Stale::between(&previous.catalog, catalog) };
-        let records = changed_keys(previous.catalog.devices(), catalog.devices());
-        let records: Vec<_> = records.chain(previous.restrictions.changed_devices(&restrictions)).collect();
+        let records = previous.catalog.records().changed_in(catalog.records());
+        let records: Vec<_> = records.iter().chain(previous.restrictions.changed_devices(&restrictions)).collect();
         let redefined = redefined_products(&previous.catalog, catalog, &previous.health);
         let changes = health.changes_since(&previous.health);
         for (product, rollouts) in wanted {

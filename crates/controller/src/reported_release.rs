@@ -75,9 +75,9 @@ impl<'c> ReleaseFinder<'c> {
             has_several.then(|| Membership::of(catalog, product))
         });
         let membership = membership.as_ref()?;
-        let record = catalog.devices().get(&(sighting.product.clone(), sighting.device.clone())).map(|stored| &stored.body);
+        let record = catalog.records().get(&sighting.product, sighting.device.as_str());
         let seen = Seen::new(Timestamp::default(), SeenFacts::of(sighting));
-        membership.cohort(record, &Known { key: &sighting.device, record, seen: Some(&seen) })
+        membership.cohort_of(record, &Known { key: &sighting.device, record, seen: Some(&seen) })
     }
 }
 

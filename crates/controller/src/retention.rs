@@ -37,7 +37,7 @@ pub fn inactive_devices<'a>(
     cutoff: Timestamp,
 ) -> impl Iterator<Item = (DeviceKey, bool)> + 'a {
     health.devices(product, last.clone()).filter(move |(key, _)| Some(key) != last.as_ref()).map(move |(key, seen)| {
-        let is_inactive = seen.at < cutoff && catalog.devices().get(&(product.clone(), key.clone())).is_none();
+        let is_inactive = seen.at < cutoff && catalog.records().get(product, key.as_str()).is_none();
         (key, is_inactive)
     })
 }

@@ -1,11 +1,10 @@
 //! Encodes a full catalog as header, size-limited records and trailer, for the wire and for an edge's disk copy.
 
-use std::iter::Peekable;
 use std::time::Duration;
 
 use prost::Message as _;
 use tidegate_eligibility::Stamp;
-use tidegate_model::{Object, canonical};
+use tidegate_model::{Catalog, ObjectKind, ObjectRef, canonical};
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
 use tidegate_proto::types::v1 as types;
@@ -17,10 +16,12 @@ use crate::origin::StampedCatalog;
 use crate::scope::Scope;
 use crate::stamp::encode_stamp;
 
-/// Iterates over the messages. It collects one pointer per object, and encodes lazily.
+/// Iterates over the messages. It reads and encodes the objects lazily.
 pub struct FullSnapshot {
     header: Option<edge::SnapshotHeader>,
-    objects: Peekable<std::vec::IntoIter<Object>>,
+    catalog: Catalog,
+    /// The last object that was sent.
+    last: Option<ObjectRef>,
     trailer: Option<edge::SnapshotTrailer>,
 }
 
@@ -28,10 +29,10 @@ impl FullSnapshot {
     /// The part of the catalog in `scope`.
     #[must_use]
     pub fn of(cluster_id: u128, current: StampedCatalog, scope: &Scope) -> Self {
-        let objects: Vec<Object> = scope.objects(&current.catalog).collect();
-        let header = header(cluster_id, current.stamp, objects.len() as u64);
+        let catalog = scope.part_of(&current.catalog);
+        let header = header(cluster_id, current.stamp, catalog.len() as u64);
         let trailer = edge::SnapshotTrailer { roots: Some(scope.roots(&current.roots)) };
-        Self { header: Some(header), objects: objects.into_iter().peekable(), trailer: Some(trailer) }
+        Self { header: Some(header), catalog, last: None, trailer: Some(trailer) }
     }
 
     /// With the sender's own age, read before the catalog was, and its decision time.
@@ -47,15 +48,17 @@ impl FullSnapshot {
     fn records(&mut self) -> Option<edge::SnapshotRecords> {
         let mut objects: Vec<types::Object> = Vec::new();
         let mut bytes = 0;
-        while objects.len() < STREAM_OBJECTS_MAX {
-            let Some(object) = self.objects.peek().map(types::Object::from) else { break };
+        let start = self.last.clone();
+        let kinds = ObjectKind::ALL.into_iter().filter(|kind| start.as_ref().is_none_or(|last| *kind >= last.kind()));
+        for next in kinds.flat_map(|kind| self.catalog.objects_after(kind, start.as_ref())).take(STREAM_OBJECTS_MAX) {
+            let object = types::Object::from(&next);
             let size = object.encoded_len();
             if bytes + size > STREAM_BYTES_MAX && !objects.is_empty() {
                 break;
             }
             bytes += size;
             objects.push(object);
-            self.objects.next();
+            self.last = Some(next.reference());
         }
         (!objects.is_empty()).then_some(edge::SnapshotRecords { objects })
     }

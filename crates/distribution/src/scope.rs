@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use tidegate_model::{Catalog, CatalogChange, Digest, Object, ProductId};
+use tidegate_model::{Catalog, CatalogChange, Digest, ProductId};
 use tidegate_proto::edge::v1 as edge;
 
 use crate::batch::Batch;
@@ -76,9 +76,9 @@ impl Scope {
         self.is_all() || product.is_none_or(|product| self.0.contains(product))
     }
 
-    /// The objects of a catalog that belong to it, in the catalog's order.
-    pub(crate) fn objects<'c>(&'c self, catalog: &'c Catalog) -> impl Iterator<Item = Object> + 'c {
-        catalog.objects().filter(|object| self.is_all() || self.admits(catalog.product_of(object).as_ref()))
+    /// The part of a catalog that belongs to it.
+    pub(crate) fn part_of(&self, catalog: &Catalog) -> Catalog {
+        if self.is_all() { catalog.clone() } else { catalog.restricted(|product| self.admits(Some(product))) }
     }
 
     /// The changes in scope. An unknown product is looked up in `now`; if that fails, the change is included.

@@ -15,6 +15,7 @@ use tidegate_model::{Catalog, CatalogChange};
 use crate::compile::touched::touched;
 use crate::compile::update::update;
 use crate::snapshot::{Snapshot, Stamp};
+use crate::spelling::tidy_record;
 
 /// Compiles `catalog`, which is that of `previous` plus `changes`. The result equals a full compilation, but the cost depends on
 /// the changes. Duplicate and no-op changes are harmless; an omitted one leaves its object stale.
@@ -38,7 +39,16 @@ impl Snapshot {
     /// Compiles a whole catalog, as at start or after a snapshot was installed.
     #[must_use]
     pub fn of(catalog: &Catalog, stamp: Stamp) -> Self {
-        let changes: Vec<_> = catalog.objects().map(CatalogChange::Put).collect();
-        compile(&Self::empty(), catalog, &changes, stamp)
+        let changes: Vec<_> = catalog.objects_without_devices().map(CatalogChange::Put).collect();
+        let mut products = compile(&Self::empty(), catalog, &changes, stamp).products().clone();
+        let mut records = catalog.records().iter().peekable();
+        while let Some(&(product, _)) = records.peek() {
+            let mut view = products.get(product.as_str()).map_or_else(Default::default, |view| (**view).clone());
+            while let Some((_, record)) = records.next_if(|(of, _)| *of == product) {
+                view.devices.insert(record.key(), tidy_record(product, record));
+            }
+            products.insert(product.as_str(), Arc::new(view));
+        }
+        Self::new(catalog.clone(), products, stamp)
     }
 }

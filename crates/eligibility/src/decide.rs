@@ -22,7 +22,7 @@ mod verdict;
 use std::cell::OnceCell;
 
 use tidegate_model::platform::Platform;
-use tidegate_model::{DeviceKey, Product, ProductId, Timestamp};
+use tidegate_model::{Product, ProductId, Timestamp};
 
 pub(crate) use self::check::incompatibility;
 pub(crate) use self::holds::is_hold_bypassed;
@@ -53,8 +53,7 @@ pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp)
 /// The platform that decisions assume for a device: what the request names, completed from the device's record.
 #[must_use]
 pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Platform<'a> {
-    let key = || ProductId::new(request.product).ok().zip(DeviceKey::new(request.device?).ok());
-    let record = || Some(&snapshot.catalog().devices().get(&key()?)?.body);
+    let record = || snapshot.catalog().records().get(&ProductId::new(request.product).ok()?, request.device?);
     Facts { request, device: record(), key: None, cohort: None }.platform()
 }
 

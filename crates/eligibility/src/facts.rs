@@ -2,7 +2,7 @@
 
 use tidegate_model::device::is_authoritative;
 use tidegate_model::platform::Platform;
-use tidegate_model::{CohortId, Device, DeviceFacts, DottedVersion};
+use tidegate_model::{CohortId, DeviceFacts, DeviceRecord, DottedVersion};
 
 use crate::request::Request;
 use crate::table::KeyHash;
@@ -14,7 +14,7 @@ pub(crate) const FRAMEWORK_PREFIX: &str = "framework.";
 #[derive(Clone, Copy)]
 pub(crate) struct Facts<'a> {
     pub(crate) request: &'a Request<'a>,
-    pub(crate) device: Option<&'a Device>,
+    pub(crate) device: Option<&'a DeviceRecord>,
     /// The device key with its hash, if there is a key.
     pub(crate) key: Option<(&'a str, KeyHash)>,
     /// The cohort with its hash, once it is known.
@@ -27,7 +27,7 @@ impl<'a> Facts<'a> {
         let names_it = |attribute: &str| attribute.strip_prefix(FRAMEWORK_PREFIX) == Some(name);
         let reported = self.request.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| *version);
         // Scan the few attributes, because building the name would allocate.
-        let recorded = || self.device?.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| version);
+        let recorded = || self.device?.attributes().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| version);
         DottedVersion::read(reported.or_else(recorded)?)
     }
 
@@ -35,7 +35,7 @@ impl<'a> Facts<'a> {
     #[inline(never)]
     pub(crate) fn platform(&self) -> Platform<'a> {
         let reported = |name: &str| self.request.attributes.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);
-        Platform::of_device(|name| reported(name).or_else(|| self.device?.attributes.get(name)))
+        Platform::of_device(|name| reported(name).or_else(|| self.device?.attribute(name)))
     }
 
     /// The operating system's version.
@@ -46,7 +46,7 @@ impl<'a> Facts<'a> {
     /// Calls `each` for every tag of the device.
     pub(crate) fn for_each_tag(&self, mut each: impl FnMut(&str)) {
         match self.device {
-            Some(device) => device.tags.iter().for_each(|tag| each(tag)),
+            Some(device) => device.tags().for_each(each),
             None => self.request.tags.iter().for_each(|tag| each(tag)),
         }
     }
@@ -54,9 +54,9 @@ impl<'a> Facts<'a> {
     /// The device's attribute, living as long as record and request.
     fn find(&self, name: &str) -> Option<&'a str> {
         let Some(device) = self.device else { return self.request.attribute(name) };
-        let recorded = || device.attributes.get(name);
+        let recorded = || device.attribute(name);
         if name == "cohort" {
-            return device.cohort.as_ref().map(CohortId::as_str).or_else(recorded);
+            return device.cohort().or_else(recorded);
         }
         if is_authoritative(name) { recorded() } else { self.request.attribute(name).or_else(recorded) }
     }
@@ -73,7 +73,7 @@ impl DeviceFacts for Facts<'_> {
 
     fn has_tag(&self, tag: &str) -> bool {
         match self.device {
-            Some(device) => device.tags.contains(tag),
+            Some(device) => device.has_tag(tag),
             None => self.request.tags.contains(&tag),
         }
     }
@@ -84,7 +84,7 @@ impl DeviceFacts for Facts<'_> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use tidegate_model::{DeviceKey, ProductId};
+    use tidegate_model::{Created, Device, DeviceKey, ProductId, Stored};
 
     use super::*;
 
@@ -99,6 +99,7 @@ mod tests {
             tags: BTreeSet::from(["gold".to_owned()]),
             ..Device::new(DeviceKey::new("d").unwrap(), ProductId::new("os").unwrap())
         };
+        let device = DeviceRecord::of(&Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body: device });
         let facts = Facts { request: &request, device: Some(&device), key: None, cohort: None };
         assert_eq!(facts.attribute("region"), None, "authoritative, and the record has none");
         assert_eq!(facts.attribute("mf"), Some("7"));

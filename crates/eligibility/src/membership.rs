@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, Product, Selector};
+use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, DeviceRecord, Product, Selector};
 
 use crate::spelling::Tidy as _;
 
@@ -45,8 +45,19 @@ impl<'c> Membership<'c> {
     /// the default. `None` if its record names a missing cohort.
     #[must_use]
     pub fn cohort(&self, record: Option<&Device>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
-        if let Some(named) = record.and_then(|device| device.cohort.as_ref()) {
-            return self.find(named.as_str());
+        self.assign(record.map(|device| device.cohort.as_ref().map(CohortId::as_str)), facts)
+    }
+
+    /// The same for a packed record.
+    #[must_use]
+    pub fn cohort_of(&self, record: Option<&DeviceRecord>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
+        self.assign(record.map(DeviceRecord::cohort), facts)
+    }
+
+    /// `record` is the cohort that the device's record names, if it has one.
+    fn assign(&self, record: Option<Option<&str>>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
+        if let Some(named) = record.flatten() {
+            return self.find(named);
         }
         let matches = |rule: &usize| self.rules[*rule].2.iter().any(|selector| selector.matches(facts));
         if let Some(rule) = self.index.first(facts, matches) {

@@ -5,6 +5,7 @@ mod catalog;
 
 use std::borrow::Cow;
 
+pub(crate) use catalog::tidy_record;
 pub use catalog::{Tidy, tidy};
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::platform::Platform;
 use tidegate_model::{
-    Artifact, BundleId, BundleState, Catalog, CohortId, Created, Device, DeviceFacts, Ppm, Release, ReleaseId, Requirement,
+    Artifact, BundleId, BundleState, Catalog, CohortId, Created, DeviceFacts, DeviceRecord, Ppm, Release, ReleaseId, Requirement,
     RolloutState, Salt, Stored, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
     withdrawal,
 };
@@ -134,7 +134,7 @@ impl Targets {
         &self,
         catalog: &Catalog,
         facts: &impl DeviceFacts,
-        record: Option<&Device>,
+        record: Option<&DeviceRecord>,
         runs: Option<&ReleaseId>,
     ) -> Targeting {
         self.classify_under(catalog, facts, record, runs, &[])
@@ -146,7 +146,7 @@ impl Targets {
         &self,
         catalog: &Catalog,
         facts: &impl DeviceFacts,
-        record: Option<&Device>,
+        record: Option<&DeviceRecord>,
         runs: Option<&ReleaseId>,
         own: &[Restriction],
     ) -> Targeting {
@@ -159,7 +159,7 @@ impl Targets {
         if !self.meets_requirements(facts) {
             return Targeting::Excluded(Mismatch::Requirement);
         }
-        if record.is_some_and(|record| record.security_epoch > self.security_epoch) {
+        if record.is_some_and(|record| record.security_epoch() > self.security_epoch) {
             return Targeting::Excluded(Mismatch::Version);
         }
         let installed =

@@ -8,7 +8,7 @@ use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use sha2::{Digest as _, Sha256};
 use tidegate_check::SnapshotGuard;
-use tidegate_model::{Catalog, Device, DeviceKey, DeviceState, Digest, IdentityMode, Product, Timestamp, TrustTable};
+use tidegate_model::{Catalog, DeviceRecord, DeviceState, Digest, IdentityMode, Product, Timestamp, TrustTable};
 pub use tidegate_signing::Unproven;
 
 use crate::limits::DEVICE_TOKEN_BYTES_MAX;
@@ -60,7 +60,7 @@ impl<'a> Rules<'a> {
     /// too, but one that all devices share is not.
     fn prove(self, from: IdentityMode, product: &str, device: Option<&str>, token: &DeviceToken) -> Option<Result<(), Unproven>> {
         let trust = self.trust.get(product).filter(|trust| trust.identity >= from)?;
-        let own_token = || record(self.catalog, &self.catalog.products().get(product)?.body, device?)?.token_sha256.as_deref();
+        let own_token = || self.catalog.records().get(&self.catalog.products().get(product)?.body.id, device?)?.token_sha256();
         Some(match verified::credential(trust, product, device, token.secret(), self.now) {
             Err(Unproven::Missing) if own_token().is_some_and(|own| token.matches(Some(own), None)) => Ok(()),
             verdict => verdict,
@@ -79,10 +79,10 @@ pub fn admit(rules: Rules<'_>, product: &str, device: &str, sender: Sender<'_>) 
             Sender::Operator => Ok(None),
         };
     };
-    let (record, mut unproven) = (record(rules.catalog, product, device), None);
+    let (record, mut unproven) = (rules.catalog.records().get(&product.id, device), None);
     if let Sender::Device(token) = sender {
         let proof = rules.prove(IdentityMode::Observe, product.id.as_str(), Some(device), token);
-        let (own, shared) = (record.and_then(|record| record.token_sha256.as_deref()), product.gateway_token_sha256.as_deref());
+        let (own, shared) = (record.and_then(DeviceRecord::token_sha256), product.gateway_token_sha256.as_deref());
         let needs_proof = rules.trust.get(&product.id).is_some_and(|trust| trust.identity >= IdentityMode::Reports);
         unproven = proof.and_then(Result::err);
         if proof != Some(Ok(())) && (needs_proof || own.or(shared).is_some() && !token.matches(own, shared)) {
@@ -92,19 +92,14 @@ pub fn admit(rules: Rules<'_>, product: &str, device: &str, sender: Sender<'_>) 
             return Err(Discard::UnknownDevice);
         }
     }
-    if record.is_some_and(|record| record.state == DeviceState::Decommissioned) {
+    if record.is_some_and(|record| record.state() == DeviceState::Decommissioned) {
         return Err(Discard::Decommissioned);
     }
     Ok(unproven)
 }
 
-/// The record of a registered device.
-pub(crate) fn record<'c>(catalog: &'c Catalog, product: &Product, device: &str) -> Option<&'c Device> {
-    catalog.devices().get(&(product.id.clone(), DeviceKey::new(device).ok()?)).map(|stored| &stored.body)
-}
-
 /// Whether the product accepts a device with this record.
-pub(crate) fn is_known(product: &Product, record: Option<&Device>) -> bool {
+pub(crate) fn is_known(product: &Product, record: Option<&DeviceRecord>) -> bool {
     product.allow_unregistered || record.is_some()
 }
 

@@ -140,7 +140,7 @@ fn check_sender(catalog: &Catalog, event: &InstallEvent) -> Result<(), Invalid> 
     let (product, device) = (ProductId::new(&event.product)?, DeviceKey::new(&event.device)?);
     match catalog.products().get(&product) {
         None => Err(invalid("product", &event.product, "must be the id of a product")),
-        Some(known) if !admission::is_known(&known.body, admission::record(catalog, &known.body, device.as_str())) => {
+        Some(known) if !admission::is_known(&known.body, catalog.records().get(&known.body.id, device.as_str())) => {
             Err(invalid("device", &event.device, "must be registered: the product serves no others"))
         }
         Some(_) => Ok(()),

@@ -83,9 +83,9 @@ impl HostedFiles {
             return verdict;
         }
         let holders = self.token_holders.get_or_init(|| {
-            let records = rules.catalog.devices().values().map(|stored| &stored.body);
+            let records = rules.catalog.records().iter();
             records
-                .filter_map(|record| Some(((record.product.to_string(), record.token_sha256.clone()?), record.key.clone())))
+                .filter_map(|(of, record)| Some(((of.to_string(), record.token_sha256()?.to_owned()), record.device_key())))
                 .collect()
         });
         let holder = holders.get(&(product.to_owned(), secret_hash(token.secret().as_bytes()).to_string()));

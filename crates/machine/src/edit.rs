@@ -198,10 +198,7 @@ impl Edit {
 
     /// The device records that a product had before the command.
     pub(crate) fn stored_devices<'a>(&'a self, product: &'a ProductId) -> impl Iterator<Item = ObjectRef> + 'a {
-        let from_first = self.before.devices().keys().skip_while(move |(owner, _)| owner < product);
-        from_first
-            .take_while(move |(owner, _)| owner == product)
-            .map(|(owner, key)| ObjectRef::Device(owner.clone(), key.clone()))
+        self.before.records().of_product(product, "").map(|record| ObjectRef::Device(product.clone(), record.device_key()))
     }
 
     /// Ids of all releases that begin with this text, as the command has changed them.

@@ -3,11 +3,15 @@
 //! A clone is O(1) and is an immutable snapshot. All changes go through [`Catalog::apply`], so that the digest always is the
 //! digest of the content (the invariant that the private fields guard).
 
-use std::ops::Bound;
+mod records;
+mod table;
+
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
+pub use self::records::DeviceRecords;
+use self::table::{Table, Unpacked};
 use crate::attestation::Attestation;
 use crate::bundle::Bundle;
 use crate::canonical::{self, Canonical as _};
@@ -50,11 +54,11 @@ impl CatalogChange {
 }
 
 macro_rules! catalog {
-    ($($kind:ident $field:ident: $key:ty => $body:ty, |$r:pat_param| $key_of:expr;)*) => {
+    ($($(#[$doc:meta])* $kind:ident $field:ident: $table:ty, $key:ty => $body:ty, |$r:pat_param| $key_of:expr;)*) => {
         /// All objects of a cluster.
         #[derive(Clone, Default)]
         pub struct Catalog {
-            $($field: OrdMap<$key, Arc<Stored<$body>>>,)*
+            $($field: $table,)*
             // Keyed by product; `None` for cluster-wide objects.
             trees: OrdMap<Option<ProductId>, HashTree>,
             // The holds that are no automatic backoffs.
@@ -64,9 +68,10 @@ macro_rules! catalog {
         impl Catalog {
             $(
                 /// All objects of this kind, by key.
+                $(#[$doc])*
                 #[must_use]
                 pub fn $field(&self) -> &OrdMap<$key, Arc<Stored<$body>>> {
-                    &self.$field
+                    self.$field.unpacked()
                 }
             )*
 
@@ -74,13 +79,13 @@ macro_rules! catalog {
             #[must_use]
             pub fn get(&self, reference: &ObjectRef) -> Option<Object> {
                 match reference {
-                    $($r => self.$field.get(&$key_of).cloned().map(Object::$kind),)*
+                    $($r => self.$field.find(&$key_of).map(Object::$kind),)*
                 }
             }
 
             /// All objects, kind by kind in the order of [`crate::ObjectKind`], each kind by key.
             pub fn objects(&self) -> impl Iterator<Item = Object> + '_ {
-                std::iter::empty()$(.chain(self.$field.values().cloned().map(Object::$kind)))*
+                std::iter::empty()$(.chain(self.$field.after(None).map(Object::$kind)))*
             }
 
             /// The objects of a kind that come after `last`, in the order of their keys; all of them without one.
@@ -91,24 +96,13 @@ macro_rules! catalog {
             ) -> Box<dyn Iterator<Item = Object> + 'c> {
                 match kind {
                     $(ObjectKind::$kind => {
-                        let start = match last {
-                            Some($r) => Bound::Excluded($key_of),
-                            _ => Bound::Unbounded, // None, or of another kind.
+                        let last = match last {
+                            Some($r) => Some($key_of),
+                            _ => None, // None, or of another kind.
                         };
-                        Box::new(self.$field.range((start, Bound::Unbounded)).map(|(_, stored)| Object::$kind(stored.clone())))
+                        Box::new(self.$field.after(last).map(Object::$kind))
                     })*
                 }
-            }
-
-            /// The objects of some products, and the cluster-wide ones. It takes linear time, but hashes nothing.
-            #[must_use]
-            pub fn restricted(&self, keeps: impl Fn(&ProductId) -> bool) -> Self {
-                let trees = self.trees.iter().filter(|(product, _)| product.as_ref().is_none_or(&keeps));
-                let mut own = Self { trees: trees.map(|(product, tree)| (product.clone(), tree.clone())).collect(), ..Self::default() };
-                for object in self.objects().filter(|object| self.product_of(object).as_ref().is_none_or(&keeps)) {
-                    own.store(object);
-                }
-                own
             }
 
             /// Number of objects of all kinds.
@@ -129,7 +123,7 @@ macro_rules! catalog {
                 match object {
                     $(Object::$kind(stored) => {
                         let $r = &reference else { unreachable!("an object's reference is of its kind") };
-                        self.$field.insert($key_of, stored).map(Object::$kind)
+                        self.$field.put($key_of, stored).map(Object::$kind)
                     })*
                 }
             }
@@ -139,7 +133,7 @@ macro_rules! catalog {
                     self.other_holds.remove(id);
                 }
                 match reference {
-                    $($r => self.$field.remove(&$key_of).map(Object::$kind),)*
+                    $($r => self.$field.delete(&$key_of).map(Object::$kind),)*
                 }
             }
         }
@@ -147,16 +141,20 @@ macro_rules! catalog {
 }
 
 catalog! {
-    Product products: ProductId => Product, |ObjectRef::Product(id)| id.clone();
-    Cohort cohorts: (ProductId, CohortId) => Cohort, |ObjectRef::Cohort(product, id)| (product.clone(), id.clone());
-    Bundle bundles: BundleId => Bundle, |ObjectRef::Bundle(id)| id.clone();
-    Release releases: ReleaseId => Release, |ObjectRef::Release(id)| id.clone();
-    Policy policies: ReleaseId => Policy, |ObjectRef::Policy(id)| id.clone();
-    Device devices: (ProductId, DeviceKey) => Device, |ObjectRef::Device(product, key)| (product.clone(), key.clone());
-    Hold holds: HoldId => Hold, |ObjectRef::Hold(id)| id.clone();
-    Override overrides: OverrideId => Override, |ObjectRef::Override(id)| id.clone();
-    Exclusion exclusions: ExclusionId => Exclusion, |ObjectRef::Exclusion(id)| id.clone();
-    Attestation attestations: AttestationKey => Attestation,
+    Product products: Unpacked<ProductId, Product>, ProductId => Product, |ObjectRef::Product(id)| id.clone();
+    Cohort cohorts: Unpacked<(ProductId, CohortId), Cohort>, (ProductId, CohortId) => Cohort,
+        |ObjectRef::Cohort(product, id)| (product.clone(), id.clone());
+    Bundle bundles: Unpacked<BundleId, Bundle>, BundleId => Bundle, |ObjectRef::Bundle(id)| id.clone();
+    Release releases: Unpacked<ReleaseId, Release>, ReleaseId => Release, |ObjectRef::Release(id)| id.clone();
+    Policy policies: Unpacked<ReleaseId, Policy>, ReleaseId => Policy, |ObjectRef::Policy(id)| id.clone();
+    ///
+    /// The first call unpacks all devices, which takes about 1 KB for each. [`Self::records`] reads them in place.
+    Device devices: DeviceRecords, (ProductId, DeviceKey) => Device,
+        |ObjectRef::Device(product, key)| (product.clone(), key.clone());
+    Hold holds: Unpacked<HoldId, Hold>, HoldId => Hold, |ObjectRef::Hold(id)| id.clone();
+    Override overrides: Unpacked<OverrideId, Override>, OverrideId => Override, |ObjectRef::Override(id)| id.clone();
+    Exclusion exclusions: Unpacked<ExclusionId, Exclusion>, ExclusionId => Exclusion, |ObjectRef::Exclusion(id)| id.clone();
+    Attestation attestations: Unpacked<AttestationKey, Attestation>, AttestationKey => Attestation,
         |ObjectRef::Attestation(bundle, kind, by)| (bundle.clone(), kind.clone(), by.clone());
 }
 
@@ -165,6 +163,29 @@ impl Catalog {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
+    }
+
+    /// The registered devices.
+    #[must_use]
+    pub fn records(&self) -> &DeviceRecords {
+        &self.devices
+    }
+
+    /// Like [`Self::objects`], without unpacking any device.
+    pub fn objects_without_devices(&self) -> impl Iterator<Item = Object> + '_ {
+        ObjectKind::ALL.into_iter().filter(|kind| *kind != ObjectKind::Device).flat_map(|kind| self.objects_after(kind, None))
+    }
+
+    /// The objects of some products, and the cluster-wide ones. It hashes nothing, and reads no device.
+    #[must_use]
+    pub fn restricted(&self, keeps: impl Fn(&ProductId) -> bool) -> Self {
+        let trees = self.trees.iter().filter(|(product, _)| product.as_ref().is_none_or(&keeps));
+        let trees = trees.map(|(product, tree)| (product.clone(), tree.clone())).collect();
+        let mut own = Self { trees, devices: self.devices.restricted(&keeps), ..Self::default() };
+        for object in self.objects_without_devices().filter(|object| self.product_of(object).as_ref().is_none_or(&keeps)) {
+            own.store(object);
+        }
+        own
     }
 
     /// All holds except [automatic backoffs](Hold::is_automatic_backoff), of which there may be one per device. It reads none of those.

@@ -2,6 +2,7 @@
 //!
 //! The tree is a radix-16 trie over the hashes of object names. Its shape depends on the names alone: there is a branch exactly
 //! where two or more names share a prefix. So its root is a function of the content, and one change costs one hash per level.
+//! A small subtree is held as a sorted list, which takes a fifth of the memory and has the same hash.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -46,89 +47,104 @@ impl fmt::Debug for Digest {
     }
 }
 
-#[derive(Clone)]
-enum Node {
-    /// The hash is over key and value.
-    Leaf { key: Digest, hash: Digest },
-    /// Two or more below it.
-    Branch(Arc<Branch>),
+/// The most leaves that are held as a list. A change copies and hashes all of them.
+const BUCKET_MAX: usize = 32;
+
+#[derive(Clone, Copy)]
+struct Leaf {
+    key: Digest,
+    /// Over key and value.
+    hash: Digest,
 }
 
-type Children = [Option<Node>; 16];
+#[derive(Clone)]
+enum Node {
+    /// One or more leaves, by key.
+    Bucket(Arc<Hashed<Box<[Leaf]>>>),
+    /// Two or more leaves are below it.
+    Branch(Arc<Hashed<[Option<Node>; 16]>>),
+}
 
-/// Its hash covers those of its children. It is computed lazily, since many changes may precede a read.
+/// The hash is computed lazily, since many changes may precede a read.
 #[derive(Clone, Default)]
-struct Branch {
-    children: Children,
+struct Hashed<T> {
+    content: T,
     hash: OnceLock<Digest>,
 }
 
-impl Branch {
-    fn hash(&self) -> Digest {
-        *self.hash.get_or_init(|| {
-            let mut hasher = Digest::hasher("branch");
-            for child in &self.children {
-                match child {
-                    None => hasher.update([0]),
-                    Some(child) => {
-                        hasher.update([1]);
-                        hasher.update(child.hash().0);
-                    }
-                }
-            }
-            Digest(hasher.finalize().into())
-        })
-    }
-
+impl<T> Hashed<T> {
     /// Invalidates the cached hash.
-    fn edit(&mut self) -> &mut Children {
+    fn edit(&mut self) -> &mut T {
         self.hash = OnceLock::new();
-        &mut self.children
+        &mut self.content
+    }
+}
+
+fn branch_hash(children: impl Iterator<Item = Option<Digest>>) -> Digest {
+    let mut hasher = Digest::hasher("branch");
+    for child in children {
+        hasher.update([u8::from(child.is_some())]);
+        child.iter().for_each(|child| hasher.update(child.0));
+    }
+    Digest(hasher.finalize().into())
+}
+
+/// Splits sorted leaves, which share `depth` nibbles, by the next one.
+fn by_nibble(mut leaves: &[Leaf], depth: usize) -> [&[Leaf]; 16] {
+    std::array::from_fn(|nibble| {
+        let own;
+        (own, leaves) = leaves.split_at(leaves.iter().take_while(|leaf| leaf.key.nibble(depth) == nibble).count());
+        own
+    })
+}
+
+fn subtree_hash(leaves: &[Leaf], depth: usize) -> Option<Digest> {
+    match leaves {
+        [] | [_] => leaves.first().map(|leaf| leaf.hash),
+        _ => Some(branch_hash(by_nibble(leaves, depth).into_iter().map(|child| subtree_hash(child, depth + 1)))),
     }
 }
 
 impl Node {
-    fn leaf(key: Digest, value: Digest) -> Self {
-        Self::Leaf { key, hash: Digest::of("leaf", &[key.0, value.0].concat()) }
-    }
-
-    fn hash(&self) -> Digest {
-        match self {
-            Self::Leaf { hash, .. } => *hash,
-            Self::Branch(branch) => branch.hash(),
+    /// The subtree of sorted leaves.
+    fn of(leaves: Vec<Leaf>, depth: usize) -> Option<Self> {
+        let hash = OnceLock::new();
+        match leaves.len() {
+            0 => None,
+            1..=BUCKET_MAX => Some(Self::Bucket(Arc::new(Hashed { content: leaves.into(), hash }))),
+            _ => {
+                let content = by_nibble(&leaves, depth).map(|child| Self::of(child.to_vec(), depth + 1));
+                Some(Self::Branch(Arc::new(Hashed { content, hash })))
+            }
         }
     }
 
-    fn insert(self, depth: usize, key: Digest, leaf: Self) -> Self {
-        let mut branch = match self {
-            Self::Leaf { key: old, .. } if old == key => return leaf,
-            Self::Leaf { key: old, .. } => {
-                let mut branch = Branch::default();
-                branch.children[old.nibble(depth)] = Some(self);
-                Arc::new(branch)
+    fn hash(&self, depth: usize) -> Digest {
+        match self {
+            Self::Bucket(it) => *it.hash.get_or_init(|| subtree_hash(&it.content, depth).expect("a bucket is never empty")),
+            Self::Branch(it) => {
+                *it.hash.get_or_init(|| branch_hash(it.content.iter().map(|child| Some(child.as_ref()?.hash(depth + 1)))))
             }
-            Self::Branch(branch) => branch,
-        };
-        let slot = &mut Arc::make_mut(&mut branch).edit()[key.nibble(depth)];
-        *slot = Some(match slot.take() {
-            None => leaf,
-            Some(node) => node.insert(depth + 1, key, leaf),
-        });
-        Self::Branch(branch)
+        }
     }
 
-    fn remove(self, depth: usize, key: &Digest) -> Option<Self> {
-        match self {
-            Self::Leaf { key: old, .. } if old == *key => None,
-            Self::Leaf { .. } => Some(self),
-            Self::Branch(mut branch) => {
+    /// Sets or removes the leaf of `key` in a subtree.
+    fn edit(node: Option<Self>, depth: usize, key: &Digest, leaf: Option<Leaf>) -> Option<Self> {
+        match node {
+            None => Self::of(Vec::from_iter(leaf), depth),
+            Some(Self::Bucket(bucket)) => {
+                let (before, rest) = bucket.content.split_at(bucket.content.partition_point(|other| other.key < *key));
+                let after = &rest[usize::from(rest.first().is_some_and(|other| other.key == *key))..];
+                Self::of([before, leaf.as_slice(), after].concat(), depth)
+            }
+            Some(Self::Branch(mut branch)) => {
                 let children = Arc::make_mut(&mut branch).edit();
                 let slot = &mut children[key.nibble(depth)];
-                *slot = slot.take().and_then(|node| node.remove(depth + 1, key));
+                *slot = Self::edit(slot.take(), depth + 1, key, leaf);
                 let mut left = children.iter().flatten();
                 match (left.next(), left.next()) {
-                    (None, _) => None,
-                    (Some(leaf @ Self::Leaf { .. }), None) => Some(leaf.clone()),
+                    // Its hash depends on its depth.
+                    (Some(Self::Bucket(only)), None) => Self::of(only.content.to_vec(), depth),
                     _ => Some(Self::Branch(branch)),
                 }
             }
@@ -149,21 +165,63 @@ impl HashTree {
 
     /// Sets the value hash under a key hash.
     pub fn insert(&mut self, key: Digest, value: Digest) {
-        let leaf = Node::leaf(key, value);
-        self.0 = Some(match self.0.take() {
-            None => leaf,
-            Some(node) => node.insert(0, key, leaf),
-        });
+        let leaf = Leaf { key, hash: Digest::of("leaf", &[key.0, value.0].concat()) };
+        self.0 = Node::edit(self.0.take(), 0, &key, Some(leaf));
     }
 
     /// Removes a key hash.
     pub fn remove(&mut self, key: &Digest) {
-        self.0 = self.0.take().and_then(|node| node.remove(0, key));
+        self.0 = Node::edit(self.0.take(), 0, key, None);
     }
 
     /// The root hash; that of the empty tree is a constant.
     #[must_use]
     pub fn root(&self) -> Digest {
-        self.0.as_ref().map_or_else(|| Digest::of("empty", &[]), Node::hash)
+        self.0.as_ref().map_or_else(|| Digest::of("empty", &[]), |node| node.hash(0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// The definition of the trie's hash, which released nodes and edges compute too.
+    fn defined_hash(entries: &[(Digest, Digest)], depth: usize) -> Digest {
+        if let [(key, value)] = entries {
+            return Digest::of("leaf", &[key.0, value.0].concat());
+        }
+        let child = |nibble| match Vec::from_iter(entries.iter().copied().filter(|(key, _)| key.nibble(depth) == nibble)) {
+            none if none.is_empty() => vec![0],
+            below => [&[1], &defined_hash(&below, depth + 1).0[..]].concat(),
+        };
+        Digest::of("branch", &Vec::from_iter((0..16).flat_map(child)))
+    }
+
+    proptest! {
+        /// Keys share long prefixes, so that buckets split at several depths.
+        #[test]
+        fn the_root_is_that_of_the_trie_while_it_grows_and_shrinks(edits in proptest::collection::vec((0..3u8, any::<u8>(), 0..2u8), 0..200)) {
+            let (mut tree, mut map) = (HashTree::default(), BTreeMap::new());
+            let digest = |first: u8, second: u8| Digest(std::array::from_fn(|at| if at == 0 { first * 9 } else { second }));
+            let defined = |map: &BTreeMap<Digest, Digest>| match Vec::from_iter(map.clone()) {
+                none if none.is_empty() => Digest::of("empty", &[]),
+                entries => defined_hash(&entries, 0),
+            };
+            for (count, (first, second, value)) in edits.iter().enumerate() {
+                tree.insert(digest(*first, *second), digest(0, *value));
+                map.insert(digest(*first, *second), digest(0, *value));
+                prop_assert!(count % 16 != 0 || tree.root() == defined(&map));
+            }
+            for (first, second, _) in edits {
+                prop_assert!(map.len() > 4 && map.len() % 16 != 0 || tree.root() == defined(&map));
+                tree.remove(&digest(first, second));
+                map.remove(&digest(first, second));
+            }
+            prop_assert!(tree.is_empty());
+        }
     }
 }

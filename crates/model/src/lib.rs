@@ -15,6 +15,7 @@ pub mod continuous;
 pub mod controller_step;
 pub mod default_policy;
 pub mod device;
+mod device_record;
 pub mod digest;
 // For the server; not part of the stable API.
 #[doc(hidden)]
@@ -64,12 +65,13 @@ pub mod withdrawal;
 pub use attestation::{Attestation, AttestationSpec};
 pub use attributes::Attributes;
 pub use bundle::{Artifact, Bundle, BundleState, Digests, PAYLOADS, Provides, Signature};
-pub use catalog::{Catalog, CatalogChange};
+pub use catalog::{Catalog, CatalogChange, DeviceRecords};
 pub use cohort::Cohort;
 pub use command::{CascadeDelete, Command, Delete, Document, Entry, Seed, SettingsChange, TokenChange, Transition, Verb};
 pub use controller_step::{ControllerStep, LATE_TROUBLE, Lack, StepAction, memory_id};
 pub use default_policy::DefaultPolicy;
 pub use device::{Device, DeviceState};
+pub use device_record::DeviceRecord;
 pub use digest::Digest;
 pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};

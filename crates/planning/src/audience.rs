@@ -40,9 +40,9 @@ impl Audience {
         move |product, device| {
             rollouts.iter().filter(|(rollout, _)| rollout.0.product == *product).find_map(
                 |((release, policy, targets), cohorts)| {
-                    let record = self.after.devices().get(&(product.clone(), device.key.clone())).map(|stored| &stored.body);
+                    let record = self.after.records().get(product, device.key.as_str());
                     let chosen = device.reported_cohort.as_ref().filter(|_| device.reported_cohort == device.cohort);
-                    let is_target = chosen.or_else(|| cohorts.cohort(record, device)) == Some(&release.cohort)
+                    let is_target = chosen.or_else(|| cohorts.cohort_of(record, device)) == Some(&release.cohort)
                         && policy.stages.iter().any(|stage| stage.selector.matches(device))
                         && !matches!(targets.classify(&self.after, device, record, device.runs.as_ref()), Targeting::Excluded(_));
                     Some(&release.id).filter(|id| is_target && device.runs.as_ref() != Some(id))

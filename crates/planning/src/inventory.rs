@@ -40,7 +40,7 @@ impl Inventory {
             overrides: unexpired.map(|it| it.id.to_string()).collect(),
             tokens: tokens.collect(),
             credentials: credentials(state),
-            device_tokens: catalog.devices().values().filter(|stored| stored.body.token_sha256.is_some()).count(),
+            device_tokens: catalog.records().iter().filter(|(_, record)| record.token_sha256().is_some()).count(),
         }
     }
 

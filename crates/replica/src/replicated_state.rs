@@ -59,7 +59,7 @@ impl ReplicatedState {
     #[must_use]
     pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch, bare_signatures: false });
-        let snapshot = compile_all(&state);
+        let snapshot = Snapshot::of(state.catalog(), stamp(&state));
         Self {
             snapshots: Arc::new(SnapshotStore::new(state.clone(), snapshot.clone())),
             roots: Roots::of(state.catalog()),
@@ -224,7 +224,7 @@ impl Application for ReplicatedState {
             self.snapshots.poison(reason);
             return Ok(());
         }
-        let snapshot = compile_all(&state);
+        let snapshot = Snapshot::of(state.catalog(), stamp(&state));
         self.journal.snapshot_installed(state.applied_index());
         self.changes.clear();
         self.batches.clear();
@@ -241,11 +241,6 @@ impl Application for ReplicatedState {
 
 fn stamp(state: &State) -> Stamp {
     Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() }
-}
-
-fn compile_all(state: &State) -> Snapshot {
-    let changes: Vec<CatalogChange> = state.catalog().objects().map(CatalogChange::Put).collect();
-    tidegate_eligibility::compile(&Snapshot::empty(), state.catalog(), &changes, stamp(state))
 }
 
 #[cfg(test)]

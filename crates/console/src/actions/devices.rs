@@ -84,7 +84,7 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
         return Ok(None);
     }
     let (cohort, mut specs) = (CohortId::new(&cohort).map_err(invalid("cohort"))?, Vec::new());
-    for name @ (product, key) in &devices {
+    for (product, key) in &devices {
         let known = known_device(catalog, &cx.view.health, cx.product(product.as_str())?, key);
         let known = known.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
         // A record replaces these reported facts, so it must keep them.
@@ -92,12 +92,12 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
         let new = Device { attributes, tags: known.tags, ..Device::new(key.clone(), product.clone()) };
         specs.push(Spec::Device(Device {
             cohort: Some(cohort.clone()),
-            ..catalog.devices().get(name).map_or(new, |stored| stored.body.clone())
+            ..catalog.records().get(product, key.as_str()).map_or(new, |record| record.to_stored(product).body)
         }));
     }
     let mut effects =
         vec![format!("Cohort {cohort} decides the updates of {} from now on.", text::count(devices.len() as u64, "device"))];
-    if devices.iter().any(|name| !catalog.devices().contains_key(name)) {
+    if devices.iter().any(|(product, key)| catalog.records().get(product, key.as_str()).is_none()) {
         effects.push(
             "This registers devices, with their current tags. Once a cohort has registered devices, its canaries and other counted stages \
              admit only those."

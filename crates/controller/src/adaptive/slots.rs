@@ -273,8 +273,7 @@ impl<'a> Slots<'a> {
 
     /// A roster that takes only registered devices may have dismissed others before the first record existed.
     fn may_rejoin(&self, key: &DeviceKey) -> bool {
-        !self.ledger.summary().has_registered
-            || self.catalog.devices().contains_key(&(self.view.release().product.clone(), key.clone()))
+        !self.ledger.summary().has_registered || self.catalog.records().get(&self.view.release().product, key.as_str()).is_some()
     }
 
     /// The devices for which an unused slot is reassigned. Dismissed ones take turns while there is no evidence at all, and those

@@ -330,7 +330,7 @@ impl Rules {
         let is_registered = row.known.record.is_some();
         let is_limiting = match self.limiting_records {
             LimitingRecords::None => false,
-            LimitingRecords::NamingCohort => row.known.record.is_some_and(|record| record.cohort.is_some()),
+            LimitingRecords::NamingCohort => row.known.record.is_some_and(|record| record.cohort().is_some()),
             LimitingRecords::Any => is_registered,
         };
         if row.is_in_cohort && is_limiting {
@@ -461,7 +461,7 @@ impl DeviceRow<'_> {
 }
 
 fn is_in_service(row: &DeviceRow<'_>) -> bool {
-    row.is_in_cohort && row.known.record.is_none_or(|record| record.state == DeviceState::Active)
+    row.is_in_cohort && row.known.record.is_none_or(|record| record.state() == DeviceState::Active)
 }
 
 /// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does

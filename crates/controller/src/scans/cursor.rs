@@ -43,7 +43,7 @@ impl Cursor {
             let devices = Loaded::search(catalog, health, &product.id, filter.terms(), last.clone());
             for device in devices.skip_while(|device| Some(&device.key) == last.as_ref()) {
                 let known = device.known();
-                let cohort = membership.cohort(known.record, &known);
+                let cohort = membership.cohort_of(known.record, &known);
                 if filter.admits(&known, cohort) {
                     visit(product, &known, cohort);
                 }

@@ -280,7 +280,7 @@ impl Subject {
         let Some((bad, target)) = release(bad).and_then(|bad| Some((bad, release(bad.rollout.revert_to.as_ref()?)?))) else {
             return false;
         };
-        epoch(target) < epoch(bad).max(known.record.map_or(0, |record| record.security_epoch))
+        epoch(target) < epoch(bad).max(known.record.map_or(0, |record| record.security_epoch()))
     }
 
     fn next_reason(&self, product: &str, known: &Known<'_>, cohort: Option<&CohortId>, now: Timestamp) -> Reason {

@@ -126,10 +126,7 @@ impl Matcher {
 }
 
 fn mentions(known: &Known<'_>, part: &str) -> bool {
-    let recorded = known
-        .record
-        .into_iter()
-        .flat_map(|record| record.attributes.iter().map(|(_, value)| value).chain(record.tags.iter().map(String::as_str)));
+    let recorded = known.record.into_iter().flat_map(|record| record.attributes().map(|(_, value)| value).chain(record.tags()));
     let reported =
         known.seen.into_iter().flat_map(|seen| seen.facts.attributes().map(|(_, value)| value).chain(seen.facts.tags()));
     contains(known.key.as_str(), part) || recorded.chain(reported).any(|text| contains(text, part))

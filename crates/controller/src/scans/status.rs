@@ -61,7 +61,7 @@ impl Exceptions {
             successes.filter_map(|release| health.trial(release, known.key)?.healthy_since()).all(|since| since < *at)
         };
         match known.seen {
-            _ if known.record.is_some_and(|record| record.state == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
+            _ if known.record.is_some_and(|record| record.state() == DeviceState::Decommissioned) => DeviceStatus::Decommissioned,
             _ if self.failures.get(known.key).is_some_and(is_unresolved) => DeviceStatus::Failed,
             _ if self.held.contains(known.key) => DeviceStatus::Held,
             None => DeviceStatus::Silent,

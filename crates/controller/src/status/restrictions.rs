@@ -123,9 +123,7 @@ fn cause_of(hold: &Hold) -> Cause {
 fn scope_of(catalog: &Catalog, hold: &Hold) -> (Option<CohortId>, Option<BundleId>) {
     let cohort = match &hold.scope {
         HoldScope::Cohort(cohort) => Some(cohort.clone()),
-        HoldScope::Device(key) => {
-            catalog.devices().get(&(hold.product.clone(), key.clone())).and_then(|it| it.body.cohort.clone())
-        }
+        HoldScope::Device(key) => catalog.records().get(&hold.product, key.as_str()).and_then(|record| record.cohort_id()),
         HoldScope::Product | HoldScope::Selector(_) => None,
     };
     // A hold on a release covers every release of its bundle.

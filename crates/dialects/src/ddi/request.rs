@@ -1,7 +1,7 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
 use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
-use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, waitlist};
+use tidegate_model::{Catalog, Product, ReleaseId, waitlist};
 
 use super::fallback::attribute;
 use super::{DdiActionState, DdiDevice, Fact};
@@ -68,8 +68,7 @@ pub fn check_request(
         None => (last_seen.as_ref().map_or("", ReleaseId::as_str), ""),
     };
     // What another server had installed, according to an import.
-    let record =
-        || catalog.devices().get(&(product.id.clone(), DeviceKey::new(key).ok()?))?.body.attributes.get("installed_version");
+    let record = || catalog.records().get(&product.id, key)?.attribute("installed_version");
     let reported = match (attribute(attributes, "version"), installed.is_none().then(record).flatten()) {
         (Some(own), Some(imported)) if is_newer(product.version_scheme, own, imported) => Some(own),
         (own, imported) => imported.or(own),

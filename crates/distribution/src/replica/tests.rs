@@ -48,7 +48,7 @@ fn probe_response(present: &StampedCatalog, scope: &Scope, nonce: u64) -> Messag
 /// The followed objects of the history's catalog at the replica's stamp.
 fn expected(history: &History, verified: &VerifiedCatalog, scope: &Scope) -> Vec<Object> {
     let present = history.at(verified.stamp.config_version).expect("a stamp of the history");
-    scope.objects(&present.catalog).collect()
+    present.catalog.objects().filter(|object| scope.admits(present.catalog.product_of(object).as_ref())).collect()
 }
 
 /// A corruption of a stream.

@@ -13,7 +13,7 @@ use crate::compile::copies::{self, Paused};
 use crate::compile::touched::Touched;
 use crate::compiled::{BundleView, CohortView, Graph, HoldView, Origin, OverrideView, ProductView, ReleaseView, RuleView};
 use crate::reason::Reason;
-use crate::spelling::tidy;
+use crate::spelling::{tidy, tidy_record};
 use crate::table::KeyHash;
 
 /// Compiles the touched objects of `product`, and what depends on them, from `catalog`. `before` is the catalog that
@@ -42,8 +42,8 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
     update_holds(view, product, &touched.holds, catalog);
     update_overrides(view, product, &touched.overrides, catalog);
     for key in &touched.devices {
-        match catalog.devices().get(&(product.clone(), key.clone())) {
-            Some(stored) => view.devices.insert(key.as_str(), tidy(stored)),
+        match catalog.records().get(product, key.as_str()) {
+            Some(record) => view.devices.insert(key.as_str(), tidy_record(product, record)),
             None => view.devices.remove(key.as_str()),
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use tidegate_model::{BundleId, Cohort, CohortId, Device, HoldId, OverrideId, Product, ReleaseId, Stored};
+use tidegate_model::{BundleId, Cohort, CohortId, DeviceRecord, HoldId, OverrideId, Product, ReleaseId, Stored};
 
 use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, OverrideView, ReleaseView, RuleView};
 use crate::scope::ScopeIndex;
@@ -27,7 +27,7 @@ pub(crate) struct ProductView {
     pub(crate) rules: ScopeIndex<RuleView>,
     pub(crate) bundles: Table<Arc<BundleView>>,
     pub(crate) releases: Table<Arc<ReleaseView>>,
-    pub(crate) devices: Table<Arc<Stored<Device>>>,
+    pub(crate) devices: Table<DeviceRecord>,
     pub(crate) holds: HoldIndex,
     pub(crate) overrides: ScopeIndex<OverrideView>,
     pub(crate) names: Names,

@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 
-use tidegate_model::{Device, DeviceFacts, DeviceState, DottedVersion, Product, Timestamp};
+use tidegate_model::{DeviceFacts, DeviceRecord, DeviceState, DottedVersion, Product, Timestamp};
 
 use crate::compiled::{CohortView, Graph, Install, Node, ProductView, ReleaseView, RuleView, UrgencyView};
 use crate::decide::bypasses::Bypasses;
@@ -56,9 +56,9 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
     ) -> Self {
         let hashed = |text: &'a str| (text, KeyHash::of(text));
         let key = request.key().map(hashed);
-        let record = key.and_then(|(key, hash)| view.devices.get_hashed(hash, key)).map(|stored| &stored.body);
+        let record = key.and_then(|(key, hash)| view.devices.get_hashed(hash, key));
         let kind = match record {
-            Some(device) if device.state == DeviceState::Decommissioned => DeviceKind::Decommissioned,
+            Some(device) if device.state() == DeviceState::Decommissioned => DeviceKind::Decommissioned,
             None if !product.allow_unregistered => DeviceKind::Unknown,
             Some(_) | None => DeviceKind::Served,
         };
@@ -93,7 +93,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let has_unclear_version = reported.is_some() && version.is_none();
         let of_known = known_release.and_then(|known| known.bundle.as_ref()).map_or(0, |bundle| bundle.bundle().security_epoch);
         let epoch = (request.security_epoch.unwrap_or(0))
-            .max(record.map_or(0, |device| device.security_epoch))
+            .max(record.map_or(0, DeviceRecord::security_epoch))
             .max(known_bundle.map_or(0, |known| known.bundle().security_epoch))
             .max(of_known);
         Self {
@@ -214,10 +214,15 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
 /// The cohort: of the record; else of the earliest created cohort with a rule that matches; else, for a device without a
 /// record, the one it names; else the default one. A record that names a cohort which is not there puts it in none:
 /// falling through could hand it somebody else's releases.
-fn cohort<'s>(view: &'s ProductView, product: &Product, record: Option<&Device>, facts: &Facts<'_>) -> Option<&'s CohortView> {
+fn cohort<'s>(
+    view: &'s ProductView,
+    product: &Product,
+    record: Option<&DeviceRecord>,
+    facts: &Facts<'_>,
+) -> Option<&'s CohortView> {
     let find = |id: &str| view.cohorts.get(id).map(|cohort| &**cohort);
-    if let Some(id) = record.and_then(|device| device.cohort.as_ref()) {
-        return find(id.as_str());
+    if let Some(id) = record.and_then(DeviceRecord::cohort) {
+        return find(id);
     }
     let mut first: Option<&RuleView> = None;
     view.rules.visit(facts, |rule| {

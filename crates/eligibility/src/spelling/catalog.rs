@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidegate_model::{
-    Attributes, Bundle, Cell, Cohort, Device, Domains, Exposure, Framework, Gate, Hold, HoldScope, Override, OverrideTarget,
-    PassedStage, Policy, Release, Requirement, Selector, Stage, Stored,
+    Attributes, Bundle, Cell, Cohort, Device, DeviceRecord, Domains, Exposure, Framework, Gate, Hold, HoldScope, Override,
+    OverrideTarget, PassedStage, Policy, ProductId, Release, Requirement, Selector, Stage, Stored,
 };
 
 use crate::spelling::{attribute_name, composed, is_known_name, is_one_tag, is_plain, plain, tags_in};
@@ -27,6 +27,18 @@ pub fn tidy<T: Tidy>(stored: &Arc<Stored<T>>) -> Arc<Stored<T>> {
         return stored.clone();
     }
     Arc::new(Stored { version: stored.version, created: stored.created, body: stored.body.tidied() })
+}
+
+/// The same for a device of `product`.
+pub(crate) fn tidy_record(product: &ProductId, record: &DeviceRecord) -> DeviceRecord {
+    if are_facts_tidy(record.attributes(), record.tags()) {
+        return record.clone();
+    }
+    DeviceRecord::of(&tidy(&Arc::new(record.to_stored(product))))
+}
+
+fn are_facts_tidy<'a>(mut attributes: impl Iterator<Item = (&'a str, &'a str)>, mut tags: impl Iterator<Item = &'a str>) -> bool {
+    attributes.all(|(name, value)| is_known_name(name) && is_plain(value)) && tags.all(is_one_tag)
 }
 
 fn known_name(name: &str) -> String {
@@ -228,8 +240,7 @@ impl Tidy for Override {
 
 impl Tidy for Device {
     fn is_tidy(&self) -> bool {
-        self.attributes.iter().all(|(name, value)| is_known_name(name) && is_plain(value))
-            && self.tags.iter().all(|tag| is_one_tag(tag))
+        are_facts_tidy(self.attributes.iter(), self.tags.iter().map(String::as_str))
     }
 
     fn tidied(&self) -> Self {

@@ -23,7 +23,8 @@ proptest! {
             let request = parts.request();
             let key = request.device.and_then(|key| DeviceKey::new(key).ok());
             let row = key.map(|key| (ProductId::new("os").unwrap(), key));
-            let record = row.and_then(|row| world.catalog.devices().get(&row)).map(|stored| &stored.body);
+            let record = row.as_ref().and_then(|(product, key)| world.catalog.records().get(product, key.as_str()));
+            let device = row.and_then(|row| world.catalog.devices().get(&row)).map(|stored| &stored.body);
             let facts = Facts { request: &request, device: record, key: None, cohort: None };
             let mut trace = Vec::new();
             let decision = crate::decide_traced(&snapshot, &request, parts.now, &mut trace);
@@ -35,7 +36,7 @@ proptest! {
             if served {
                 // Rules may name keys: the facts of a fleet know theirs.
                 let with_key = Keyed(&facts, request.device.unwrap_or_default());
-                prop_assert_eq!(membership.cohort(record, &with_key), found);
+                prop_assert_eq!([membership.cohort(device, &with_key), membership.cohort_of(record, &with_key)], [found; 2]);
             }
         }
     }

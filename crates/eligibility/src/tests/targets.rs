@@ -27,11 +27,11 @@ fn targets_agree_with_decisions() {
                 runs.filter(|runs| runs.linked && runs.version.is_some() && !runs.dead_end && runs.rollout.revert_to.is_none());
             let version = runs.and_then(|runs| runs.version.as_ref()).map(|version| version.as_str());
             let request = Request { release: None, bundle: None, version, security_epoch: None, mode: Mode::Background, ..asked };
-            let record = catalog.devices().get(&(product.id.clone(), key.clone())).map(|stored| &stored.body);
+            let record = catalog.records().get(&product.id, key.as_str());
             let facts =
                 Facts { request: &request, device: record, key: Some((key.as_str(), KeyHash::of(key.as_str()))), cohort: None };
             let releases = catalog.releases().values().map(|stored| &stored.body).filter(|release| Some(*release) != runs);
-            let releases = releases.filter(|release| Some(&release.cohort) == membership.cohort(record, &facts));
+            let releases = releases.filter(|release| Some(&release.cohort) == membership.cohort_of(record, &facts));
             for release in releases.filter(|release| release.rollout.state == RolloutState::Completed) {
                 let targeting =
                     Targets::of(catalog, release, parts.now).classify(catalog, &facts, record, runs.map(|runs| &runs.id));

@@ -49,8 +49,8 @@ fn require_same_release(request: &Request<'_>, release: &Release) -> Result<(), 
 fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan) -> Result<(), Refusal> {
     let (catalog, release @ Release { id, rollout, .. }) = (request.cx.catalog, &stored.body);
     let (current, revision) = (graph::policy(catalog, id), catalog.policies().get(id).map_or(0, |policy| policy.version));
-    let is_limited = continuous::has_stages(catalog, release)
-        && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
+    let is_limited =
+        continuous::has_stages(catalog, release) && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
     // Without a policy, a draft would go to all devices at once, whatever the request says.
     let lacks_policy = revision == 0 && !release.linked && !matches!(release.place, GraphPlacement::Before(_));
     let needs_stages = is_limited && !request.wanted.insert_unphased && (request.names_targets() || lacks_policy);

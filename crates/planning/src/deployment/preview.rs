@@ -71,7 +71,7 @@ impl Counter {
         if cohort != Some(&self.cohort) {
             self.other_cohorts.extend(cohort.filter(|_| self.requested.iter().any(|selector| selector.matches(facts))).cloned());
         } else if self.selector.matches(facts) {
-            let record = self.after.devices().get(&(self.product.clone(), key.clone())).map(|stored| &stored.body);
+            let record = self.after.records().get(&self.product, key.as_str());
             let targeting = self.targets.classify(&self.after, facts, record, runs);
             self.counts.matching += 1;
             self.counts.targets += u64::from(!matches!(targeting, Targeting::Excluded(_)));

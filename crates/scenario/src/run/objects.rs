@@ -209,7 +209,7 @@ fn in_product(world: &World, name: &ObjectName) -> Result<(ProductId, String), I
     }
     let has = |product: &ProductId| match name.kind {
         ObjectKind::Cohort => CohortId::new(&name.id).is_ok_and(|id| catalog.cohorts().contains_key(&(product.clone(), id))),
-        _ => DeviceKey::new(&name.id).is_ok_and(|id| catalog.devices().contains_key(&(product.clone(), id))),
+        _ => catalog.records().get(product, &name.id).is_some(),
     };
     let mut with_it = catalog.products().keys().filter(|product| has(product));
     match (with_it.next(), with_it.next(), catalog.products().len(), catalog.products().keys().next()) {

@@ -80,19 +80,18 @@ fn commands(manifests: &Manifests, fleet: &Fleet) -> Outcome<Vec<Command>> {
 
 /// Calls `each` with a check request for every registered device.
 fn registered(before: &Snapshot, defaults: &Defaults, each: &mut impl FnMut(CheckRequest)) -> Outcome {
-    let records = before.catalog().devices();
+    let records = before.catalog().records();
     if records.is_empty() {
         return Err(Failure::usage("--devices: no devices are registered; specify a list with --devices=FILE"));
     }
     if u64::try_from(records.len()).unwrap_or(u64::MAX) > DEVICES_MAX {
         return Err(Failure::usage(format!("--devices: {} registered devices exceed the limit of {DEVICES_MAX}", records.len())));
     }
-    for record in records.values() {
-        let device = &record.body;
-        let attributes = device.attributes.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    for (product, record) in records.iter() {
+        let attributes = record.attributes().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         each(defaults.complete(CheckRequest {
-            product: device.product.to_string(),
-            device: Some(device.key.to_string()),
+            product: product.to_string(),
+            device: Some(record.key().to_owned()),
             attributes,
             ..CheckRequest::default()
         }));

@@ -59,6 +59,8 @@ enum Bench {
     Console(fleet::live::console::Arguments),
     /// Measure whether the catalog, memory and edge traffic grow over a thousand releases with a retention rule.
     Aging(fleet::live::aging::Arguments),
+    /// Upgrade a large cluster node by node during a rollout, and time how soon it stops a bad release meanwhile.
+    Upgrade(fleet::live::upgrade::Arguments),
     /// Draw the charts in `docs/charts` from `bench/results`.
     Charts,
     /// Run microbenchmarks of decisions, snapshot compilation and memory.
@@ -80,6 +82,7 @@ async fn main() -> anyhow::Result<()> {
         Bench::Payloads(arguments) => payloads::run(&arguments).await,
         Bench::Console(arguments) => fleet::live::console::run(&arguments).await,
         Bench::Aging(arguments) => fleet::live::aging::run(&arguments).await,
+        Bench::Upgrade(arguments) => fleet::live::upgrade::run(&arguments).await,
         Bench::Charts => charts::run(),
         Bench::Micro(arguments) => tidegate_micro::command(&arguments),
         Bench::ServeFixed(arguments) => peers::hyper::serve(&arguments).await,

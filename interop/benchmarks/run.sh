@@ -14,6 +14,7 @@ bench cost --devices 0 --devices 1000 --releases 100 --idle-s 1
 bench fleet --sizes 5 --devices 300 --runs 2 --large-runs 2
 bench fleet --live --devices 2000 --rollouts 1
 bench aging --releases 30 --devices 100
+bench upgrade --from "$TIDEGATE_BIN" --devices 2000
 bench slow-fleets --sizes 5 --runs 2
 bench verdict --rollouts 10 --devices 300 --failures 2 --background-s 1
 bench freshness --edges 5 --rounds 3 --edge-rounds 3 --without-faults

@@ -11,6 +11,7 @@ mod nodes;
 mod results;
 mod targets;
 mod timings;
+pub mod upgrade;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

@@ -18,7 +18,7 @@ use crate::sender::Sender;
 use crate::usage::Usage;
 
 /// The events of one successful installation.
-const KINDS: [&str; 4] = ["downloading", "installing", "rebooting", "succeeded"];
+pub const KINDS: [&str; 4] = ["downloading", "installing", "rebooting", "succeeded"];
 /// The server's limit of events per request.
 const BATCH_EVENTS: u64 = 500;
 /// A wave reports each kind for all its devices before the next, so the events of one device are never in adjacent batches.

@@ -24,7 +24,7 @@ const SAMPLING_TIME_MAX: Duration = Duration::from_secs(30);
 /// The page size of `device list`.
 const PAGE_DEVICES: usize = 500;
 /// Rollbacks in the deciding report. Four would fail the gate.
-const ROLLBACKS: u64 = 20;
+pub const ROLLBACKS: u64 = 20;
 /// The time between publishing the failing rollout and its report.
 const WARM_UP: Duration = Duration::from_secs(5);
 /// The resolution of the pause and of the restart.
@@ -89,11 +89,15 @@ pub async fn pause(nodes: &Nodes, fleet: Fleet) -> anyhow::Result<Duration> {
     nodes.publish(0..1, release).await?;
     let mut sender = Sender::new(nodes.address(nodes.follower().await?));
     tokio::time::sleep(WARM_UP).await;
-    wait_for_reason(&mut sender, &probe, PAUSE_TIMEOUT, |reason| reason.starts_with("OFFER")).await.context("no offer")?;
+    time_to_pause(&mut sender, &probe, &devices::events(0, 0..ROLLBACKS, release, "rolled_back_locally")).await
+}
 
-    let (report, sent) = (devices::events(0, 0..ROLLBACKS, release, "rolled_back_locally"), Instant::now());
-    sender.deliver(&report).await.context("the report was refused")?;
-    wait_for_reason(&mut sender, &probe, PAUSE_TIMEOUT, |reason| reason == "PAUSED").await.context("not paused")?;
+/// Waits until `probe` gets an offer. Returns the time from sending `report` until it is answered PAUSED.
+pub async fn time_to_pause(sender: &mut Sender, probe: &[u8], report: &[u8]) -> anyhow::Result<Duration> {
+    wait_for_reason(sender, probe, PAUSE_TIMEOUT, |reason| reason.starts_with("OFFER")).await.context("no offer")?;
+    let sent = Instant::now();
+    sender.deliver(report).await.context("the report was refused")?;
+    wait_for_reason(sender, probe, PAUSE_TIMEOUT, |reason| reason == "PAUSED").await.context("not paused")?;
     Ok(sent.elapsed())
 }
 

@@ -22,7 +22,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     };
     let allowed = Allowed { supersede: wanted.supersede, insert_unphased: wanted.insert_unphased };
     let next = order::place(cx, target, Some(version), allowed, &mut plan)?;
-    let policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
+    let mut policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
     let becomes_latest = !wanted.draft && next.is_none();
     if let Some(latest) = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| becomes_latest && !wanted.supersede) {
         if !can_continue_behind(latest, &graph::policy(cx.catalog, &latest.id), cx.now) {
@@ -31,6 +31,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         }
         let notice = if latest.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
         plan.notices.push(notice(latest.id.clone()));
+        plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
     }
     plan.notices.extend((!new_objects.is_empty()).then(|| Notice::CohortCreated(target.cohort.clone())));
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use tidegate_machine::settings::ADAPTIVE_GATES;
-use tidegate_model::{BundleId, CohortId, OverrideId, ProductId, ReleaseId, RolloutState, Span, VersionText};
+use tidegate_model::{BundleId, CohortId, MaxUnavailable, OverrideId, ProductId, ReleaseId, RolloutState, Span, VersionText};
 
 /// Names that a message lists. It counts the others.
 const NAMES_MAX: usize = 20;
@@ -25,6 +25,10 @@ pub enum Notice {
     ContinuesBehind(ReleaseId),
     #[error("{0} has passed its stages, and stays on offer to its targets until they get this release")]
     StaysBehind(ReleaseId),
+    #[error("keeping --max-unavailable {1} of {0}, because both rollouts share one limit; set the flag to change it")]
+    LimitKept(ReleaseId, MaxUnavailable),
+    #[error("this ends --max-unavailable {1} of {0}, because the first stage of the new release has no gate")]
+    LimitEnded(ReleaseId, MaxUnavailable),
     #[error("adding stages for these targets to {0}; they open when its earlier stages have passed")]
     StagesAdded(ReleaseId),
     #[error("these stages cannot take over the waitlist of {0}, so its {1} devices are offered the release at once")]
@@ -77,6 +81,8 @@ impl Notice {
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::ContinuesBehind(_) | Self::StaysBehind(_) => "CONTINUES_BEHIND",
+            Self::LimitKept(..) => "LIMIT_KEPT",
+            Self::LimitEnded(..) => "LIMIT_ENDED",
             Self::StagesAdded(_) => "STAGES_ADDED",
             Self::WaitlistEnded(..) => "PACING_ENDED",
             Self::DraftNarrowed(_) => "DRAFT_NARROWED",
@@ -104,6 +110,7 @@ impl Notice {
                 | Self::CohortCreated(_)
                 | Self::ContinuesBehind(_)
                 | Self::StaysBehind(_)
+                | Self::LimitKept(..)
                 | Self::DefaultPolicyUsed { .. }
                 | Self::DefaultPolicyReplaced { .. }
                 | Self::StagesAdded(_)

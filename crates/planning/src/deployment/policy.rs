@@ -1,7 +1,7 @@
 //! Chooses the policy of a release: the requested stages or ramp, else the cohort's default policy, else the built-in one.
 
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
-use tidegate_model::{DefaultPolicy, Invalid, environment};
+use tidegate_model::{Catalog, DefaultPolicy, Invalid, Release, environment, update_slots};
 
 use super::{Names, Notice, Request};
 use crate::staging::{self, DEFAULT_BAKE, FIXED_SAMPLE, Staging};
@@ -33,6 +33,20 @@ pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result
         return Err(Invalid::new("max_unavailable", limit.to_string(), "needs a gate in the first stage"));
     }
     Ok(policy)
+}
+
+/// Gives a policy without `max_unavailable` that of the rollout which continues `behind` it, because only the latest limit applies.
+pub(super) fn keep_limit(catalog: &Catalog, behind: &Release, policy: Option<&mut DefaultPolicy>) -> Option<Notice> {
+    let limit = update_slots::limit(catalog, behind)?;
+    let stages = policy.map(|policy| &mut policy.stages[..]).unwrap_or_default();
+    let Some(first) = stages.first().and_then(|stage| stage.gate.as_ref()) else {
+        return Some(Notice::LimitEnded(behind.id.clone(), limit));
+    };
+    let lacks_limit = first.max_unavailable.is_none();
+    lacks_limit.then(|| {
+        stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| _ = gate.max_unavailable.get_or_insert(limit));
+        Notice::LimitKept(behind.id.clone(), limit)
+    })
 }
 
 fn stages(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result<Option<DefaultPolicy>, Invalid> {

@@ -7,7 +7,7 @@ use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_machine::Impact;
 use tidegate_model::{
-    Artifact, CatalogChange, DeviceKey, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
+    Artifact, CatalogChange, DeviceKey, MaxUnavailable, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -138,6 +138,8 @@ fn a_repeated_request_warns_only_of_later_releases_that_keep_their_devices() {
         Vec::from_iter(cluster.plan(new("2.0.0")).unwrap().notices.iter().filter(|it| it.is_warning()).map(Notice::to_string))
     };
     cluster.deploy(new("2.0.0"));
+    let complete = Transition::new(ReleaseId::new("web-2.0.0").unwrap(), Verb::Complete);
+    cluster.run(Command::Transition(Transition { reason: Some("test".to_owned()), ..complete })).unwrap();
     cluster.deploy(new("3.0.0"));
     assert!(warnings(&cluster)[0].starts_with("web-3.0.0 follows web-2.0.0"));
     let revert_to = Some(ReleaseId::new("web-2.0.0").unwrap());
@@ -156,6 +158,20 @@ fn a_release_that_has_passed_its_stages_is_not_said_to_be_rolling_out() {
     assert_eq!(behind(&cluster), [Notice::ContinuesBehind(id.clone())]);
     (0..cluster.stages("web-2.0.0").len()).for_each(|_| cluster.transition("web-2.0.0", ADVANCE));
     assert_eq!(behind(&cluster), [Notice::StaysBehind(id)]);
+}
+
+#[test]
+fn a_rollout_that_continues_behind_a_new_release_stays_limited() {
+    let limited = |version, limit: &str| NewRelease { max_unavailable: MaxUnavailable::parse(limit).ok(), ..new(version) };
+    let limit_after = |next: NewRelease| {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        cluster.deploy(limited("2.0.0", "4"));
+        let id = cluster.deploy(next).release;
+        tidegate_model::update_slots::limit(cluster.catalog(), &cluster.catalog().releases()[&id].body).map(|it| it.to_string())
+    };
+    assert_eq!(limit_after(new("3.0.0")).as_deref(), Some("4"));
+    assert_eq!(limit_after(limited("3.0.0", "50%")).as_deref(), Some("50%"));
+    assert_eq!(limit_after(NewRelease { supersede: true, ..new("3.0.0") }), None);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use tidegate_machine::Impact;
 use tidegate_machine::promotion::admits_all_at_once;
 use tidegate_machine::stages::is_opened_by_urgency;
 use tidegate_model::pacing::current_exposure;
-use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger};
+use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger, continuous};
 
 use crate::{RolloutView, plural};
 
@@ -44,9 +44,14 @@ impl Reach {
             known: view.known_devices,
             admitted: None,
         };
-        if let Some(next) = release.next.as_ref().filter(|_| release.linked) {
-            // Only the latest release can be limited, and devices are not counted for earlier ones.
-            let summary = format!("offered at once to all devices on the path to {next}, regardless of its policy");
+        if let Some(next) = release.next.as_ref().filter(|_| release.linked && !continuous::is_overtaken(release, &policy)) {
+            // Its stages no longer apply, and its devices are not counted.
+            let summary = match release.rollout.was_completed {
+                true => {
+                    "offered to the devices that are rolled back to it, or need it on their way to a later release".to_owned()
+                }
+                false => format!("offered at once to all devices on the path to {next}, regardless of its policy"),
+            };
             return Some(Self { summary, share: Some(Ppm::EVERYBODY), known: None, ..reach });
         }
         // No estimate with domains: the total does not show how many devices are in the open ones.

@@ -68,6 +68,14 @@ fn an_inserted_release_ignores_its_policy() {
 }
 
 #[test]
+fn a_rollout_that_continues_behind_a_newer_one_keeps_its_audience() {
+    let stage = "{name: few, exposure: {count: 5}, gate: {adaptive: true, continuous: true, tolerate_percent: 1, stop_percent: 10, bake: 1h, deadline: 1h}}";
+    let mut older = status(stage, RolloutState::Active, 0, None, Some(41));
+    older.release.next = Some(ReleaseId::new("r2").unwrap());
+    assert!(Reach::of(&older.view()).unwrap().summary.starts_with("offered to 5 of the devices"));
+}
+
+#[test]
 fn only_admitting_all_devices_needs_confirmation() {
     let (draft, mut impact) = (status("", RolloutState::Draft, 0, None, Some(7)), Impact::default());
     assert_eq!(confirmation(&draft.view(), &impact), None);

@@ -2,6 +2,7 @@
 
 use tidegate_controller::scans::RollbackScan;
 use tidegate_eligibility::{Snapshot, compile};
+use tidegate_events::{Downgrade, SignedDowngrades};
 use tidegate_model::{
     CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, RolloutState,
     Span,
@@ -158,10 +159,13 @@ async fn progress(
     is_in_effect: bool,
 ) -> Result<admin::RollbackProgress> {
     let bad = releases.first().and_then(|id| snapshot.catalog().releases().get(id)).cloned();
-    let scan = bad.as_ref().and_then(|bad| RollbackScan::new(snapshot, &bad.body.id, releases));
+    let signed = SignedDowngrades::new(node.replica.published()?.state.trust().clone());
+    let downgrade = |id: &ReleaseId| Downgrade::of(snapshot.catalog(), &ObjectRef::Release(id.clone()));
+    let is_signed = releases.first().and_then(downgrade).is_none_or(|it| signed.refusal(&it).is_none());
+    let scan = bad.as_ref().and_then(|bad| RollbackScan::new(snapshot, &bad.body.id, releases, is_signed));
     let Some((bad, scan)) = bad.zip(scan) else { return Ok(admin::RollbackProgress::default()) };
     // A count for the plan must not be taken for one of the rollback in progress.
-    let key = format!("rollback {releases:?} {} {:?} {is_in_effect}", bad.version, bad.body.rollout.revert_to);
+    let key = format!("rollback {releases:?} {} {:?} {is_in_effect} {is_signed}", bad.version, bad.body.rollout.revert_to);
     let rows = node.events.evidence().usage(&bad.body.product).devices;
     let scanned = node.scans.get(key, (demand, rows), async move { Ok(scan) }).await?;
     let mut progress = admin::RollbackProgress::default();

@@ -78,7 +78,7 @@ fn progress_of(runner: &Runner, releases: &[&str]) -> String {
 
 fn returns(runner: &Runner, releases: &[&str]) -> std::collections::BTreeMap<Return, Returns> {
     let releases: Vec<_> = releases.iter().copied().map(release_id).collect();
-    let mut scan = RollbackScan::new(snapshot(runner), &releases[0], &releases).unwrap();
+    let mut scan = RollbackScan::new(snapshot(runner), &releases[0], &releases, true).unwrap();
     while scan.step(Inputs { catalog: runner.state.catalog(), health: &runner.health, now: runner.now }).is_some() {}
     scan.output()
 }
@@ -508,6 +508,18 @@ fn refusals_for_lack_of_a_signature_do_not_halt_it_and_outlast_a_restart_of_it()
     roll_back(runner.at(120), "r2", Some("r0"), false).unwrap();
     assert_eq!(progress(runner.at(HOUR), "r2"), "FAILED 10");
     assert_eq!(progress(runner.reported(0..10, "r0", Succeeded), "r2"), "BACK 10");
+}
+
+#[test]
+fn a_device_that_has_refused_is_awaited_while_it_queues_for_a_slot() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();
+    runner.at(60).reports(0, "r1", Failed, "DOWNGRADE_REFUSED");
+    let attributes = [(tidegate_model::update_slots::QUEUED_ATTRIBUTE.to_owned(), "stable".to_owned())].into();
+    let (runs, tags) = (Some(release_id("r2")), Default::default());
+    let sighting = Sighting { product: os(), device: key("d0"), attributes, tags, runs, offered: None, timing: None };
+    runner.health.record_sighting(&sighting, runner.now);
+    assert_eq!(progress(&runner, "r2"), "QUEUED 1");
 }
 
 #[test]

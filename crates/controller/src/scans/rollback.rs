@@ -76,6 +76,8 @@ struct Subject {
     since: Option<Timestamp>,
     /// For how long a device may be silent.
     patience: Span,
+    /// Whether agents that verify signatures accept the rollback now.
+    is_signed: bool,
 }
 
 impl Return {
@@ -106,14 +108,15 @@ impl Return {
 impl RollbackScan {
     /// For the rollback of `bad`, which withdraws `releases` and their copies.
     #[must_use]
-    pub fn new(snapshot: Snapshot, bad: &ReleaseId, releases: &[ReleaseId]) -> Option<Self> {
+    pub fn new(snapshot: Snapshot, bad: &ReleaseId, releases: &[ReleaseId], is_signed: bool) -> Option<Self> {
         let catalog = snapshot.catalog();
         let bad = &catalog.releases().get(bad)?.body;
         let own = copies(catalog, &bad.id).into_iter().chain([bad.id.clone()]).collect();
         let releases: BTreeSet<_> = releases.iter().flat_map(|id| copies(catalog, id)).chain(releases.iter().cloned()).collect();
         let targets = releases.iter().filter_map(|id| catalog.releases().get(id)?.body.rollout.revert_to.clone()).collect();
         let (cursor, since) = (Cursor::new([bad.product.clone()]), withdrawal::rollback_since(&bad.rollout));
-        let subject = Subject { patience: withdrawal::patience(catalog, bad), snapshot, own, releases, targets, since };
+        let subject =
+            Subject { patience: withdrawal::patience(catalog, bad), snapshot, own, releases, targets, since, is_signed };
         Some(Self { cursor, subject, counts: BTreeMap::new() })
     }
 }
@@ -201,6 +204,10 @@ impl Subject {
         let state = match reason {
             // It finds out in its window whether the signature allows it now.
             Reason::HoldWindow if seen.history.has_refused => Return::Window,
+            // The same at its next turn.
+            _ if seen.history.has_refused && self.is_signed && seen.queued_in().is_some() && !self.is_overdue(seen.at, now) => {
+                Return::Queued
+            }
             _ if let Some(state) = attempt => state,
             Reason::HoldWindow => Return::Window,
             _ if reason.is_offer() && reason != Reason::OfferOverride => {

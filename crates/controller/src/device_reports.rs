@@ -1,6 +1,6 @@
 //! What the ledgers say about each rollout at one instant.
 
-use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, StepAction, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
 
 use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests};
 use crate::contact::Contact;
@@ -11,9 +11,10 @@ use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
 use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
+use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
-use crate::roster;
+use crate::{roster, update_slots};
 
 /// The evidence of a cluster. `ledgers` must be up to date with the other fields.
 pub(crate) struct DeviceReports<'a> {
@@ -30,9 +31,11 @@ impl DeviceReports<'_> {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
         if let Some(slots) = Slots::of(self.catalog, rollout, ledger, self.now) {
-            slots.assess(None, &summary.population, &mut counted.stage);
+            let is_stuck = summary.population.admitted.failed > 0
+                && update_slots::is_stuck(self.catalog, self.health, rollout.release(), self.now);
+            slots.assess(None, &summary.population, is_stuck, &mut counted.stage);
             for (domain, population) in &summary.cell_populations {
-                slots.assess(Some(domain), population, counted.cells.entry(domain.clone()).or_default());
+                slots.assess(Some(domain), population, is_stuck, counted.cells.entry(domain.clone()).or_default());
             }
         }
         counted
@@ -89,7 +92,9 @@ impl DeviceReports<'_> {
     pub(crate) fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
         let ledger = self.ledgers.get(rollout.release())?;
         let slots = Slots::of(self.catalog, rollout, ledger, self.now);
-        slots.iter().flat_map(Slots::edges).filter(|at| *at > self.now).chain(ledger.next_at()).min()
+        let has_failures = ledger.summary().population.admitted.failed > 0;
+        let down_at = has_failures.then(|| update_slots::next_down_at(self.catalog, self.health, rollout.release(), self.now));
+        slots.iter().flat_map(Slots::edges).chain(down_at.flatten()).filter(|at| *at > self.now).chain(ledger.next_at()).min()
     }
 
     /// The rollout's grace period, while it runs.
@@ -107,7 +112,7 @@ impl DeviceReports<'_> {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
         let mut lines = Tests::of(stage, rules.timing, summary.contact)
-            .map(|tests| adaptive::findings(&tests, &summary.population))
+            .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
@@ -117,6 +122,11 @@ impl DeviceReports<'_> {
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
         lines
+    }
+
+    /// The first metric that is beyond its limit, with its slice.
+    pub(crate) fn failed_metric(&self, rollout: &RolloutView<'_>) -> Option<String> {
+        self.ledgers.get(rollout.release())?.summary().metrics.iter().find_map(Finding::failure)
     }
 
     /// Names some of the missing and silent devices, from the roster if there is one.
@@ -132,8 +142,11 @@ impl DeviceReports<'_> {
                 || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, &seen, self.now))
         };
         let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);
-        let names: Vec<_> = found.take(MISSING_NAMES_MAX).map(|key| key.to_string()).collect();
-        (!names.is_empty()).then(|| format!("missing or silent devices include {}", names.join(", ")))
+        let found: Vec<_> = found.take(MISSING_NAMES_MAX).collect();
+        let has_succeeded = |key| self.health.trial(&release.id, key).is_some_and(|trial| trial.healthy_since().is_some());
+        let after = if found.iter().all(has_succeeded) { "; they went missing after they had reported success" } else { "" };
+        let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
+        (!found.is_empty()).then(|| format!("missing or silent devices include {names}{after}"))
     }
 
     /// Counts the new problems, if the gate fails on them. Codes and their stored reporters are bounded, so this needs no ledger.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
+use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
     StepAction, Stored, Timestamp, Version, continuous,
@@ -156,7 +156,7 @@ impl<'a> Round<'a> {
         }
         let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
         let judged = if has_failed(&judged) { judged } else { late::failure(self.catalog, view, &counted).or(judged) };
-        let judged = judged.map(|step| self.with_evidence(step, &counted));
+        let judged = judged.map(|step| self.with_evidence(view, step, &counted));
         let held = || self.mark_held(view, &counted, is_frozen);
         let step = if is_frozen || has_failed(&judged) {
             judged.or_else(held)
@@ -173,7 +173,7 @@ impl<'a> Round<'a> {
     fn step_after_completion(&self, view: &RolloutView<'_>) -> Option<StepAction> {
         self.reports.ledgers.coverage(view.release()).filter(|coverage| *coverage == Coverage::All)?;
         let counted = self.counted(view);
-        let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(step, &counted));
+        let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(view, step, &counted));
         let has_waitlist = view.is_watched() && !self.is_suspended(view);
         failure.or_else(|| has_waitlist.then(|| self.roster_step(view, &counted)).flatten())
     }
@@ -202,7 +202,7 @@ impl<'a> Round<'a> {
         let late = |counts| late::failure(self.catalog, view, counts);
         // A late failure carries its counts, which must be the real ones.
         let failure = judge::step(view, &best, self.now, true).or_else(|| late(&best).and_then(|_| late(&counted)))?;
-        Some(self.with_evidence(failure, &counted))
+        Some(self.with_evidence(view, failure, &counted))
     }
 
     /// The next time at which a command for this active rollout may become due without new input.
@@ -229,7 +229,13 @@ impl<'a> Round<'a> {
     }
 
     /// Attaches the evidence to a verdict, if the cluster version supports it.
-    fn with_evidence(&self, mut step: StepAction, counted: &StageCounts) -> StepAction {
+    fn with_evidence(&self, view: &RolloutView<'_>, mut step: StepAction, counted: &StageCounts) -> StepAction {
+        if let StepAction::Fail { reason, .. } = &mut step
+            && ReasonCode::parse(reason) == Some(ReasonCode::MetricFailed)
+            && let Some(metric) = self.reports.failed_metric(view)
+        {
+            *reason = ReasonCode::MetricFailed.with_details(&metric);
+        }
         let has_failed = matches!(step, StepAction::Fail { .. });
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
             && self.stores_evidence

@@ -202,6 +202,15 @@ pub(crate) fn is_stuck(catalog: &Catalog, health: &Health, release: &Release, no
     holders > 0 && down.len() == holders
 }
 
+/// When the next holder of the release's cohort will be down, unless it reports.
+pub(crate) fn next_down_at(catalog: &Catalog, health: &Health, release: &Release, now: Timestamp) -> Option<Timestamp> {
+    let latest = tidegate_model::continuous::successors(catalog, release).last().unwrap_or(release);
+    let all = limit(catalog, latest).and_then(|_| holders(catalog, &hold_id(&latest.product, &latest.cohort)))?;
+    let silent_at =
+        |key| if let Holder::Updating(at) = Holder::of(catalog, health, latest, key, now, now) { Some(at) } else { None };
+    all.iter().filter_map(silent_at).min()
+}
+
 /// Whether all slots are held by devices that went down on their way back from `bad`.
 pub(crate) fn is_stuck_going_back(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
     let Some(holders) = holders(catalog, &hold_id(&bad.product, &bad.cohort)) else { return false };

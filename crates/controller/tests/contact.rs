@@ -141,7 +141,11 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
         let counts = fleet.runner.explain("r1").counts;
         assert_eq!((counts.attempted, counts.succeeded), (canaries as u64, 0));
         let named = fleet.runner.explain("r1").waits.into_iter().find(|line| line.starts_with("missing or silent")).unwrap();
-        assert!(fleet.offered.keys().all(|device| named.split([' ', ',']).any(|key| key == format!("d{device}"))), "{named}");
+        assert!(
+            fleet.offered.keys().all(|device| named.split([' ', ',', ';']).any(|key| key == format!("d{device}"))),
+            "{named}"
+        );
+        assert!(named.ends_with("after they had reported success"), "{named}");
         let Runner { state, health, now, .. } = &fleet.runner;
         let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
@@ -250,6 +254,17 @@ fn silence_in_an_outage_holds_the_rollout_and_otherwise_pauses_it() {
     assert_eq!(fleet.play(8, script).held(), Some(HeldCause::NoReports));
     assert!(fleet.status().contains("possible outage"), "{}", fleet.status());
     fleet.play(20, script).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn a_withdrawn_release_is_not_excused_by_checks_that_are_no_longer_logged() {
+    let mut fleet = Fleet::learning(100);
+    fleet.play(8, |_| &[(0, Act::Report(Rebooting)), (0, Act::GoOffline)]).runner.expect("r1", "Paused canary - GATE_FAILED");
+    let withdraw =
+        tidegate_model::Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: false };
+    fleet.runner.act("r1", withdraw);
+    let status = fleet.play(8, |_| SUCCEEDS).status();
+    assert!(status.contains("10 failed (10 silent since installing)") && !status.contains("possible outage"), "{status}");
 }
 
 #[test]

@@ -59,7 +59,7 @@ fn play(name: &str, limits: &[&str], value: impl Fn(usize, u64, Option<f64>) -> 
     Ending {
         state: runner.release("r1").rollout.state,
         updated: updated.len(),
-        status: runner.explain("r1").waits.join("\n"),
+        status: runner.explain("r1").waits.join("\n") + "\nreason " + &runner.release("r1").rollout.reason,
         samples,
     }
 }
@@ -75,7 +75,7 @@ fn assert_stopped(Ending { state, updated, status, .. }: Ending, updated_max: us
 #[test]
 fn a_change_beyond_the_limit_stops_the_release_only_in_the_bad_direction() {
     let halves = |device: usize, _, age: Option<f64>| (1 + device) as f64 * age.map_or(1.0, |_| 0.5);
-    assert_stopped(play("uptime", &["uptime=-10%"], halves), 10, "beyond its limit of -10%");
+    assert_stopped(play("uptime", &["uptime=-10%"], halves), 10, "beyond its limit of -10%\nreason METRIC_FAILED: uptime");
     assert_eq!(play("uptime", &["uptime=+10%"], halves).updated, DEVICES);
     assert_eq!(play("uptime", &[], halves).updated, DEVICES);
 }

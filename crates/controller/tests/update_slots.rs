@@ -83,6 +83,25 @@ fn devices_that_are_down_keep_their_slots_until_an_operator_frees_them() {
 }
 
 #[test]
+fn a_release_that_takes_down_all_slots_fails_its_gate() {
+    let mut runner = Runner::with(limited(Some("2")));
+    (0..40).for_each(|device| checks(&mut runner, device, "r0", None, None));
+    runner.settle();
+    let canaries = runner.offered(40, "r1");
+    canaries.iter().for_each(|device| checks(&mut runner, *device, "r0", None, Some((QUEUED_ATTRIBUTE, "stable"))));
+    assert_eq!((canaries.len(), slots(&mut runner).split(' ').count()), (2, 2));
+    canaries.iter().for_each(|device| begins(&mut runner, *device));
+    for minute in 1..180 {
+        let admitted = runner.at(60 * minute).offered(40, "r1");
+        for device in (0..40).filter(|device| !canaries.contains(device)) {
+            checks(&mut runner, device, "r0", None, admitted.contains(&device).then_some((QUEUED_ATTRIBUTE, "stable")));
+        }
+        runner.settle();
+    }
+    runner.expect("r1", "Paused canary - GATE_FAILED");
+}
+
+#[test]
 fn the_limit_can_be_changed_after_completion() {
     let mut runner = queued("1");
     assert_eq!(slots(runner.apply(vec![Spec::Policy(limited(Some("3")))])), "d0 d1 d2");

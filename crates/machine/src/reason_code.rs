@@ -16,7 +16,7 @@ named_enum! {
         MoreSilent = "MORE_SILENT",
         /// The Prometheus query of its gate is out of bounds.
         QueryFailed = "QUERY_FAILED",
-        /// A metric of its devices has changed by more than its limit.
+        /// A metric of its devices has changed by more than its limit. The reason [goes on](Self::with_details) with its name.
         MetricFailed = "METRIC_FAILED",
         /// Devices of a passed stage are failing.
         LateTrouble = "LATE_TROUBLE",
@@ -27,12 +27,30 @@ named_enum! {
     }
 }
 
+/// Separates a code from its details.
+const DETAILS: &str = ": ";
+
 impl ReasonCode {
+    /// The reason for a verdict whose evidence does not last: devices report other metrics once they have gone back.
+    #[must_use]
+    pub fn with_details(self, details: &str) -> String {
+        format!("{}{DETAILS}{details}", self.as_str())
+    }
+
+    /// The code and the details of a reason.
+    #[must_use]
+    pub fn split(reason: &str) -> (Option<Self>, &str) {
+        match reason.split_once(DETAILS) {
+            Some((code, details)) if code == Self::MetricFailed.as_str() => (Some(Self::MetricFailed), details),
+            Some(_) | None => (Self::parse(reason), ""),
+        }
+    }
+
     /// The code that a release's rollout has, if any. Text that spells a code counts only in a state that can have that code.
     #[must_use]
     pub fn of(release: &Release) -> Option<Self> {
         let rollout = &release.rollout;
-        Self::parse(&rollout.reason).filter(|code| match code {
+        Self::split(&rollout.reason).0.filter(|code| match code {
             Self::GateFailed
             | Self::NewProblem
             | Self::MoreCrashes

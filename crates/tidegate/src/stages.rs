@@ -48,7 +48,7 @@ fn bar(stage: &StageProgress, current: Option<&RolloutProgress>) -> String {
 /// While a rollout is held, a reported success says little about health or the failure rate.
 fn held_outcomes(stage: &StageProgress) -> String {
     let counts = stage.counts.unwrap_or_default();
-    format!("held; {} reported success, {} failed, {} in progress", counts.succeeded, counts.failed, counts.running)
+    format!("held; {} succeeded, {} failed, {} in progress or missing", counts.succeeded, counts.failed, counts.running)
 }
 
 fn outcomes(stage: &StageProgress) -> String {

@@ -34,6 +34,8 @@ pub(crate) struct Outlook {
     pub(crate) expects_offers: bool,
     /// The stage has been open for so long that devices that have not checked are absent.
     pub(crate) are_others_absent: bool,
+    /// Devices that are down hold all update slots, so no other can get the release.
+    pub(crate) is_stuck: bool,
 }
 
 /// One sequential test for each thing that can go wrong.
@@ -72,7 +74,8 @@ impl Tests {
         let Population { admitted, current, outside, .. } = population;
         let is_sampled = outlook.are_others_absent || admitted.waiting + outside.waiting <= admitted.started();
         // A small fleet never reaches a bound of the test. When no more evidence can come, the likelier hypothesis wins.
-        let is_exhausted = is_sampled && !outlook.expects_offers && admitted.pending() + admitted.stalled == 0;
+        let is_exhausted =
+            (outlook.is_stuck || is_sampled && !outlook.expects_offers) && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
         let failure = if self.is_completed {
             self.failure_after_completion(population)

@@ -61,7 +61,7 @@ impl<'a> Slots<'a> {
     }
 
     /// Completes the counts of the stage, or of one of its cells.
-    pub(crate) fn assess(&self, domain: Option<&str>, population: &Population, counts: &mut GateCounts) {
+    pub(crate) fn assess(&self, domain: Option<&str>, population: &Population, is_stuck: bool, counts: &mut GateCounts) {
         let admitted = &population.admitted;
         let needs_blocked = if self.allowance().is_some() {
             // Whether the devices with a running lease are absent is not known yet.
@@ -74,7 +74,7 @@ impl<'a> Slots<'a> {
         let is_idle = admitted.pending() == 0 && (admitted.started() == 0 || admitted.proven > 0) && !self.is_growing();
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
-        counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked));
+        counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
     }
 
     /// About how long the remaining stages will take; `None` unless they are paced, or if that is only minutes.
@@ -83,12 +83,20 @@ impl<'a> Slots<'a> {
         let targets = self.ledger.summary().roster_members.min(ROSTER_KEYS_MAX as u64);
         let slots = std::iter::successors(self.allowance(), |slots| Some(slots.saturating_mul(u64::from(proven.factor).max(2))));
         let generations = 1 + slots.take_while(|slots| *slots < targets).count() as u64;
-        let stages = self.view.policy.stages.iter().skip(self.view.rollout().stage_index as usize);
-        let bakes = stages.filter_map(|stage| stage.gate.as_ref()).fold(Span::ZERO, |sum, gate| sum.plus(gate.bake));
+        let mut bakes = self.view.policy.stages.iter().map(|stage| stage.gate.as_ref().map_or(Span::ZERO, |gate| gate.bake));
+        let own_bake = bakes.nth(self.view.rollout().stage_index as usize)?;
+        let own_bake = self.view.rollout().bake_ends_at(None, own_bake).map_or(own_bake, |end| end.since(self.now));
         let left = targets.saturating_sub(self.population.admitted.started());
         let serial =
             self.max_unavailable().and_then(|limit| Some(self.ledger.rules().serial_update()?.times(left.div_ceil(limit))));
-        let remaining = self.ledger.rules().generation()?.times(generations).max(serial.unwrap_or_default()).plus(bakes);
+        let (rules, admitted) = (self.ledger.rules(), &self.population.admitted);
+        let mut growth = self.now.plus(rules.generation()?.times(generations));
+        if let Some(installed_at) = self.ledger.ages().last_installed().filter(|_| admitted.soaking > 0) {
+            let proven_at = installed_at.plus(rules.proof()?).max(self.now);
+            growth = growth.min(proven_at.plus(rules.generation()?.times(generations - 1)));
+        }
+        // The stage bakes while it grows.
+        let remaining = bakes.fold(growth.since(self.now).max(serial.unwrap_or_default()).max(own_bake), Span::plus);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
     }
 
@@ -127,7 +135,7 @@ impl<'a> Slots<'a> {
     }
 
     /// Whether more offers may come to the stage, or to one of its cells.
-    fn outlook(&self, domain: Option<&str>, needs_blocked: bool) -> Outlook {
+    fn outlook(&self, domain: Option<&str>, needs_blocked: bool, is_stuck: bool) -> Outlook {
         let has_slot_to_fill = (self.is_growing() && (self.free() > 0 || self.population.admitted.waiting > 0))
             || (needs_blocked && self.free() > 0);
         let is_widening = self.view.exposure_ends_at().is_some_and(|at| at > self.now)
@@ -135,6 +143,7 @@ impl<'a> Slots<'a> {
         Outlook {
             expects_offers: has_slot_to_fill || is_widening || self.has_lease() || !self.view.is_stage_open(),
             are_others_absent: self.absent_at(domain).is_some_and(|at| at <= self.now),
+            is_stuck,
         }
     }
 

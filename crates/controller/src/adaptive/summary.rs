@@ -9,8 +9,8 @@ use crate::limits::MODEL_ATTRIBUTE;
 /// Failing models that are named; the others are counted. As many other slices are named.
 const MODELS_NAMED_MAX: usize = 3;
 
-/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy while the release `loses_proven` ones.
-pub(crate) fn summary(census: &Census, loses_proven: bool) -> String {
+/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy if that `is_in_doubt`.
+pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
     let listed = |parts: &[(u64, &str)]| {
         let parts = parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
         parts.collect::<Vec<_>>().join(", ")
@@ -26,7 +26,7 @@ pub(crate) fn summary(census: &Census, loses_proven: bool) -> String {
         (census.retrying, "failed once and may retry"),
         (
             census.healthy(),
-            &detailed(if loses_proven { "succeeded at first" } else { "healthy" }, &[(census.soaking, "still baking")]),
+            &detailed(if is_in_doubt { "succeeded at first" } else { "healthy" }, &[(census.soaking, "still baking")]),
         ),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
@@ -37,8 +37,8 @@ pub(crate) fn summary(census: &Census, loses_proven: bool) -> String {
 }
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
-pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
-    let summary = |census: &Census| summary(census, tests.loses_proven());
+pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: bool) -> Vec<String> {
+    let summary = |census: &Census| summary(census, tests.loses_proven() || is_withdrawn);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.
@@ -46,7 +46,8 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
         2 * census.strikes() > population.admitted.strikes() && census.strikes() > 1 && tests.looks_worse(census)
     };
     let is_notable = |census: &Census| {
-        tests.failure(census, slices).is_some() || has_most_failures(census) || tests.stalls_often(census, slices)
+        (tests.failure(census, slices).is_some() || has_most_failures(census) || tests.stalls_often(census, slices))
+            && !is_bystander(census, population)
     };
     let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
     lines.extend(
@@ -57,7 +58,7 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
     }
     // The slice that causes the failures has the highest share of them.
     let mut traits: Vec<_> = population.distinct_traits().filter(|(_, census)| is_notable(census)).collect();
-    traits.sort_by_key(|(_, it)| std::cmp::Reverse(1_000 * (it.strikes() + it.missing + it.unfinished()) / it.started().max(1)));
+    traits.sort_by_key(|(_, it)| std::cmp::Reverse(1_000 * harmed(it) / it.started().max(1)));
     lines.extend(traits.iter().take(MODELS_NAMED_MAX).map(|(name, census)| format!("{name}: {}", summary(census))));
     if population.is_partly_windowed() && is_notable(&population.windowed) {
         lines.push(format!("devices with a maintenance window: {}", summary(&population.windowed)));
@@ -72,6 +73,20 @@ pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
     }
     lines
+}
+
+fn harmed(census: &Census) -> u64 {
+    census.strikes() + census.missing + census.unfinished()
+}
+
+/// Whether a slice is not the cause: the other devices do nearly as badly, or a slice that does at least as badly has all the harm.
+fn is_bystander(slice: &Census, population: &Population) -> bool {
+    let outcomes = |census: &Census| (harmed(census), harmed(census) + census.healthy());
+    let ((own, own_total), (all, total)) = (outcomes(slice), outcomes(&population.admitted));
+    let (rest, rest_total) = (all.saturating_sub(own), total.saturating_sub(own_total));
+    let is_cause = |other: &Census| harmed(other) == all && all * own_total >= own * outcomes(other).1;
+    let mut others = population.models.values().chain(population.distinct_traits().map(|(_, census)| census));
+    rest > 1 && 4 * rest * own_total >= 3 * own * rest_total || rest > 0 && others.any(is_cause)
 }
 
 /// Compares the crashes with those of the control group, if either has any.
@@ -107,4 +122,25 @@ pub(crate) fn lost_proven(slice: Option<&str>, Arms { updated, control }: Arms) 
         control.affected,
         control.devices
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The slices that are no bystanders. Each has its failed and its healthy devices.
+    fn suspects(all: (u64, u64), slices: &[(&str, u64, u64)]) -> Vec<String> {
+        let census = |failed, proven| Census { failed, proven, ..Census::default() };
+        let traits = slices.iter().map(|(name, failed, proven)| ((*name).to_owned(), census(*failed, *proven))).collect();
+        let population = Population { admitted: census(all.0, all.1), traits, ..Population::default() };
+        population.traits.iter().filter(|(_, it)| !is_bystander(it, &population)).map(|(name, _)| name.clone()).collect()
+    }
+
+    #[test]
+    fn a_slice_is_named_only_if_it_explains_the_failures() {
+        assert_eq!(suspects((8, 0), &[("boxer", 5, 0), ("corgi", 3, 0)]), [""; 0]);
+        assert_eq!(suspects((7, 9), &[("corgi", 6, 0)]), ["corgi"]);
+        assert_eq!(suspects((12, 20), &[("boxer", 6, 0), ("corgi", 6, 0)]), ["boxer", "corgi"]);
+        assert_eq!(suspects((5, 20), &[("corgi", 3, 1), ("from 2.0", 5, 0)]), ["from 2.0"]);
+    }
 }

@@ -14,8 +14,8 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
 use tidegate_model::{
-    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Selector, Span,
-    Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
+    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, RolloutState, Salt,
+    Selector, Span, Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
 };
 
 use super::candidates::{Candidate, Details, Rank};
@@ -146,7 +146,8 @@ impl Rules {
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), period),
             timing,
             control: cadence::control_interval(release, &view.policy)
-                .filter(|_| timing.is_some() && !is_completed)
+                // Otherwise its checks are not logged, and all would seem to be overdue.
+                .filter(|_| timing.is_some() && !is_completed && rollout.state != RolloutState::RolledBack)
                 .map(|interval| (health.contact_samples(&release.product), interval)),
             metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),
@@ -180,9 +181,13 @@ impl Rules {
 
     /// The usual time from a slot to the check that proves its device; `None` unless the gate learns.
     pub(crate) fn generation(&self) -> Option<Span> {
-        let (timing, learned) = (self.timing?, self.learned()?);
-        let interval = learned.check_interval.unwrap_or_default();
-        Some(interval.plus(learned.install.unwrap_or(interval)).plus(timing.soak.max(interval)))
+        let interval = self.learned()?.check_interval.unwrap_or_default();
+        Some(interval.plus(self.learned()?.install.unwrap_or(interval)).plus(self.proof()?))
+    }
+
+    /// The part of that which follows the success.
+    pub(crate) fn proof(&self) -> Option<Span> {
+        Some(self.timing?.soak.max(self.learned()?.check_interval.unwrap_or_default()))
     }
 
     /// The usual time from a slot to a success under `max_unavailable`, which costs one more check.

@@ -166,6 +166,17 @@ pub fn format_metric(millionths: i64) -> String {
     format!("{}{prefix}", if places > 0 { digits.trim_end_matches('0').trim_end_matches('.') } else { &digits })
 }
 
+impl Finding {
+    /// The metric and its slice, if it fails the gate.
+    pub(crate) fn failure(&self) -> Option<String> {
+        let MetricComparison { name, verdict, .. } = &self.comparison;
+        (*verdict == MetricVerdict::Failed).then(|| match &self.reason {
+            Some(Reason::Level { slice: Some(slice) }) => format!("{name} for {slice}"),
+            Some(Reason::Level { slice: None } | Reason::Growth { .. }) | None => name.clone(),
+        })
+    }
+}
+
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let MetricComparison { name, devices, updated, before, control, .. } = &self.comparison;

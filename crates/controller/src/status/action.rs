@@ -104,9 +104,8 @@ impl Status<'_> {
             Cause::Suspended | Cause::TargetsBlocked => Some(Action::CheckHolds),
             Cause::QueryUnavailable => Some(Action::CheckQuery),
             Cause::MetricInDoubt => None,
-            Cause::NoUpdateSlot => Some(Action::RemoveHold),
             Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
-            Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
+            Cause::NoUpdateSlot | Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
                 Some(Action::CheckOutcomes)
             }
             Cause::Superseded

@@ -85,7 +85,7 @@ impl Status<'_> {
                 format!("Waiting in {place} for more samples, because a device metric looks worse or keeps growing. If that is intended, raise `metrics` in its policy.")
             }
             Cause::NoUpdateSlot => {
-                "Held, because devices that are down since their update hold all update slots. Repair or forget them, or free the slots.".into()
+                "Held, because devices that are down since their update hold all update slots. If the release has broken them, roll it back; otherwise repair or forget them.".into()
             }
             Cause::NoDevices => held("no known device matches it"),
             Cause::NoOffers => held("no admitted device has been offered the release"),
@@ -219,7 +219,10 @@ impl Status<'_> {
             Some(ReasonCode::MoreCrashes) => "its devices crash more than similar devices",
             Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices",
             Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds",
-            Some(ReasonCode::MetricFailed) => "a metric of its devices is beyond its limit",
+            Some(ReasonCode::MetricFailed) => match ReasonCode::split(&rollout.reason).1 {
+                "" => "a metric of its devices is beyond its limit",
+                metric => &format!("the metric {metric} went beyond its limit"),
+            },
             Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing",
             Some(ReasonCode::EmptyStage) => "its stage has no devices",
             Some(ReasonCode::Superseded) => "a newer release superseded it",

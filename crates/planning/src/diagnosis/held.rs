@@ -1,7 +1,7 @@
 //! Health check for rollouts that cannot progress.
 
 use tidegate_controller::status::{Cause, State};
-use tidegate_model::LATE_TROUBLE;
+use tidegate_machine::ReasonCode;
 use tidegate_proto::admin::v1::RolloutSummary;
 
 use super::Finding;
@@ -20,7 +20,7 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         (State::Blocked, _) => format!("{release} is blocked: {cause}: {message}"),
         // Much of the fleet may run it.
         (State::Paused, Some(Cause::GateFailed))
-            if [LATE_TROUBLE, tidegate_machine::ReasonCode::MetricFailed.as_str()].contains(&rollout.reason.as_str()) =>
+            if matches!(ReasonCode::split(&rollout.reason).0, Some(ReasonCode::LateTrouble | ReasonCode::MetricFailed)) =>
         {
             format!("{release}: {message}")
         }

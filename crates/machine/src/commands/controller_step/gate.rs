@@ -128,7 +128,10 @@ pub(super) fn fail(
     let mut release: Release = context.body().clone();
     if continuous::is_on(edit.before(), &release) {
         if domain.is_some()
-            || ![LATE_TROUBLE, ReasonCode::MoreSilent.as_str(), ReasonCode::MetricFailed.as_str()].contains(&reason)
+            || !matches!(
+                ReasonCode::split(reason).0,
+                Some(ReasonCode::LateTrouble | ReasonCode::MoreSilent | ReasonCode::MetricFailed)
+            )
         {
             return Err(context.illegal("it has completed"));
         }

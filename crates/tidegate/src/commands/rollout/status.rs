@@ -196,12 +196,12 @@ fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
         out.push(line(&format!("cell {} {}", cell.domain, cell.state), &cell.counts, &cell.verdict));
     }
     for (code, count) in &progress.new_codes {
-        out.push(format!("new failure {code}: {count}"));
+        out.push(format!("new failure {code}: {}", plural(count, "report")));
     }
     let RolloutProgress { crashes, restarts, run_minutes, .. } = progress;
     if crashes + restarts + run_minutes > 0 {
-        let (restarts, hours) = (plural(restarts, "unplanned restart"), plural(run_minutes / 60, "hour"));
-        out.push(format!("{} and {restarts} in {hours}", plural(crashes, "crash")));
+        let time = if *run_minutes < 60 { plural(run_minutes, "minute") } else { plural(run_minutes / 60, "hour") };
+        out.push(format!("{} and {} in {time}", plural(crashes, "crash"), plural(restarts, "unplanned restart")));
     }
     out.extend(tidegate_planning::diagnosis::discards_summary(progress));
     out

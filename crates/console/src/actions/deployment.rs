@@ -33,10 +33,7 @@ pub fn plan(cx: &Context<'_>, intent: &Intent) -> Result<Plan> {
     })
 }
 
-/// What the plan supersedes, and its notices.
+/// The notices of the plan.
 pub fn effects(plan: &Plan) -> Vec<String> {
-    let superseded = |id| format!("{id} has not reached all devices, so it is superseded: it is withdrawn permanently.");
-    let notices =
-        plan.notices.iter().map(|notice| format!("{}: {notice}.", if notice.is_warning() { "Warning" } else { "Note" }));
-    plan.superseded.iter().map(superseded).chain(notices).collect()
+    plan.notices.iter().map(|notice| format!("{}: {notice}.", if notice.is_warning() { "Warning" } else { "Note" })).collect()
 }

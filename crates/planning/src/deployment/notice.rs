@@ -25,6 +25,8 @@ pub enum Notice {
     ContinuesBehind(ReleaseId),
     #[error("{0} has passed its stages, and stays on offer to its targets until they get this release")]
     StaysBehind(ReleaseId),
+    #[error("{0} is superseded: it is withdrawn permanently, and its devices keep it until they get a higher version")]
+    Supersedes(ReleaseId),
     #[error("keeping --max-unavailable {1} of {0}, because both rollouts share one limit; set the flag to change it")]
     LimitKept(ReleaseId, MaxUnavailable),
     #[error("this ends --max-unavailable {1} of {0}, because the first stage of the new release has no gate")]
@@ -81,6 +83,7 @@ impl Notice {
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::ContinuesBehind(_) | Self::StaysBehind(_) => "CONTINUES_BEHIND",
+            Self::Supersedes(_) => "SUPERSEDES",
             Self::LimitKept(..) => "LIMIT_KEPT",
             Self::LimitEnded(..) => "LIMIT_ENDED",
             Self::StagesAdded(_) => "STAGES_ADDED",
@@ -110,6 +113,7 @@ impl Notice {
                 | Self::CohortCreated(_)
                 | Self::ContinuesBehind(_)
                 | Self::StaysBehind(_)
+                | Self::Supersedes(_)
                 | Self::LimitKept(..)
                 | Self::DefaultPolicyUsed { .. }
                 | Self::DefaultPolicyReplaced { .. }

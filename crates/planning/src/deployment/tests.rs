@@ -127,7 +127,8 @@ fn a_minimal_request_is_staged_and_can_be_repeated() {
     assert!(overtakes(&cluster.plan(new("3.0.0")).unwrap()));
     cluster.transition("web-2.0.0", Verb::Pause);
     assert!(matches!(cluster.plan(new("3.0.0")), Err(Refusal::LatestConstrained { .. })));
-    assert_eq!(cluster.deploy(NewRelease { supersede: true, ..new("3.0.0") }).superseded.unwrap().as_str(), "web-2.0.0");
+    let plan = cluster.deploy(NewRelease { supersede: true, ..new("3.0.0") });
+    assert_eq!(plan.notices, [Notice::Supersedes(ReleaseId::new("web-2.0.0").unwrap())]);
     assert!(matches!(cluster.plan(new("2.0.0")), Err(Refusal::Withdrawn(_))));
 }
 

@@ -96,18 +96,13 @@ pub enum Action {
 
 /// Plans an intent. Equal inputs give an equal command, so a repeated request finds its open proposal.
 pub fn plan(intent: &Intent, cx: &Context<'_>) -> Result<Plan, Refusal> {
-    let mut plan = match intent {
-        Intent::Release(wanted) => plan_release(&Request::resolve(wanted, cx)?)?,
-        Intent::Transition(wanted) => transition::plan(wanted, cx)?,
+    let request = match intent {
+        Intent::Release(wanted) => Request::resolve(wanted, cx)?,
+        Intent::Transition(wanted) => return transition::plan(wanted, cx),
     };
-    plan.notices.extend(plan.superseded.clone().map(Notice::Supersedes));
-    Ok(plan)
-}
-
-fn plan_release(request: &Request<'_>) -> Result<Plan, Refusal> {
-    let mut plan = match request.cx.catalog.releases().get(&request.release) {
-        Some(stored) => existing::plan(request, stored)?,
-        None => new::plan(request)?,
+    let mut plan = match cx.catalog.releases().get(&request.release) {
+        Some(stored) => existing::plan(&request, stored)?,
+        None => new::plan(&request)?,
     };
     if plan.action != Action::Keep && request.names_targets() {
         plan.notices.extend(request.caveats());

@@ -209,9 +209,12 @@ impl Table<'_> {
     ) -> Column {
         let standing =
             self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, contact, self.now));
+        let has_gate_failed = || self.catalog.releases().get(self.release).is_some_and(|it| it.body.rollout.gate_failed);
         let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
         match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
             Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
+            // As status counts it.
+            Some(Ending::Succeeded) if standing == Some(Standing::Crashed) && has_gate_failed() => Column::Ended(Ending::Failed),
             Some(_) if standing == Some(Standing::Missing) => Column::Silent,
             Some(ending) => Column::Ended(ending),
             None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => Column::Silent,

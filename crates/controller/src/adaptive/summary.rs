@@ -22,7 +22,7 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
     let text = listed(&[
         (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
         (census.missing, "missing"),
-        (census.crashed, "crashed once"),
+        (census.crashed, if is_in_doubt { "crashed" } else { "crashed once" }),
         (census.retrying, "failed once and may retry"),
         (
             census.healthy(),
@@ -86,7 +86,8 @@ fn is_bystander(slice: &Census, population: &Population) -> bool {
     let (rest, rest_total) = (all.saturating_sub(own), total.saturating_sub(own_total));
     let is_cause = |other: &Census| harmed(other) == all && all * own_total >= own * outcomes(other).1;
     let mut others = population.models.values().chain(population.distinct_traits().map(|(_, census)| census));
-    rest > 1 && 4 * rest * own_total >= 3 * own * rest_total || rest > 0 && others.any(is_cause)
+    let has_no_contrast = population.admitted.started().saturating_sub(slice.started()) <= rest;
+    has_no_contrast || rest > 1 && 4 * rest * own_total >= 3 * own * rest_total || rest > 0 && others.any(is_cause)
 }
 
 /// Compares the crashes with those of the control group, if either has any.
@@ -139,6 +140,7 @@ mod tests {
     #[test]
     fn a_slice_is_named_only_if_it_explains_the_failures() {
         assert_eq!(suspects((8, 0), &[("boxer", 5, 0), ("corgi", 3, 0)]), [""; 0]);
+        assert_eq!(suspects((3, 0), &[("boxer", 2, 0)]), [""; 0]);
         assert_eq!(suspects((7, 9), &[("corgi", 6, 0)]), ["corgi"]);
         assert_eq!(suspects((12, 20), &[("boxer", 6, 0), ("corgi", 6, 0)]), ["boxer", "corgi"]);
         assert_eq!(suspects((5, 20), &[("corgi", 3, 1), ("from 2.0", 5, 0)]), ["from 2.0"]);

@@ -89,6 +89,8 @@ pub(crate) struct Rules {
     later: BTreeSet<ReleaseId>,
     /// Whether the gate has failed after completion.
     pub(super) has_failed_late: bool,
+    /// Whether the release is withdrawn, so that the counts only explain.
+    is_withdrawn: bool,
     /// Whether the last stage admits all its own targets. Those that had missed a slot are on the list all the same.
     is_pacing_ended: bool,
 }
@@ -125,9 +127,11 @@ impl Rules {
         let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
         let ended = ended.map(|_| stage.selector.clone());
         let is_completed = timing.is_some_and(|timing| timing.is_completed);
+        let is_withdrawn = rollout.state == RolloutState::RolledBack;
         let later = continuous::successors(catalog, release).take_while(|_| timing.is_some() && rollout.was_completed);
         Some(Self {
             later: later.map(|later| later.id.clone()).collect(),
+            is_withdrawn,
             has_failed_late: is_completed && rollout.gate_failed,
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
@@ -147,7 +151,7 @@ impl Rules {
             timing,
             control: cadence::control_interval(release, &view.policy)
                 // Otherwise its checks are not logged, and all would seem to be overdue.
-                .filter(|_| timing.is_some() && !is_completed && rollout.state != RolloutState::RolledBack)
+                .filter(|_| timing.is_some() && !is_completed && !is_withdrawn)
                 .map(|interval| (health.contact_samples(&release.product), interval)),
             metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),

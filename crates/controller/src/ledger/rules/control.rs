@@ -23,11 +23,12 @@ impl Rules {
         let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
         let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
         let was_offered = seen.offered.as_ref() == Some(&self.release);
-        if !was_offered && row.trial.is_some() {
+        if !was_offered && row.trial.is_some() && !self.is_withdrawn {
             return traits;
         }
         // Devices that fail or ignore every release collect on old ones, and say nothing about them.
-        let has_skipped = if was_offered { seen.history.has_skipped_offer } else { seen.has_pending_offer() };
+        let has_skipped =
+            if was_offered { seen.history.has_skipped_offer } else { row.trial.is_none() && seen.has_pending_offer() };
         let (previous, others) = traits.split_at_mut(1);
         previous[0] = self.previous(row).filter(|_| !has_skipped).map(|release| labels.intern_pair(PREVIOUS, release.as_str()));
         for (name, value) in seen.facts.attributes().take_while(|_| learned.attributes[0].is_some()) {

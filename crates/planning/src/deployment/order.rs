@@ -1,5 +1,6 @@
 //! Keeps a lower version from becoming the latest release, where it would strand devices.
 
+use tidegate_machine::stages::is_limited_behind;
 use tidegate_model::{ReleaseId, VersionText};
 
 use super::{Action, Context, Notice, Plan, Refusal};
@@ -23,6 +24,14 @@ pub(super) fn place(
 ) -> Result<Option<ReleaseId>, Refusal> {
     let superseded = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| allowed.supersede);
     plan.superseded = superseded.map(|release| release.id.clone());
+    let is_inserted =
+        allowed.insert_unphased && version.is_some_and(|it| graph::higher(cx.catalog, target, it, superseded).is_some());
+    if allowed.supersede && !is_inserted {
+        let behind = graph::published(cx.catalog, target)
+            .into_iter()
+            .filter(|it| is_limited_behind(it, &graph::policy(cx.catalog, &it.id)));
+        plan.notices.extend(behind.chain(superseded).map(|release| Notice::Supersedes(release.id.clone())));
+    }
     let Some(version) = version else { return Ok(None) };
     for release in graph::abandoned_above(cx.catalog, target, version, superseded) {
         plan.notices.push(Notice::Stranded { higher: release.id.clone(), version: version.clone() });

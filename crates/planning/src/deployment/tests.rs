@@ -176,6 +176,16 @@ fn a_rollout_that_continues_behind_a_new_release_stays_limited() {
 }
 
 #[test]
+fn superseding_announces_every_rollout_that_it_withdraws() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let older = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);
+    assert_eq!(cluster.deploy(NewRelease { supersede: true, ..new("4.0.0") }).notices, older.clone().map(Notice::Supersedes));
+    assert!(
+        older.iter().all(|id| cluster.catalog().releases()[id].body.rollout.state == tidegate_model::RolloutState::RolledBack)
+    );
+}
+
+#[test]
 fn deploying_a_draft_without_a_policy_stages_it() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     cluster.deploy(NewRelease { manual: true, draft: true, ..new("2.0.0") });

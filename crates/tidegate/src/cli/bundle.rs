@@ -141,7 +141,7 @@ pub struct Deploy {
     /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
     #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
     pub time_based: bool,
-    /// Also withdraw the latest release if it is paused or only partly rolled out
+    /// Also withdraw the releases that are paused or only partly rolled out
     #[arg(long)]
     pub supersede: bool,
     #[command(flatten)]

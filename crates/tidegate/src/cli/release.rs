@@ -162,7 +162,7 @@ pub struct ReleaseCreate {
     /// Also publish the release
     #[arg(long)]
     pub publish: bool,
-    /// Also withdraw the latest release if it is only partly rolled out
+    /// Also withdraw the releases that are only partly rolled out
     #[arg(long, requires = "publish")]
     pub supersede: bool,
     #[command(flatten)]

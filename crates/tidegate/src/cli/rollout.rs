@@ -15,7 +15,7 @@ pub enum Rollout {
         on: TransitionArgs,
         #[command(flatten)]
         yes: Yes,
-        /// Also withdraw the latest release if it is only partly rolled out
+        /// Also withdraw the releases that are only partly rolled out
         #[arg(long)]
         supersede: bool,
         /// Confirm that a release inserted before others is offered to every device on that path at once

@@ -131,8 +131,8 @@ pub struct Machine {
     is_trial_alone: bool,
     /// With `is_beside`: the new version has failed alone, so it is next probed at the end of its allowance.
     has_failed_alone: bool,
-    /// The last release and code that failed verification.
-    untrusted: Option<(Option<Target>, &'static str)>,
+    /// The last release and code that failed verification, and what was installed then.
+    untrusted: Option<(Option<Target>, &'static str, Option<Target>)>,
     /// With `is_beside`: how long the last probe beside the old version took to pass.
     beside_probe_ms: u64,
     /// When the last check ended.

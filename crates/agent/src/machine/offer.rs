@@ -110,12 +110,12 @@ impl Machine {
         self.state.device = Some(key.to_owned());
     }
 
-    /// A response has failed its verification: it counts as one without an offer. The failure is reported once per release and code.
+    /// A response has failed its verification: it counts as one without an offer. The failure is reported once per release, code and installed version.
     pub fn check_untrusted(&mut self, context: &CheckContext, response: &CheckResponse, error: &tidegate_tuf::Error, now: i64) {
         let (reason, retry_after_s) = (response.reason.clone(), response.retry_after_s);
         self.check_succeeded(context, &CheckResponse { reason, retry_after_s, ..CheckResponse::default() }, now);
         let target = response.target().filter(|_| error.code != tidegate_tuf::Error::UNAVAILABLE);
-        let refusal = (target.clone().or_else(|| self.untrusted.clone()?.0), error.code);
+        let refusal = (target.clone().or_else(|| self.untrusted.clone()?.0), error.code, context.runs.clone());
         if self.untrusted.replace(refusal.clone()) != Some(refusal)
             && let Some(target) = target
         {

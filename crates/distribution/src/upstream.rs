@@ -99,6 +99,7 @@ const WRONG_PORT: &str = "no snapshot service at this address: it is a device or
 fn describe(status: &Status) -> String {
     match (status.code(), status.message()) {
         (Code::Unimplemented, _) => WRONG_PORT.to_owned(),
+        (_, message) if message.contains("error reading a body") => format!("the connection was lost ({message})"),
         (_, message) if message.contains("h2 protocol error") => {
             format!("it does not speak HTTP/2: if it expects TLS, write https:// ({message})")
         }
@@ -155,6 +156,8 @@ mod tests {
         let message = StreamError::from(Status::unimplemented("")).to_string();
         assert!(message.ends_with("use the admin port (`listen.admin`)"), "{message}");
         assert_eq!(StreamError::from(Status::unavailable("")).to_string(), "The service is currently unavailable");
+        let lost = StreamError::from(Status::unknown("h2 protocol error: error reading a body from connection")).to_string();
+        assert!(lost.starts_with("the connection was lost"), "{lost}");
         let encrypted = StreamError::from(Status::internal("h2 protocol error: http2 error")).to_string();
         assert!(encrypted.contains("write https://"), "{encrypted}");
         let refused = StreamError::from(Status::unauthenticated("a bearer token is needed")).to_string();

@@ -121,7 +121,7 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     (request.release, request.bundle, request.version) = (last.release, last.bundle, last.version);
     (request.attributes, request.tags) = (last.attributes, last.tags);
     let runs = match (known.runs.as_str(), &request.version) {
-        ("", None) => "unknown release (set the installed version with --version)",
+        ("", None) => "unknown release (set the installed version with --version, or the answer may differ from the device's)",
         ("", Some(version)) => version,
         (release, _) => release,
     };

@@ -148,6 +148,11 @@ fn describe(plan: &RollbackResponse) {
         None if plan.is_in_effect => {}
         None => note(format!("plan: only stop {release} in cohort {cohort}")),
     }
+    if let [_, others @ ..] = &plan.releases[..]
+        && !others.is_empty()
+    {
+        note(format!("the counts include the devices of {}; `rollout status` counts one release", others.join(" and ")));
+    }
     plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
     plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()).iter().for_each(apply::warn);
     Progress::of(plan).iter().for_each(note);

@@ -147,10 +147,7 @@ impl Health {
             }
             seen.facts = facts;
         }
-        // The leader has compared it only with the events that it had applied, and not with those that were ahead of it in the log.
-        if timing.is_none_or(|check| !self.predates_installation(&seen, sighting, Some(check.at))) {
-            self.record_running(product, &mut seen, runs.as_ref(), at);
-        }
+        self.record_running(product, &mut seen, runs.as_ref(), at);
         let is_pending = |release: &ReleaseId| seen.has_pending_offer() && seen.offered.as_ref() == Some(release);
         // During an installation, the numbers may be of either release.
         if !seen.open_attempts.iter().any(|open| open.phase == tables::Phase::Installing && is_pending(&open.release)) {

@@ -257,6 +257,24 @@ fn silence_in_an_outage_holds_the_rollout_and_otherwise_pauses_it() {
 }
 
 #[test]
+fn a_check_that_is_logged_behind_the_success_proves_nothing() {
+    let mut fleet = Fleet::new(300);
+    (0..300).for_each(|device| fleet.check(device, false));
+    fleet.runner.settle();
+    for device in fleet.runner.offered(300, "r1") {
+        fleet.check(device, true);
+        fleet.runner.notes(device, "r1", Succeeded, "");
+        let (attributes, tags, runs, offered) = ([].into(), [].into(), Some(release_id("r0")), Some(release_id("r1")));
+        let timing = Some(CheckTiming { at: after(0), interval: None });
+        let late = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing };
+        fleet.runner.health.record_sighting(&late, after(0));
+    }
+    fleet.runner.settle();
+    let status = format!("{:?}", fleet.runner.at(4 * HOUR).explain("r1"));
+    assert!(status.contains("admitted devices: 10 missing\""), "{status}");
+}
+
+#[test]
 fn a_withdrawn_release_is_not_excused_by_checks_that_are_no_longer_logged() {
     let mut fleet = Fleet::learning(100);
     fleet.play(8, |_| &[(0, Act::Report(Rebooting)), (0, Act::GoOffline)]).runner.expect("r1", "Paused canary - GATE_FAILED");

@@ -189,7 +189,9 @@ impl Timing {
         if contact.last_at >= Some(soaked_at) {
             return Some((Some(soaked_at), Standing::Proven { is_weak: false }));
         }
-        let Some(overdue_after) = contact.overdue_after.filter(|_| contact.runs_release && !self.is_completed) else {
+        // A check from before the success can be logged after it, and names the old release.
+        let has_left = !contact.runs_release && contact.last_at > Some(since);
+        let Some(overdue_after) = contact.overdue_after.filter(|_| !has_left && !self.is_completed) else {
             return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
         };
         self.silence.map(|_| (Some(self.missing_at(soaked_at.max(self.opened_at), overdue_after)), Standing::Missing))

@@ -9,7 +9,7 @@ use crate::object::{Created, Stored};
 
 /// A stored [`Device`] without its product, in one allocation. Cloning and reading it allocate nothing.
 ///
-/// The text is a sequence of [`Field`]s, each preceded by its length. Numbers are written in ASCII, so that reading a field needs no
+/// The text is a sequence of fields, each preceded by its length. Numbers are written in ASCII, so that reading a field needs no
 /// UTF-8 validation. The form is never stored or sent.
 #[derive(Clone, PartialEq, Eq)]
 pub struct DeviceRecord(Arc<str>);

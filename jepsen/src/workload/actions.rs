@@ -31,8 +31,8 @@ pub struct Actions;
 const NAME: &str = "actions";
 /// The release in rollout. It has no gate, so failures do not stop it.
 const RELEASE: &str = "actions-1";
-/// Devices that update at the same time.
-const CLIENTS: u64 = 3;
+/// Devices that update at the same time. Under faults each mostly waits for timeouts, and finishes about three updates a minute.
+const CLIENTS: u64 = 8;
 /// A retry is refused if an attempt with an unknown outcome took effect, so the attempts must end.
 const PUBLISH_ATTEMPTS: usize = 5;
 

@@ -39,6 +39,8 @@ pub struct Backends {
     pub payloads: Arc<Payloads>,
     /// Webhook delivery.
     pub webhooks: Arc<Dispatcher>,
+    /// The Prometheus queries of gates.
+    pub analysis: tidegate_analysis::Analysis,
     /// The members of both Raft groups.
     pub membership: Arc<Membership>,
     /// The backups that this node sends.

@@ -149,7 +149,7 @@ fn dry_run_unsigned(node: &Backends, caller: &Caller, published: &Published, com
     let unguarded = Published { state: published.state.without_trust(), ..published.clone() };
     let publications = Publications::of(&command);
     let mut run = node.replica.preview_proposal(&unguarded, caller.principal.clone(), command)?;
-    warnings::add(&mut run.outcome, &publications, &run.after, &published.state);
+    warnings::add(node, &mut run.outcome, &publications, &run.after, &published.state);
     let product = run.changes.iter().find_map(|change| run.after.product_named(&change.reference()));
     Ok(DryRun { needs_review: published.state.trust().reviews(product.as_ref()), ..run })
 }

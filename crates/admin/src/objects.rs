@@ -36,7 +36,7 @@ impl Admin {
         let (mut outcome, published) = (result?, node.replica.snapshots.peek());
         // The state machine knows only the holds.
         outcome.warnings.retain(|warning| !(clears_failures && warning.code == WarningCode::NothingToClear.as_str()));
-        warnings::add(&mut outcome, &publications, published.state.catalog(), &published.state);
+        warnings::add(node, &mut outcome, &publications, published.state.catalog(), &published.state);
         Ok(outcome)
     }
 
@@ -44,7 +44,7 @@ impl Admin {
         let (node, write) = self.prepare(caller, request_id, command)?;
         let publications = Publications::of(&write.command);
         let mut run = node.replica.dry_run(write).await?;
-        warnings::add(&mut run.outcome, &publications, &run.after, &node.replica.snapshots.peek().state);
+        warnings::add(node, &mut run.outcome, &publications, &run.after, &node.replica.snapshots.peek().state);
         Ok(run)
     }
 

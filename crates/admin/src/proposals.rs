@@ -37,7 +37,8 @@ impl Admin {
 
     /// A proposal, with what it would change now and whom that reaches.
     pub async fn get_proposal(&self, caller: &Caller, request: admin::GetProposalRequest) -> Result<admin::GetProposalResponse> {
-        let replica = &self.authorize(caller, Action::ReadCatalog)?.replica;
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let replica = &node.replica;
         let (published, now) = (replica.read_linearizable().await?, replica.now());
         let proposal = published.state.trust().proposals.get(&request.id).filter(|proposal| proposal.is_within(&caller.terms));
         let proposal = proposal.ok_or_else(|| RequestError::NotFound(format!("change {}", request.id), None))?;
@@ -50,7 +51,7 @@ impl Admin {
         match replica.preview_proposal(&published, proposal.proposer.clone(), command.clone()) {
             Ok(run) if run.changes.is_empty() => {}
             Ok(mut run) => {
-                warnings::add(&mut run.outcome, &Publications::of(command), &run.after, &published.state);
+                warnings::add(node, &mut run.outcome, &Publications::of(command), &run.after, &published.state);
                 response.objects = objects(&run);
                 response.effects.extend(run.outcome.warnings.iter().map(|warning| warning.message.clone()));
                 let counted = self.impact(caller, command, &run, Demand::Refresh).await;

@@ -15,13 +15,13 @@ pub(crate) const TIMEOUT: Duration = Duration::from_millis(QUERY_TIMEOUT.as_mill
 
 /// The endpoints that policies may name.
 #[derive(Default)]
-pub struct Endpoints(pub(crate) BTreeMap<String, (Endpoint, Client)>);
+pub struct Endpoints(BTreeMap<String, (Endpoint, Client)>);
 
 pub(crate) struct Endpoint {
     pub(crate) url: Url,
     pub(crate) headers: HeaderMap,
     /// The products whose policies may name it; `None` for all.
-    pub(crate) products: Option<Vec<String>>,
+    products: Option<Vec<String>>,
     ca: Option<PathBuf>,
 }
 
@@ -61,6 +61,11 @@ impl Endpoints {
             }
         };
         parse(&file, &text)?.into_iter().map(with_client).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// `None` unless the policies of the product may name it.
+    pub(crate) fn find(&self, name: &str, product: &str) -> Option<&(Endpoint, Client)> {
+        self.0.get(name).filter(|(it, _)| it.products.as_ref().is_none_or(|all| all.iter().any(|allowed| allowed == product)))
     }
 }
 

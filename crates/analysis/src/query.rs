@@ -55,9 +55,8 @@ struct Element {
 impl Endpoints {
     /// Follows no redirect, which could lead the headers elsewhere.
     pub(crate) async fn run(&self, query: &DueQuery) -> Result<Vec<Series>, QueryError> {
-        let product = query.product.to_string();
-        let found = self.0.get(&query.endpoint).filter(|(it, _)| it.products.as_ref().is_none_or(|all| all.contains(&product)));
-        let (endpoint, client) = found.ok_or(QueryError::UnknownEndpoint(product))?;
+        let found = self.find(&query.endpoint, query.product.as_str());
+        let (endpoint, client) = found.ok_or_else(|| QueryError::UnknownEndpoint(query.product.to_string()))?;
         let mut request = Request::new(Method::POST, endpoint.url.append("/api/v1/query"), Timeouts::total(TIMEOUT));
         request.headers.clone_from(&endpoint.headers);
         request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-www-form-urlencoded"));

@@ -19,6 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const REQUESTS_MAX: usize = 32;
 
 /// The handle of the service.
+#[derive(Clone)]
 pub struct Analysis(watch::Sender<Arc<Endpoints>>);
 
 impl Analysis {
@@ -28,6 +29,12 @@ impl Analysis {
         let (sender, receiver) = watch::channel(Arc::new(endpoints));
         tasks.spawn("analysis", run(receiver, events));
         Self(sender)
+    }
+
+    /// Whether this node has an endpoint of that name for the product.
+    #[must_use]
+    pub fn has_endpoint(&self, name: &str, product: &str) -> bool {
+        self.0.borrow().find(name, product).is_some()
     }
 
     /// Replaces the endpoints.

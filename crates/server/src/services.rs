@@ -106,6 +106,7 @@ impl Services {
                 events: Arc::clone(&events),
                 payloads: Arc::clone(&payloads),
                 webhooks: Arc::clone(&webhooks),
+                analysis: analysis.clone(),
                 membership: Arc::clone(&membership),
                 backups: Arc::clone(&backups),
                 repairs: Repairs::default(),

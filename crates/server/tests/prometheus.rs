@@ -49,7 +49,8 @@ async fn a_query_out_of_bounds_pauses_the_rollout_once_its_product_may_use_the_e
     let prometheus = Some(types::PrometheusQuery { endpoint, query, min: None, max: Some("5".to_owned()) });
     let policy = gated_policy("r1", types::Gate { bake_ms: 1_000, prometheus, ..Default::default() });
     let clients = Clients::to(&node).await;
-    clients.apply([product(2), vec![policy]].concat(), "").await.unwrap();
+    let warnings = clients.apply([product(2), vec![policy.clone()]].concat(), "").await.unwrap().warnings;
+    assert!(warnings.iter().any(|it| it.code == "UNKNOWN_ENDPOINT" && it.message.contains(r#""prod""#)), "{warnings:?}");
     clients.publish("r1").await;
 
     wait_for_status(&clients, "no such endpoint").await;
@@ -57,5 +58,6 @@ async fn a_query_out_of_bounds_pauses_the_rollout_once_its_product_may_use_the_e
     allow("os");
     node.reload_prometheus(Some(&file));
     wait_for_status(&clients, "QUERY_FAILED").await;
+    assert!(clients.apply(vec![policy], "").await.unwrap().warnings.iter().all(|it| it.code != "UNKNOWN_ENDPOINT"));
     assert_eq!(requests.lock().unwrap()[..3], [r#""a" query=a%2Br1"#; 3]);
 }

@@ -7,8 +7,8 @@ use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Genesis, InvalidState, Rejection, State};
 use tidegate_model::{
-    Catalog, CatalogChange, CohortId, Command, Entry, Object, Principal, ProductId, Release, ReleaseId, RequestId, Seed,
-    Timestamp, VersionScheme,
+    Catalog, CatalogChange, Cohort, CohortId, Command, Entry, Object, Principal, Product, ProductId, Release, ReleaseId,
+    RequestId, Seed, Timestamp, VersionScheme,
 };
 use tidegate_proto::admin::v1::KnownDevice;
 use tidegate_proto::device::v1 as device;
@@ -85,8 +85,7 @@ pub fn last_check(product: &str, device: KnownDevice, runs: Option<&Release>) ->
     }
 }
 
-/// Like [`last_check`], for a device of `cohort`, with a guess at what is not stored: a version that is no release. Such a device
-/// is taken to run one below all releases, as fleets do before their first release.
+/// Like [`last_check`], for a device of `cohort`, with an [`assumed_version`] for what is not stored: a version that is no release.
 pub fn likely_check(
     catalog: &Catalog,
     product: &ProductId,
@@ -95,11 +94,16 @@ pub fn likely_check(
 ) -> device::CheckRequest {
     let runs = catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
     let cohort = cohort.and_then(|id| catalog.cohorts().get(&(product.clone(), id.clone())));
-    let needs_version = runs.is_none() && cohort.is_none_or(|stored| stored.body.entry_release.is_none());
-    let is_semver = catalog.products().get(product).is_some_and(|stored| stored.body.version_scheme == VersionScheme::SemVer);
-    let lowest = needs_version.then(|| if is_semver { "0.0.0" } else { "0" }.to_owned());
+    let assumed = catalog.products().get(product).filter(|_| runs.is_none());
+    let assumed = assumed.and_then(|product| assumed_version(&product.body, cohort.map(|stored| &stored.body)));
     let check = last_check(product.as_str(), device, runs);
-    device::CheckRequest { version: check.version.or(lowest), ..check }
+    device::CheckRequest { version: check.version.or(assumed), ..check }
+}
+
+/// A version below all releases, as fleets run before their first release. `None` if the cohort's entry release locates the device.
+pub fn assumed_version(product: &Product, cohort: Option<&Cohort>) -> Option<String> {
+    let lowest = if product.version_scheme == VersionScheme::SemVer { "0.0.0" } else { "0" };
+    cohort.is_none_or(|cohort| cohort.entry_release.is_none()).then(|| lowest.to_owned())
 }
 
 /// Why a change cannot be previewed.

@@ -4,7 +4,7 @@ use tidegate_client::{Client, Consistency};
 use tidegate_controller::HoldOrigin;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
-use tidegate_model::{DeviceKey, Hold, HoldId, ObjectRef, ProductId, Release, ReleaseId, Timestamp};
+use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Product, ProductId, Release, ReleaseId, Timestamp};
 use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
@@ -120,13 +120,30 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     let last = comparison::last_check(product.as_str(), known.clone(), release.as_ref());
     (request.release, request.bundle, request.version) = (last.release, last.bundle, last.version);
     (request.attributes, request.tags) = (last.attributes, last.tags);
+    let is_unknown = known.runs.is_empty() && request.version.is_none();
     let runs = match (known.runs.as_str(), &request.version) {
-        ("", None) => "unknown release (set the installed version with --version, or the answer may differ from the device's)",
-        ("", Some(version)) => version,
+        ("", version) => version.as_deref().unwrap_or("unknown release"),
         (release, _) => release,
     };
     let attributes: Vec<String> = known.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
     note(format!("last report of {key}: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
+    if is_unknown && let Some(version) = assumed_version(client, product, &known.cohort).await {
+        note(format!(
+            "assuming version {version}, because only versions of releases are stored; set the real one with --version. A device \
+             that reports none gets {}",
+            Reason::PositionUnknown.as_str()
+        ));
+        request.version = Some(version);
+    }
+}
+
+async fn assumed_version(client: &Client, id: &ProductId, cohort: &str) -> Option<String> {
+    let product: Product = lookup::get(client, &ObjectRef::Product(id.clone())).await.ok()?;
+    let cohort: Option<Cohort> = match CohortId::new(cohort) {
+        Ok(cohort) => lookup::get(client, &ObjectRef::Cohort(id.clone(), cohort)).await.ok(),
+        Err(_) => None,
+    };
+    comparison::assumed_version(&product, cohort.as_ref())
 }
 
 fn request(product: &ProductId, arguments: &Check) -> Outcome<device::CheckRequest> {

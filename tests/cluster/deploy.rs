@@ -1,5 +1,7 @@
 //! `deploy` and the policy that it chooses, against devices that speak HTTP.
 
+mod explanations;
+
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -19,15 +19,18 @@ pub fn render(status: &RolloutStatus) -> Vec<String> {
         (_, StageState::Passed) => usize::try_from(rollout.stage_index).unwrap_or(usize::MAX).saturating_add(1),
         _ => usize::try_from(rollout.stage_index).unwrap_or(usize::MAX),
     };
+    let is_withdrawn = rollout.state == RolloutState::RolledBack;
     let width = progress.stages.iter().map(|stage| stage.name.chars().count()).max().unwrap_or_default();
     let mut out = Vec::new();
     for (number, stage) in progress.stages.iter().enumerate() {
         let order = number.cmp(&current);
         let bar = bar(stage, order.is_eq().then_some(progress));
         let summary = match order {
+            std::cmp::Ordering::Less if is_withdrawn => format!("passed; {}", reports(stage)),
             std::cmp::Ordering::Less => format!("passed; {}", outcomes(stage)),
             std::cmp::Ordering::Equal if rollout.state == RolloutState::Draft => "not published".to_owned(),
-            std::cmp::Ordering::Equal if rollout.held().is_some() => held_outcomes(stage),
+            std::cmp::Ordering::Equal if rollout.held().is_some() => format!("held; {}", reports(stage)),
+            std::cmp::Ordering::Equal if is_withdrawn => reports(stage),
             std::cmp::Ordering::Equal => outcomes(stage),
             std::cmp::Ordering::Greater => String::new(),
         };
@@ -45,10 +48,10 @@ fn bar(stage: &StageProgress, current: Option<&RolloutProgress>) -> String {
     stacked(&[('█', counts.succeeded), ('x', counts.failed), ('░', counts.running), ('·', rest)], WIDTH)
 }
 
-/// While a rollout is held, a reported success says little about health or the failure rate.
-fn held_outcomes(stage: &StageProgress) -> String {
+/// While a rollout is held, or once it is withdrawn, a reported success says little about health or the failure rate.
+fn reports(stage: &StageProgress) -> String {
     let counts = stage.counts.unwrap_or_default();
-    format!("held; {} succeeded, {} failed, {} in progress or missing", counts.succeeded, counts.failed, counts.running)
+    format!("{} succeeded, {} failed, {} in progress or missing", counts.succeeded, counts.failed, counts.running)
 }
 
 fn outcomes(stage: &StageProgress) -> String {

@@ -132,7 +132,7 @@ pub enum Change {
         /// Change ID
         id: u64,
         /// Skip the confirmation; implied without a terminal
-        #[arg(long)]
+        #[arg(long, short)]
         yes: bool,
     },
     /// Close a change without executing it

@@ -79,7 +79,7 @@ async fn known(client: &Client, output: Output, product: Option<&str>, filter: &
     let count = devices.len();
     print_documents(output, devices.into_iter().map(|device| row(device, output)).collect(), &columns);
     if output == Output::Table {
-        note(format!("{count} devices"));
+        note(tidegate_planning::plural(count, "device"));
     }
     Ok(())
 }

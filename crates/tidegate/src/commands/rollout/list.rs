@@ -69,7 +69,9 @@ fn is_in_progress(rollout: &RolloutSummary) -> bool {
 fn row(output: Output, rollout: &RolloutSummary) -> Value {
     let live = Some(rollout).filter(|rollout| is_in_progress(rollout));
     let awaited = || (State::parse(&rollout.state) == Some(State::Waiting)).then(|| rollout.cause.clone());
-    let label = render::obstacle(rollout).or_else(awaited).filter(|_| output == Output::Table);
+    // ROLLED_BACK is also the state of a superseded release, whose devices keep it.
+    let withdrawn = || (State::parse(&rollout.state) == Some(State::Withdrawn)).then(|| rollout.cause.clone());
+    let label = render::obstacle(rollout).or_else(awaited).or_else(withdrawn).filter(|_| output == Output::Table);
     let sub_status = live.map(|live| if live.sub_status.is_empty() { live.reason.clone() } else { live.sub_status.clone() });
     let stage = live.map(|live| format!("{}/{} {}", live.stage_number, live.stage_count, live.stage));
     let counts = live.and_then(|live| live.stage_counts);

@@ -200,7 +200,11 @@ fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
     }
     let RolloutProgress { crashes, restarts, run_minutes, .. } = progress;
     if crashes + restarts + run_minutes > 0 {
-        let time = if *run_minutes < 60 { plural(run_minutes, "minute") } else { plural(run_minutes / 60, "hour") };
+        let time = match run_minutes {
+            0 => "less than a minute".to_owned(),
+            1..60 => plural(run_minutes, "minute"),
+            _ => plural(run_minutes / 60, "hour"),
+        };
         out.push(format!("{} and {} in {time}", plural(crashes, "crash"), plural(restarts, "unplanned restart")));
     }
     out.extend(tidegate_planning::diagnosis::discards_summary(progress));

@@ -95,7 +95,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if is_reached {
                     Observation::of("has passed its gates; waiting for the online targets that do not run it yet".to_owned())
                 } else {
-                    observe(&summary, progress)
+                    observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()))
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
@@ -150,7 +150,12 @@ pub async fn failures(
     events.map(|event| (printable(&event.device), what(&event.code, &event.message))).collect()
 }
 
-fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>) -> Observation {
+/// Whether a stage before `current` was for other devices. The counts include those, and the known devices do not.
+fn has_other_targets(policy: &Policy, current: usize) -> bool {
+    policy.stages.get(current).is_some_and(|stage| policy.stages[..current].iter().any(|it| it.selector != stage.selector))
+}
+
+fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_other_targets: bool) -> Observation {
     if State::parse(&rollout.state) == Some(State::Draft) {
         return Observation::of("is not published yet".to_owned());
     }
@@ -164,10 +169,9 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>) -> Obse
         let admitted =
             rollout.admitted.map(|admitted| format!("{} admitted, ", admitted.min(progress.known))).unwrap_or_default();
         let known = plural(progress.known, "known device");
-        // Earlier stages may have had other targets.
-        let scope = if counts.attempted > progress.known { "with earlier stages " } else { "" };
+        let scope = if has_other_targets { "with earlier stages, " } else { "" };
         format!(
-            "has {known}: {admitted}{scope}{} tried, {} succeeded, {} failed",
+            "has {known}: {scope}{admitted}{} tried, {} succeeded, {} failed",
             counts.attempted, counts.succeeded, counts.failed
         )
     });

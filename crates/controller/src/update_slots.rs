@@ -197,14 +197,14 @@ fn down<'c>(catalog: &'c Catalog, health: &Health, latest: &Release, now: Timest
 
 /// Whether devices that are down hold all slots of the release's cohort.
 pub(crate) fn is_stuck(catalog: &Catalog, health: &Health, release: &Release, now: Timestamp) -> bool {
-    let latest = tidegate_model::continuous::successors(catalog, release).last().unwrap_or(release);
+    let latest = tidegate_model::continuous::latest(catalog, release);
     let (down, holders) = down(catalog, health, latest, now);
     holders > 0 && down.len() == holders
 }
 
 /// When the next holder of the release's cohort will be down, unless it reports.
 pub(crate) fn next_down_at(catalog: &Catalog, health: &Health, release: &Release, now: Timestamp) -> Option<Timestamp> {
-    let latest = tidegate_model::continuous::successors(catalog, release).last().unwrap_or(release);
+    let latest = tidegate_model::continuous::latest(catalog, release);
     let all = limit(catalog, latest).and_then(|_| holders(catalog, &hold_id(&latest.product, &latest.cohort)))?;
     let silent_at =
         |key| if let Holder::Updating(at) = Holder::of(catalog, health, latest, key, now, now) { Some(at) } else { None };

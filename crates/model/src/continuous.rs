@@ -28,6 +28,12 @@ pub fn successors<'c>(catalog: &'c Catalog, release: &'c Release) -> impl Iterat
     std::iter::successors(next(&release), next)
 }
 
+/// The last release on its path, which may be itself.
+#[must_use]
+pub fn latest<'c>(catalog: &'c Catalog, release: &'c Release) -> &'c Release {
+    successors(catalog, release).last().unwrap_or(release)
+}
+
 /// Whether device reports can still stop the release.
 #[must_use]
 pub fn is_monitored(catalog: &Catalog, release: &Release) -> bool {

@@ -353,7 +353,7 @@ impl<'a> Slots<'a> {
     }
 
     fn max_unavailable(&self) -> Option<u64> {
-        let latest = continuous::successors(self.catalog, self.view.release()).last().unwrap_or(self.view.release());
+        let latest = continuous::latest(self.catalog, self.view.release());
         Some(update_slots::limit(self.catalog, latest)?.of(self.ledger.summary().counts.stage.known))
     }
 

@@ -23,10 +23,10 @@ pub(super) fn place(
     plan: &mut Plan,
 ) -> Result<Option<ReleaseId>, Refusal> {
     let superseded = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| allowed.supersede);
-    plan.superseded = superseded.map(|release| release.id.clone());
-    let is_inserted =
-        allowed.insert_unphased && version.is_some_and(|it| graph::higher(cx.catalog, target, it, superseded).is_some());
+    let higher = version.and_then(|version| graph::higher(cx.catalog, target, version, superseded));
+    let is_inserted = allowed.insert_unphased && higher.is_some();
     if allowed.supersede && !is_inserted {
+        plan.superseded = superseded.map(|release| release.id.clone());
         let behind = graph::published(cx.catalog, target)
             .into_iter()
             .filter(|it| is_limited_behind(it, &graph::policy(cx.catalog, &it.id)));
@@ -36,10 +36,9 @@ pub(super) fn place(
     for release in graph::abandoned_above(cx.catalog, target, version, superseded) {
         plan.notices.push(Notice::Stranded { higher: release.id.clone(), version: version.clone() });
     }
-    let Some(higher) = graph::higher(cx.catalog, target, version, superseded) else { return Ok(None) };
+    let Some(higher) = higher else { return Ok(None) };
     let (version, higher, cohort) = (version.clone(), higher.id.clone(), target.cohort.clone());
-    if allowed.insert_unphased {
-        plan.superseded = None;
+    if is_inserted {
         Ok(Some(higher))
     } else if plan.action == Action::Publish {
         Err(Refusal::BelowHigher { version, higher, cohort })

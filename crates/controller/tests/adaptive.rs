@@ -277,6 +277,19 @@ fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
 }
 
 #[test]
+fn outcomes_count_single_crashes_as_failures_once_they_have_failed_the_gate() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
+    let failed = |runner: &Runner| {
+        let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+        outcomes.counts.iter().map(|counts| counts.failed).sum::<u64>()
+    };
+    runner.reported(0..10, "r1", Succeeded).reported(0..1, "r1", Crashed);
+    assert_eq!(failed(&runner), 0);
+    runner.reported(1..10, "r1", Crashed).expect("r1", PAUSED);
+    assert_eq!([failed(&runner), runner.explain("r1").counts.failed], [10, 10]);
+}
+
+#[test]
 fn a_gate_that_fails_on_strikes_shows_them_as_failures() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
     take(&mut runner, 0..10, &[Failed]);

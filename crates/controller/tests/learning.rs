@@ -7,7 +7,7 @@ use tidegate_controller::Sighting;
 use tidegate_model::{Policy, RolloutState, Spec, Verb};
 
 use crate::adaptive::built_in;
-use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, key, os, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, WITHDRAW, key, os, release_id};
 
 const DEVICES: usize = 400;
 
@@ -133,6 +133,14 @@ fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_
         assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_rare, |_, _| {}), RolloutState::Paused);
         assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
         assert!(fleet.status().contains(name), "{}", fleet.status());
+
+        fleet.runner.act("r2", WITHDRAW);
+        for device in fleet.tried.clone() {
+            let known = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+            fleet.runner.health.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+        }
+        fleet.runner.settle();
+        assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
     }
 }
 

@@ -665,3 +665,18 @@ fn backoff_doubles_within_its_bounds() {
     assert_eq!([1, 2, 3, 9].map(|failures| backoff_ms(10, 100, failures, 0)), [10, 20, 40, 100]);
     assert_eq!([0, u32::MAX].map(|failures| backoff_ms(10, 100, failures, u64::MAX)), [5, 50]);
 }
+
+#[test]
+fn a_refused_downgrade_is_reported_once_for_each_installed_version() {
+    let error = tidegate_tuf::Error { code: "DOWNGRADE_REFUSED", message: String::new() };
+    let mut device = Device::new(SERVICE);
+    for installed in ["r2", "r3"] {
+        device.installs(installed);
+        for expected in [&["Failed r1 DOWNGRADE_REFUSED"][..], &[]] {
+            device.pass(device.machine.state.checks.due_ms.saturating_sub(device.now).max(0));
+            let context = device.machine.due_check(device.now).unwrap();
+            device.machine.check_untrusted(&context, &offer("r1"), &error, device.now);
+            assert_eq!(device.events(), expected, "on {installed}");
+        }
+    }
+}

@@ -91,7 +91,7 @@ fn the_metrics_of_the_agent_have_limits_unless_they_are_ignored() {
 #[test]
 fn a_change_in_one_slice_is_named() {
     let rare = |device: usize, _, age: Option<f64>| if device.is_multiple_of(10) && age.is_some() { 3e8 } else { 1e8 };
-    assert_stopped(play(metrics::MEMORY, &[], rare), DEVICES / 2, "for model rare");
+    assert_stopped(play(metrics::MEMORY, &[], rare), DEVICES / 2, "about +200% for model rare, beyond its limit");
 }
 
 #[test]

@@ -51,8 +51,15 @@ pub(crate) struct Finding {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Reason {
-    Level { slice: Option<String> },
-    Growth { per_hour: f64 },
+    Level,
+    /// Only in this slice, by about so many percent.
+    Slice {
+        slice: String,
+        percent: f64,
+    },
+    Growth {
+        per_hour: f64,
+    },
 }
 
 /// The sums of one metric, without the releases that are no baseline.
@@ -113,10 +120,11 @@ impl Evidence<'_> {
             Moments::add(confirmed.entry(*slice).or_default(), *moments, 1);
         }
         let clearly_worse = |slices: &BTreeMap<Option<&str>, Moments>| {
-            let (slice, _) = slices.iter().find(|(_, moments)| excess(moments, METRIC_FAIL_ERRORS) > limit.bound())?;
-            Some(Reason::Level { slice: slice.map(str::to_owned) })
+            let (slice, moments) = slices.iter().find(|(_, moments)| excess(moments, METRIC_FAIL_ERRORS) > limit.bound())?;
+            let percent = limit.percent_of(excess(moments, 0.0));
+            Some(slice.map_or(Reason::Level, |slice| Reason::Slice { slice: slice.to_owned(), percent }))
         };
-        let looks_worse = (overall(0.0) > Some(limit.bound())).then_some(Reason::Level { slice: None });
+        let looks_worse = (overall(0.0) > Some(limit.bound())).then_some(Reason::Level);
         let mut lasting = Moments::default();
         self.lasting.range(current..).for_each(|(_, moments)| lasting.add(*moments, 1));
         let stays_worse = looks_worse.clone().filter(|_| excess(&lasting, 0.0) > limit.bound());
@@ -171,8 +179,8 @@ impl Finding {
     pub(crate) fn failure(&self) -> Option<String> {
         let MetricComparison { name, verdict, .. } = &self.comparison;
         (*verdict == MetricVerdict::Failed).then(|| match &self.reason {
-            Some(Reason::Level { slice: Some(slice) }) => format!("{name} for {slice}"),
-            Some(Reason::Level { slice: None } | Reason::Growth { .. }) | None => name.clone(),
+            Some(Reason::Slice { slice, .. }) => format!("{name} for {slice}"),
+            Some(Reason::Level | Reason::Growth { .. }) | None => name.clone(),
         })
     }
 }
@@ -191,8 +199,8 @@ impl fmt::Display for Finding {
         let limit = format!("its limit of {:+}%", self.limit_percent);
         match &self.reason {
             None => write!(f, "; within {limit}")?,
-            Some(Reason::Level { slice: None }) => write!(f, "; beyond {limit}")?,
-            Some(Reason::Level { slice: Some(slice) }) => write!(f, "; beyond {limit} for {slice}")?,
+            Some(Reason::Level) => write!(f, "; beyond {limit}")?,
+            Some(Reason::Slice { slice, percent }) => write!(f, "; about {percent:+.0}% for {slice}, beyond {limit}")?,
             Some(Reason::Growth { per_hour }) => write!(f, "; grows by {:.0}% an hour", 100.0 * per_hour)?,
         }
         Ok(())

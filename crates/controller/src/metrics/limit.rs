@@ -41,6 +41,12 @@ impl Limit {
         if size > 0.0 { f64::from(self.percent.signum()) * 2.0 * (new - old) / size } else { 0.0 }
     }
 
+    /// A change on that scale in percent of the old value, up to a hundredfold.
+    pub(super) fn percent_of(&self, change: f64) -> f64 {
+        let change = (f64::from(self.percent.signum()) * change).min(1.96);
+        200.0 * change / (2.0 - change)
+    }
+
     /// The limit on that scale.
     pub(super) fn bound(&self) -> f64 {
         let percent = f64::from(self.percent);

@@ -61,6 +61,16 @@ fn a_slot_is_freed_by_a_success() {
 }
 
 #[test]
+fn a_device_that_runs_a_copy_of_its_last_offer_frees_a_slot_that_it_no_longer_needs() {
+    let mut runner = queued("2");
+    assert_eq!(slots(&mut runner), "d0 d1");
+    checks(&mut runner, 0, "r0", Some("r0"), None);
+    checks(&mut runner, 0, "r0@prod", None, None);
+    assert_eq!(slots(&mut runner), "d1");
+    assert_eq!(slots(runner.at(60)), "d1 d2");
+}
+
+#[test]
 fn an_unused_slot_goes_to_the_next_device_unless_its_offer_arrives_late() {
     let mut runner = queued("2");
     assert_eq!(slots(runner.at(185)), "");

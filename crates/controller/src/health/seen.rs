@@ -83,9 +83,11 @@ impl Seen {
         }
     }
 
-    /// Whether it does not run the release that it was offered last.
+    /// Whether it runs neither the release that it was offered last, nor its copy in a cohort that was split off since.
     pub(crate) fn has_pending_offer(&self) -> bool {
-        self.offered.is_some() && self.offered != self.runs
+        let Some(offered) = &self.offered else { return false };
+        let suffix = self.runs.as_ref().and_then(|runs| runs.as_str().strip_prefix(offered.as_str()));
+        !suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('@'))
     }
 
     /// The cohort in which its last logged check lacked only an update slot.

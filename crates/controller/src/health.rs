@@ -133,6 +133,15 @@ impl Health {
 
     /// Records a sighting.
     pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
+        self.record_check(sighting, sighting.timing.map(|check| check.at), at);
+    }
+
+    /// The same as nodes below cluster version 8 do: the release that it names counts, also if the device has installed another since.
+    pub fn record_undated_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
+        self.record_check(sighting, None, at);
+    }
+
+    fn record_check(&mut self, sighting: &Sighting, checked_at: Option<Timestamp>, at: Timestamp) {
         let Sighting { product, device, runs, offered, timing, .. } = sighting;
         let facts = SeenFacts::of(sighting);
         let (old, mut seen) = self.touch(product, device, at, || facts.clone());
@@ -147,7 +156,10 @@ impl Health {
             }
             seen.facts = facts;
         }
-        self.record_running(product, &mut seen, runs.as_ref(), at);
+        // The leader has compared it only with the events that it had applied, and not with those that were ahead of it in the log.
+        if !self.predates_installation(&seen, sighting, checked_at) {
+            self.record_running(product, &mut seen, runs.as_ref(), at);
+        }
         let is_pending = |release: &ReleaseId| seen.has_pending_offer() && seen.offered.as_ref() == Some(release);
         // During an installation, the numbers may be of either release.
         if !seen.open_attempts.iter().any(|open| open.phase == tables::Phase::Installing && is_pending(&open.release)) {

@@ -43,6 +43,18 @@ fn a_check_from_the_previous_release_after_a_success_implies_a_rollback() {
 }
 
 #[test]
+fn a_check_that_is_logged_behind_a_later_success_does_not_undo_it() {
+    let mut runner = runner();
+    let (mut sighting, _) = check(runner.at(5), Some("r0"), Some(4));
+    sighting.timing = Some(tidegate_controller::CheckTiming { at: after(4), interval: None });
+    runner.reported(1..2, "r1", Succeeded);
+    runner.health.record_sighting(&sighting, runner.now);
+    let catalog = runner.state.catalog();
+    let known = tidegate_controller::known_device(catalog, &runner.health, &catalog.products()[&os()].body, &key("d1"));
+    assert_eq!(known.unwrap().runs, Some(release_id("r1")));
+}
+
+#[test]
 fn a_device_that_obeys_a_revert_has_not_failed() {
     for (revert_to, implied) in [(None, Some(RolledBackLocally)), (Some(release_id("r0")), None)] {
         let mut runner = runner();

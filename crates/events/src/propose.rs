@@ -6,6 +6,7 @@ use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
 use tidegate_controller::{Attribution, Event, EventKind, Health};
 use tidegate_machine::State;
+use tidegate_machine::settings::FLEET_STORE;
 use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -170,7 +171,8 @@ impl Events {
             refused.for_each(|request| drop(request.reply.send(Err(RpcRejection::Busy))));
             build_entries(batch, at, &published.state, health, &self.shed)
         });
-        for (entry, extension, waiters) in entries {
+        for (entry, mut extension, waiters) in entries {
+            extension.orders_checks = !entry.sightings.is_empty() && published.state.settings().cluster_version >= FLEET_STORE;
             let is_empty = entry.events.is_empty()
                 && entry.sightings.is_empty()
                 && entry.clearances.is_empty()

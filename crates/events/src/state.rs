@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError, RecordSink};
-use tidegate_controller::IngestResult;
 use tidegate_controller::health::{Register, Written};
+use tidegate_controller::{Health, IngestResult};
 use tidegate_machine::settings::FLEET_STORE;
 use tidegate_model::{DeviceKey, Span, Timestamp};
 use tidegate_proto::storage::v1::RegisterWrite;
@@ -181,7 +181,7 @@ impl Records {
 impl LogState {
     /// No limit is checked here: the nodes that admit and propose a report have done that.
     fn execute(&mut self, index: u64, entry: Entry) -> Executed {
-        let Entry { at, events, sightings, clearances, finished, webhooks, registers, removals } = entry;
+        let Entry { at, events, sightings, orders_checks, clearances, finished, webhooks, registers, removals } = entry;
         self.next_index = index + 1;
         if at.since(self.log_time) >= tidegate_controller::limits::OUTAGE_MIN {
             self.gap = Some((self.log_time, at));
@@ -200,9 +200,8 @@ impl LogState {
         }
         health.forget(&finished);
         health.expire_ids(at);
-        for sighting in &sightings {
-            health.record_sighting(sighting, at);
-        }
+        let record = if orders_checks { Health::record_sighting } else { Health::record_undated_sighting };
+        sightings.iter().for_each(|sighting| record(health, sighting, at));
         let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
             IngestResult::Counted => status::COUNTED,
             IngestResult::Duplicate => status::DUPLICATE,

@@ -472,6 +472,38 @@ fn the_checks_of_devices_are_read_from_entries_and_snapshots() {
 }
 
 #[test]
+fn a_late_check_undoes_a_success_only_in_entries_that_older_nodes_apply_too() {
+    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d").unwrap());
+    let [old, new] = ["r0", "r1"].map(|id| ReleaseId::new(id).unwrap());
+    let entry = |orders_checks| {
+        let (mut entry, mut extension) = (codec::new_entry(at(101)), storage::EventEntryExtension::default());
+        extension.orders_checks = orders_checks;
+        let (product, device, timing) = (product.clone(), device.clone(), Some(CheckTiming { at: at(99), interval: None }));
+        let sighting =
+            Sighting { product, device, attributes: [].into(), tags: [].into(), runs: Some(old.clone()), offered: None, timing };
+        codec::add_sighting(&mut entry, &mut extension, sighting);
+        codec::extended(&entry, &extension)
+    };
+    let mut success = codec::new_entry(at(100));
+    let (release, cohort, bundle) = (new.to_string(), "stable".to_owned(), "b1".to_owned());
+    let mut event = tidegate_proto::device::v1::InstallEvent { release: Some(release.clone()), ..Default::default() };
+    (event.event_id, event.product, event.device) = ("e".to_owned(), product.to_string(), device.to_string());
+    event.set_kind(tidegate_proto::device::v1::InstallEventKind::Succeeded);
+    success.attributions.push(storage::Attribution { release, cohort, bundle, stage: Some(0) });
+    success.events.push(storage::TakenInEvent { event: Some(event), about: 1 });
+    let checks = frozen("event-entries-ordered-v1.bin", || vec![entry(false), entry(true)]);
+    for (check, expected) in checks.iter().zip([&old, &new]) {
+        let records = Records::default();
+        records.install(LogState::default(), None);
+        records.execute(1, codec::decode_entry(&success.encode_to_vec()).unwrap());
+        records.execute(2, codec::decode_entry(check).unwrap());
+        let health = records.writer().state.health.clone();
+        let runs = health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.runs } else { None });
+        assert_eq!(runs.as_ref(), Some(expected));
+    }
+}
+
+#[test]
 fn released_builds_can_read_a_snapshot_without_erasures() {
     assert_eq!(codec::decode_meta(&records(&evidence(9))[0], CLUSTER).map(|meta| meta.min_reader).ok(), Some(1));
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, waitlist};
 
 use super::trial::Trial;
-use super::{Attribution, Health};
+use super::{Attribution, Health, Seen};
 use crate::event::{Event, EventKind, Sighting};
 use crate::limits::{CHECK_MARGINS_PER_BAKE, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
 use crate::rollout_view::RolloutView;
@@ -34,7 +34,8 @@ impl Health {
         at: Timestamp,
     ) -> Option<Event> {
         let check = Check { catalog, sighting, checked_at, at };
-        if self.predates_installation(&check) {
+        let seen = sighting.runs.as_ref().and_then(|_| self.device(&sighting.product, &sighting.device));
+        if seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {
             sighting.runs = None;
             return None;
         }
@@ -71,11 +72,11 @@ impl Health {
     }
 
     /// Whether the check names another release than the one that the device has reported as installed since.
-    fn predates_installation(&self, check: &Check<'_>) -> bool {
-        let Sighting { product, device, runs, .. } = check.sighting;
-        let installed = runs.as_ref().and_then(|named| self.device(product, device)?.runs.clone().filter(|known| known != named));
-        let installed_at = installed.and_then(|release| self.trial(&release, device)?.healthy_since());
-        check.checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at)
+    pub(super) fn predates_installation(&self, seen: &Seen, sighting: &Sighting, checked_at: Option<Timestamp>) -> bool {
+        let installed =
+            checked_at.and(sighting.runs.as_ref()).and_then(|named| seen.runs.as_ref().filter(|known| *known != named));
+        let installed_at = installed.and_then(|release| self.trial(release, &sighting.device)?.healthy_since());
+        checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at)
     }
 
     /// A release that the device has installed successfully, and that is newer than what it runs according to the check.

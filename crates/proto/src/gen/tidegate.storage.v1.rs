@@ -949,6 +949,10 @@ pub struct EventEntryExtension {
     /// One for each sighting, or none.
     #[prost(message, repeated, tag = "100")]
     pub checks: ::prost::alloc::vec::Vec<DeviceChecks>,
+    /// Whether the release of a sighting is ignored if its device has reported a success since the check. Set from cluster version 8,
+    /// because older nodes would apply the entry differently.
+    #[prost(bool, tag = "101")]
+    pub orders_checks: bool,
 }
 /// Further fields of an EventStateRecord, encoded directly after it.
 #[non_exhaustive]

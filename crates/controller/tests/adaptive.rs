@@ -290,6 +290,13 @@ fn outcomes_count_single_crashes_as_failures_once_they_have_failed_the_gate() {
 }
 
 #[test]
+fn a_failure_counts_soon_although_its_offer_was_never_logged() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 100);
+    runner.reported(0..10, "r1", Failed).expect("r1", "Active canary RUNNING");
+    runner.at(5).expect("r1", PAUSED);
+}
+
+#[test]
 fn a_gate_that_fails_on_strikes_shows_them_as_failures() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
     take(&mut runner, 0..10, &[Failed]);

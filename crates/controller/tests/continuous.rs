@@ -68,6 +68,30 @@ fn one_failure_in_a_tiny_fleet_stops_nothing_after_completion() {
 }
 
 #[test]
+fn a_tiny_fleet_stops_a_completed_release_once_most_of_it_has_failed() {
+    let mut runner = completed(continuous("r1", |_| {}), 5);
+    runner.reported(0..2, "r1", RolledBackLocally).expect("r1", "Completed all -");
+    runner.reported(2..3, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
+    wait(&mut runner, 60)
+        .act_because("r1", Verb::Resume { acknowledge: true }, "understood")
+        .expect("r1", "Completed all - understood");
+    let stages = runner.explain("r1").stages;
+    assert_eq!(stages.iter().map(|stage| stage.outcomes.rolled_back).sum::<u64>(), 3, "they remain rolled back");
+}
+
+#[test]
+fn devices_that_crashed_once_before_a_late_rollback_are_not_called_healthy() {
+    let mut runner = completed(continuous("r1", |gate| (gate.auto_rollback, gate.trust_anonymous_reports) = (true, true)), 20);
+    wait(&mut runner, HOUR).reported(0..20, "r1", Crashed).reported(0..8, "r1", Crashed);
+    assert_eq!(runner.release("r1").rollout.state, RolloutState::RolledBack);
+    assert!(
+        runner.explain("r1").waits.contains(&"admitted devices: 8 failed, 12 crashed".to_owned()),
+        "{:?}",
+        runner.explain("r1")
+    );
+}
+
+#[test]
 fn late_failures_roll_back_automatically_but_silence_only_pauses() {
     let automatic = continuous("r1", |gate| (gate.auto_rollback, gate.trust_anonymous_reports) = (true, true));
     let mut runner = completed(automatic.clone(), 60);

@@ -8,7 +8,7 @@ use tidegate_model::Stage;
 use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
-use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
+use crate::limits::{FALSE_ALARMS, LATE_FAILURES_MIN, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 
 /// What the tests say about a stage or cell.
@@ -128,10 +128,15 @@ impl Tests {
         of_slices.or_else(|| population.slices().find_map(|(census, failure)| self.failure(census, slices).map(|_| failure)))
     }
 
-    /// Like [`Self::significant_failure`], but [`Failure::Silence`] if reported failures alone would not suffice.
+    /// Like [`Self::significant_failure`], but [`Failure::Silence`] if reported failures alone would not suffice. A small fleet
+    /// never reaches a bound of the test, so it fails once most of its devices have.
     fn failure_after_completion(&self, population: &Population) -> Option<Failure> {
-        let failure = self.significant_failure(population)?;
         let Population { admitted, current, outside, .. } = population;
+        let reported = admitted.failed - admitted.silent;
+        if reported >= LATE_FAILURES_MIN && 2 * reported > admitted.started() {
+            return self.significant_failure(population).or(Some(Failure::SmallSample));
+        }
+        let failure = self.significant_failure(population)?;
         let slices = population.slices().map(|(census, _)| (census, population.slice_count()));
         let mut all = [admitted, current, outside].into_iter().map(|census| (census, 1)).chain(slices);
         let is_reported =

@@ -49,7 +49,7 @@ impl Census {
             Standing::Silent => (&mut self.failed, Some(&mut self.silent)),
             Standing::RolledBack => (&mut self.failed, Some(&mut self.rolled_back)),
             // It is no evidence either way, and its slot is free for a new attempt.
-            Standing::Acknowledged => return,
+            Standing::Acknowledged { .. } => return,
         };
         std::iter::once(counter).chain(part).for_each(|counter| *counter += devices);
     }

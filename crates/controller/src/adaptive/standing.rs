@@ -1,6 +1,6 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, InstallMode, Span, Timestamp, cadence, waitlist};
+use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist};
 
 use super::Learned;
 use crate::bucket::end_of;
@@ -42,7 +42,7 @@ pub(crate) enum Standing {
     /// It went back to an older release.
     RolledBack,
     /// An operator has acknowledged its failure, and it has not tried since.
-    Acknowledged,
+    Acknowledged { has_rolled_back: bool },
 }
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
@@ -78,6 +78,8 @@ pub(crate) struct Timing {
     needs_user: bool,
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
+    /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
+    was_stopped: bool,
     /// The time for which an installing device may be silent; `None` while its reports may be refused.
     silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
@@ -87,8 +89,20 @@ pub(crate) struct Timing {
     opened_at: Timestamp,
 }
 
+const ACKNOWLEDGED: Standing = Standing::Acknowledged { has_rolled_back: false };
+
 const fn always(standing: Standing) -> Timeline {
     [Some((None, standing)), None, None, None, None]
+}
+
+/// The same with a device that is in progress until `at`, or until its second standing. The last must be free.
+fn delayed(mut timeline: Timeline, at: Timestamp) -> Timeline {
+    if let Some((_, first)) = timeline[0].filter(|_| timeline[1].is_none_or(|(from, _)| from > Some(at))) {
+        timeline.rotate_right(1);
+        timeline[1] = Some((Some(at), first));
+    }
+    timeline[0] = Some((None, Standing::InProgress));
+    timeline
 }
 
 /// Covers the rounding of a learned time, and installations that take longer than any before.
@@ -117,6 +131,7 @@ impl Timing {
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
             is_completed: gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none(),
+            was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
@@ -164,7 +179,9 @@ impl Timing {
         match (trial.outcomes.last(), trial.lifetime()) {
             (_, Some((since, None))) => [Some((None, Standing::Soaking)), self.after_soak(since, contact), None, None, None],
             (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer, contact),
-            (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => always(Standing::Acknowledged),
+            (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => {
+                always(Standing::Acknowledged { has_rolled_back: last.ending == Ending::RolledBack })
+            }
             (Some(_), _) => self.without_outcome(trial, trial.reported_at, contact),
             (None, _) => {
                 self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offer.at).min(), contact)
@@ -176,7 +193,7 @@ impl Timing {
     pub(crate) fn lifetime(&self, trial: &Trial) -> Option<(Timestamp, Option<End>)> {
         let (since, failed_at) = trial.lifetime()?;
         let crashed = match self.after_crashes(trial) {
-            Some(Standing::Acknowledged) => return None,
+            Some(Standing::Acknowledged { .. }) => return None,
             Some(Standing::Failed) => trial.crashes.last().map(|crash| End::Crashes(crash.at)),
             _ => None,
         };
@@ -211,14 +228,14 @@ impl Timing {
         let is_early = |crash: &Moment| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, self.soak));
         let standing = |crashes: &[Moment]| match crashes {
             [] => None,
-            [only] => (is_early(only) && trial.healthy_since().is_some()).then_some(Standing::Crashed),
+            [only] => ((is_early(only) || self.was_stopped) && trial.healthy_since().is_some()).then_some(Standing::Crashed),
             [.., previous, last] => {
                 (is_early(&crashes[0]) || last.at <= previous.at.plus(self.configured)).then_some(Standing::Failed)
             }
         };
         let covered = trial.crashes.iter().take_while(|crash| self.covers(**crash)).count();
         let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
-        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure).map(|_| Standing::Acknowledged);
+        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure).and(Some(ACKNOWLEDGED));
         standing(&trial.crashes[covered..]).or_else(acknowledged)
     }
 
@@ -236,24 +253,18 @@ impl Timing {
         if faults.any(|at| Some(at) != fault) || limit.zip(trial.began_at).is_some_and(is_late) {
             return always(Standing::Failed);
         }
-        // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.
-        let if_offered = |standing| if offer.at.is_some() || offer.has_slot { standing } else { Standing::InProgress };
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
-        match fault {
-            None if trial.is_installing() => self.without_outcome(trial, Some(reported_at), contact),
-            None => self.unfinished(
-                if_offered(Standing::Stalled { is_download_error: true }),
-                trial.began_at.unwrap_or(reported_at),
-                true,
-            ),
-            Some(_) if trial.is_downloading || last.is_download_error => {
-                self.unfinished(if_offered(Standing::Retrying), reported_at, false)
-            }
+        let timeline = match fault {
+            None if trial.is_installing() => return self.without_outcome(trial, Some(reported_at), contact),
+            None => self.unfinished(Standing::Stalled { is_download_error: true }, trial.began_at.unwrap_or(reported_at), true),
+            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(Standing::Retrying, reported_at, false),
             Some(_) => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
-                [Some((None, if_offered(Standing::Retrying))), failed, None, None, None]
+                [Some((None, Standing::Retrying)), failed, None, None, None]
             }
-        }
+        };
+        // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.
+        if offer.at.is_some() || offer.has_slot { timeline } else { delayed(timeline, end_of(last.ingested.at, SIGHTING_LAG)) }
     }
 
     /// An attempt that began at `began_at` and has no outcome.
@@ -276,7 +287,7 @@ impl Timing {
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
-        let silent = (Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent });
+        let silent = (Some(silent_at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Silent });
         // The download and the installation have a deadline each, unless both were learned together. Only a device that is not silent
         // outlasts them.
         let stalled = (
@@ -350,8 +361,8 @@ impl Standing {
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {
             Self::Soaking | Self::Proven { .. } | Self::Crashed => Some(Ending::Succeeded),
-            Self::Failed | Self::Silent | Self::Acknowledged => Some(Ending::Failed),
-            Self::RolledBack => Some(Ending::RolledBack),
+            Self::Failed | Self::Silent | Self::Acknowledged { has_rolled_back: false } => Some(Ending::Failed),
+            Self::RolledBack | Self::Acknowledged { has_rolled_back: true } => Some(Ending::RolledBack),
             Self::Waiting
             | Self::Deferred
             | Self::Missing

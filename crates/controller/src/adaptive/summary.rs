@@ -26,7 +26,7 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
         (census.retrying, "failed once and may retry"),
         (
             census.healthy(),
-            &detailed(if is_in_doubt { "succeeded at first" } else { "healthy" }, &[(census.soaking, "still baking")]),
+            &if is_in_doubt { "succeeded at first".to_owned() } else { detailed("healthy", &[(census.soaking, "still baking")]) },
         ),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
@@ -66,7 +66,7 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     if population.carried.total() > 0 && is_notable(&population.carried) {
         lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
     }
-    if let weak @ 1.. = population.admitted.weakly_proven {
+    if let (weak @ 1.., false) = (population.admitted.weakly_proven, is_withdrawn) {
         lines.push(format!("weaker evidence: {weak} of the healthy devices do not check regularly, so their own report counts"));
     }
     if population.outside.strikes() > 0 {
@@ -87,7 +87,12 @@ fn is_bystander(slice: &Census, population: &Population) -> bool {
     let is_cause = |other: &Census| harmed(other) == all && all * own_total >= own * outcomes(other).1;
     let mut others = population.models.values().chain(population.distinct_traits().map(|(_, census)| census));
     let has_no_contrast = population.admitted.started().saturating_sub(slice.started()) <= rest;
-    has_no_contrast || rest > 1 && 4 * rest * own_total >= 3 * own * rest_total || rest > 0 && others.any(is_cause)
+    // The few others would hardly have failed either, at the same rate.
+    let is_nearly_all = own_total > 4 * rest_total && rest_total * own < 3 * own_total;
+    has_no_contrast
+        || is_nearly_all
+        || rest > 1 && 4 * rest * own_total >= 3 * own * rest_total
+        || rest > 0 && others.any(is_cause)
 }
 
 /// Compares the crashes with those of the control group, if either has any.
@@ -141,6 +146,7 @@ mod tests {
     fn a_slice_is_named_only_if_it_explains_the_failures() {
         assert_eq!(suspects((8, 0), &[("boxer", 5, 0), ("corgi", 3, 0)]), [""; 0]);
         assert_eq!(suspects((3, 0), &[("boxer", 2, 0)]), [""; 0]);
+        assert_eq!(suspects((8, 102), &[("from 1.0", 8, 97)]), [""; 0]);
         assert_eq!(suspects((7, 9), &[("corgi", 6, 0)]), ["corgi"]);
         assert_eq!(suspects((12, 20), &[("boxer", 6, 0), ("corgi", 6, 0)]), ["boxer", "corgi"]);
         assert_eq!(suspects((5, 20), &[("corgi", 3, 1), ("from 2.0", 5, 0)]), ["from 2.0"]);

@@ -238,7 +238,7 @@ impl Sums<'_> {
         self.each_target(group, |counts| {
             add_outcomes(counts.with_strikes.get_or_insert_default(), standing.ending_with_strikes(), devices);
         });
-        let (is_overdue, is_new_failure) = (standing == Standing::Silent, standing != Standing::Acknowledged);
+        let (is_overdue, is_new_failure) = (standing == Standing::Silent, !matches!(standing, Standing::Acknowledged { .. }));
         self.attempt(Attempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
         if ending.is_none() && standing != Standing::Missing {
             self.in_progress(group, devices);

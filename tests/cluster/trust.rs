@@ -122,6 +122,25 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_that_awaits_review_outlasts_the_publication_of_a_fix() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a rollback app --no-wait > back 2>&1; echo $?
+        6
+        $ echo 3 > f; tidegate --token-file a deploy f --product app --version 3.0.0 --no-wait > fix 2>&1; echo $?
+        6
+        $ for c in fix back; do tidegate --token-file b $(grep -o 'change approve [0-9]*' $c | tail -1) > out 2>&1 || cat out; done
+        $ tidegate --token-file a rollout status app-2.0.0 | grep -o 'are offered app-1.0.0'
+        are offered app-1.0.0";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_that_is_repeated_before_its_review_still_redirects_an_earlier_one() {
     let cluster = start().await;
     let steps = "

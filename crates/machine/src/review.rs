@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Command, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, Role, TrustChange,
+    Command, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, Release, Role, RolloutState,
+    TrustChange,
 };
 
 use crate::audit::Description;
@@ -14,7 +15,7 @@ use crate::edit::Edit;
 use crate::limits::{PERMIT_RETRY_TIME, PROPOSAL_LIFETIME, PROPOSALS_MAX, PROPOSALS_PER_OWNER_MAX};
 use crate::rejection::{Cause, Code};
 use crate::scope;
-use crate::settings::CONTROLLER;
+use crate::settings::{CONTROLLER, EXPOSURE_RULES};
 use crate::state::State;
 
 /// Stores the entry as a proposal, unless its owner has an equal one open. `edit` has its effects. Returns the caller's response.
@@ -182,10 +183,20 @@ pub(crate) fn lapse_with_objects(edit: &mut Edit) {
         let is_progress = |before, after| {
             edit.principal.as_str() == CONTROLLER && position(before).is_some() && position(before) == position(after)
         };
+        let matters = |before, after| !is_progress(before, after) && !is_followed_by_fix(edit, proposal, before, after);
         let (name, ..) =
-            edit.changed().find(|(name, before, after)| proposal.objects.contains(name) && !is_progress(*before, *after))?;
+            edit.changed().find(|(name, before, after)| proposal.objects.contains(name) && matters(*before, *after))?;
         Some(format!("because {} changed {name}", edit.principal))
     });
+}
+
+/// Whether a withdrawn release has only got a successor. Its devices still need the rollback, because the fix reaches them in stages.
+fn is_followed_by_fix(edit: &Edit, proposal: &Proposal, before: Option<&Object>, after: Option<&Object>) -> bool {
+    let (Some(Object::Release(before)), Some(Object::Release(after))) = (before, after) else { return false };
+    matches!(proposal.command, Some(Command::Rollback(_)))
+        && edit.settings.cluster_version >= EXPOSURE_RULES
+        && before.body.rollout.state == RolloutState::RolledBack
+        && before.body == Release { next: None, ..after.body.clone() }
 }
 
 /// Closes the proposals that a changed token made, approved or is the subject of. A proposal to turn review on confirms all tokens

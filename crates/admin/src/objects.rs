@@ -9,7 +9,7 @@ use tidegate_replica::{DryRun, RequestError, Result, Write, codec};
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 use crate::fields::id;
-use crate::warnings;
+use crate::{pruning, warnings};
 
 impl Admin {
     /// Executes a command. An empty `request_id` is generated; a repeated one returns the first result.
@@ -25,6 +25,7 @@ impl Admin {
     }
 
     async fn commit(node: &Backends, write: Write) -> Result<types::Outcome> {
+        pruning::require_unneeded(node, node.replica.snapshots.load().state.trust().effective(&write.command)).await?;
         let clears_failures = node.events.clear_evidence(&write).await?;
         let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let publications = Publications::of(node.replica.snapshots.peek().state.trust().effective(&write.command));

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use tidegate_controller::plan_pruning;
 use tidegate_events::Events;
 use tidegate_machine::retention::{self, Plan};
-use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionRule};
-use tidegate_replica::{Published, Replica, Result};
+use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionRule, Span};
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{Published, Replica, RequestError, Result};
 
+use crate::access::Backends;
 use crate::limits::PRUNE_INTERVAL;
 
 /// What can be deleted at one instant.
@@ -45,6 +47,16 @@ async fn apply_rule(replica: &Replica, events: &Events, product: ProductId, rule
     let write = replica.own_write(command);
     events.clear_evidence(&write).await?;
     replica.write(write).await.map(drop)
+}
+
+/// Refuses a deletion that a device has come to need since it was previewed or proposed. The state machine knows no devices.
+pub(crate) async fn require_unneeded(node: &Backends, command: &Command) -> Result<()> {
+    let Command::PruneReleases(PruneReleases { product, releases }) = command else { return Ok(()) };
+    let (rule, only) = (RetentionRule { keep: 0, min_age: Span::ZERO }, releases.iter().cloned().collect());
+    let Planned { plan, .. } = plan_now(&node.replica, &node.events, product.clone(), rule, only).await?;
+    let Some((id, kept)) = releases.iter().find_map(|id| Some((id, (*plan.get(id)?)?))) else { return Ok(()) };
+    let (code, message) = ("CONFLICT".to_owned(), format!("{id} is needed now ({}), so nothing can be deleted", kept.as_str()));
+    Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })))
 }
 
 /// Plans with everything that devices have reported so far.

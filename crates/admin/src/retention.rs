@@ -112,6 +112,6 @@ fn release_out(catalog: &Catalog, release: &Release, kept: Option<Kept>) -> admi
     (out.release, out.cohort) = (release.id.to_string(), release.cohort.to_string());
     out.version = graph::version_of(catalog, release).map(ToString::to_string).unwrap_or_default();
     out.kept = kept.map_or("", Kept::as_str).to_owned();
-    out.file_bytes = files.filter(|file| file.url.is_none()).fold(0, |sum, file| file.size.saturating_add(sum));
+    out.file_bytes = files.filter(|file| file.is_hosted()).fold(0, |sum, file| file.size.saturating_add(sum));
     out
 }

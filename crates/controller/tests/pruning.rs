@@ -7,8 +7,8 @@ use tidegate_controller::{expired_attempts, plan_pruning};
 use tidegate_machine::Code;
 use tidegate_machine::retention::{Kept, clear_excess_holds, first_batch};
 use tidegate_model::{
-    Command, HoldKind, HoldScope, HoldSpec, ObjectRef, PruneReleases, ReleaseId, ReleaseSpec, RetentionChange, RetentionRule,
-    Span, Spec, Verb, roster,
+    Bundle, BundleState, Command, HoldKind, HoldScope, HoldSpec, ObjectRef, PruneReleases, ReleaseId, ReleaseSpec,
+    RetentionChange, RetentionRule, Span, Spec, Verb, roster,
 };
 
 use crate::adaptive::{built_in, take, with_fleet};
@@ -59,6 +59,14 @@ fn a_release_that_a_device_is_installing_stays() {
     let mut runner = history(|_, _| {});
     runner.reported(0..1, "r3", Installing);
     assert!(kept(&runner, 0, 0).contains("r3 IN_USE"), "{}", kept(&runner, 0, 0));
+}
+
+#[test]
+fn a_recall_outlasts_pruning() {
+    let mut runner = history(|_, _| {});
+    runner.apply(vec![Spec::Bundle(Bundle { state: BundleState::Recalled, ..bundle("b3") })]);
+    assert_eq!(kept(&runner, 0, 0), "r3 RECALLED, r6 ROLLBACK_TARGET, r7 NEWEST");
+    assert_eq!(prune(&mut runner, vec![release_id("r3")]), Err(Code::InUse));
 }
 
 #[test]

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
-    Bundle, BundleId, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release, ReleaseId,
-    Requirement, RolloutState, Transition, Urgency, Verb, Version, VersionRequirement, VersionScheme, continuous, named_enum,
-    waitlist,
+    Bundle, BundleId, BundleState, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release,
+    ReleaseId, Requirement, RolloutState, Transition, Urgency, Verb, Version, VersionRequirement, VersionScheme, continuous,
+    named_enum, waitlist,
 };
 
 use crate::index::Index;
@@ -32,6 +32,8 @@ named_enum! {
         InProgress = "IN_PROGRESS",
         /// Devices must pass through it.
         Required = "REQUIRED",
+        /// Its bundle is recalled, and could be published again if it were deleted.
+        Recalled = "RECALLED",
         /// It keeps devices from being rolled back across it.
         NoWayBack = "NO_WAY_BACK",
         /// Devices would roll back to it.
@@ -177,6 +179,7 @@ impl<'a> Pruning<'a> {
             () if release.next.is_none() => Kept::Newest,
             () if self.is_in_progress(release) => Kept::InProgress,
             () if counts_as_required(release) => Kept::Required,
+            () if self.bundle(release).is_some_and(|bundle| bundle.state == BundleState::Recalled) => Kept::Recalled,
             () if rollback::no_way_back(self.catalog, release).is_some() => Kept::NoWayBack,
             () if self.is_referenced(release) => Kept::Referenced,
             () if decides_offers && !later.iter().any(|it| self.replaces(it, release)) => Kept::NotReplaced,

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Command, RetentionChange, RetentionRule, Span};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 
 use super::plan::{Dialog, Plan, duration};
@@ -58,15 +57,6 @@ pub async fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
     }
     let command_line = format!("tidegate release {subcommand}{flags}");
     Ok(Some(Plan { verb, is_permanent: true, effects, command_line, command: Some(command), ..Plan::default() }))
-}
-
-/// Returns the previewed deletion, unless a device has begun to use one of its releases since.
-pub async fn confirm(cx: &Context<'_>, previewed: Command) -> Result<Command> {
-    let rule = read_rule(&mut Form::new(cx.params), RetentionRule::default())?;
-    preview(cx, rule).await?.1.filter(|command| *command == previewed).ok_or_else(|| {
-        let (code, message) = ("CONFLICT".to_owned(), "other releases are needed now".to_owned());
-        RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() }))
-    })
 }
 
 fn read_rule(form: &mut Form<'_>, default: RetentionRule) -> Result<RetentionRule> {

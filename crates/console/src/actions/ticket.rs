@@ -10,7 +10,7 @@ use tidegate_model::{Command, Digest, Document, Spec};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result, codec};
 
-use super::{nodes, prune};
+use super::nodes;
 use crate::context::Context;
 use crate::params::Params;
 use crate::response::Reply;
@@ -73,9 +73,6 @@ impl Ticket {
             cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
         } else {
             let mut command = self.command()?;
-            if matches!(command, Command::PruneReleases(_)) {
-                command = prune::confirm(cx, command).await?;
-            }
             if let ("hold", Command::Apply(documents)) = (action, &mut command) {
                 for Document { spec, .. } in documents {
                     let Spec::Hold(hold) = spec else { continue };

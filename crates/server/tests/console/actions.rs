@@ -204,7 +204,7 @@ async fn old_releases_are_deleted_unless_a_device_has_come_to_need_one() {
     let preview = browser.get(url).await.expect(200, &["This deletes 2 releases and their files: r0, r1.", "cannot be undone"]);
     check_in(&cluster, "d1", "a").await;
     browser.wait_for(url, "Kept as in use: r0").await;
-    browser.submit(&preview, action, &[("reason", "tidy")]).await.expect(409, &["other releases are needed now"]);
+    browser.submit(&preview, action, &[("reason", "tidy")]).await.expect(409, &["r0 is needed now (IN_USE)"]);
     browser.act(url, &["This deletes 1 release", "tidegate release prune --product os --keep 1"]).await;
     browser.get("/rollouts/r1").await.expect(404, &[]);
     browser.act(&format!("{url}&when=always"), &["tidegate release retention"]).await;

@@ -3,7 +3,7 @@
 use tidegate_client::Client;
 use tidegate_client::admin::v1::{PruneReleasesRequest, PrunedRelease, RetentionRule};
 use tidegate_manifest::print::Value;
-use tidegate_model::Span;
+use tidegate_model::{ProductId, Span};
 use tidegate_planning::{Size, plural};
 
 use crate::cli::Output;
@@ -41,7 +41,16 @@ pub async fn prune(client: &Client, output: Output, arguments: &Prune) -> Outcom
         deleted.extend(gone);
         note(format!("deleted {}", summary(&deleted)));
     }
+    if is_signed(client, &arguments.product).await {
+        note("their signatures stay; `tidegate bundle unsign` removes those of versions that no other release has");
+    }
     Ok(())
+}
+
+async fn is_signed(client: &Client, product: &str) -> bool {
+    let Ok(product) = ProductId::new(product) else { return false };
+    let trust = client.trust(Some(&product), false).await;
+    trust.is_ok_and(|trust| trust.products.iter().flat_map(|it| &it.trust).any(|it| it.repository.is_some()))
 }
 
 /// Runs `release retention`.

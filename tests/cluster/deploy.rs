@@ -614,6 +614,8 @@ async fn a_metric_pauses_a_completed_release() {
         Some(site.run("rollout status app-2.0.0", 0).await.0).filter(|status| status.contains("PAUSED"))
     });
     assert_has(&status.await, &["METRIC_FAILED", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
+    site.run("rollback app --no-wait", 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ROLLED_BACK", "METRIC_FAILED: memory_bytes"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -640,7 +642,8 @@ async fn old_releases_are_deleted_on_request_or_by_a_rule_unless_a_device_runs_t
         let rows: Vec<Value> = serde_json::from_str(&out).expect("the plan is JSON");
         rows.iter().map(|row| &row["version"].as_str().expect("it has a version")[..1]).collect::<String>()
     };
-    assert_has(&site.run("release prune -p app --keep 2 --dry-run", 0).await.1, &["4 releases can be deleted"]);
+    let (out, err) = site.run("release prune -p app --keep 2 --dry-run", 0).await;
+    assert_has(&(out + &err), &["3 B", "4 releases can be deleted"]);
     assert_has(&site.run("release prune -p app 1.0.0 2.0.0", 1).await.1, &["app-1.0.0 must be kept (IN_USE)"]);
     assert_eq!(left().await, "1234567");
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_machine::ReasonCode;
 use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::{
@@ -33,7 +34,7 @@ pub struct Options {
     pub environment: Option<String>,
     /// Continue although the old version has failed.
     pub acknowledge: bool,
-    /// For the rollout and the audit log.
+    /// For the rollout and the audit log; by default the verdict of a failed gate.
     pub reason: Option<String>,
 }
 
@@ -103,9 +104,11 @@ impl Selection {
 
 /// Plans the rollback of a release. If its devices cannot go back, the command only stops it.
 pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_version: u32) -> Plan {
-    let transition = |id: &ReleaseId, verb| {
-        Command::Transition(Transition { reason: options.reason.clone(), ..Transition::new(id.clone(), verb) })
-    };
+    // The withdrawal replaces the stored reason.
+    let verdict = || ReasonCode::of(release).filter(|_| release.rollout.gate_failed).map(|_| release.rollout.reason.clone());
+    let reason = options.reason.clone().or_else(verdict);
+    let transition =
+        |id: &ReleaseId, verb| Command::Transition(Transition { reason: reason.clone(), ..Transition::new(id.clone(), verb) });
     let is_current = cluster_version >= EXPOSURE_RULES;
     let to = options.to.as_ref().map(|text| target_named(catalog, release, text)).transpose();
     let way_back = to.and_then(|to| {
@@ -127,7 +130,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
             to: plan.target.clone(),
             others: plan.releases.iter().skip(1).cloned().collect(),
             acknowledge: options.acknowledge,
-            reason: options.reason.clone(),
+            reason: reason.clone(),
         })),
         (Ok(plan), _) => {
             let verb = Verb::Withdraw { revert_to: Some(plan.target.clone()), revert_share: Ppm::EVERYBODY, open_barrier: true };

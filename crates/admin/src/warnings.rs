@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_analysis::Analysis;
 use tidegate_machine::State;
 use tidegate_machine::limits::WARNINGS_MAX;
-use tidegate_model::{Catalog, ObjectRef};
+use tidegate_model::{Catalog, ObjectRef, ProductId, Stage};
 use tidegate_planning::publication::Publications;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::DryRun;
@@ -25,10 +25,9 @@ pub(crate) fn add(node: &Backends, outcome: &mut types::Outcome, publications: &
 fn unknown_endpoints(analysis: &Analysis, outcome: &types::Outcome, after: &Catalog) -> Vec<types::Warning> {
     let mut warnings = Vec::new();
     for name in outcome.objects.iter().filter_map(|object| ObjectRef::try_from(object.object.clone()?).ok()) {
-        let ObjectRef::Policy(id) = &name else { continue };
-        let Some((policy, release)) = after.policies().get(id).zip(after.releases().get(id)) else { continue };
-        let queries = policy.body.stages.iter().filter_map(|stage| stage.gate.as_ref()?.prometheus.as_ref());
-        let (endpoints, product) = (BTreeSet::from_iter(queries.map(|query| query.endpoint.as_str())), &release.body.product);
+        let Some((product, stages)) = stages_of(after, &name) else { continue };
+        let queries = stages.iter().filter_map(|stage| stage.gate.as_ref()?.prometheus.as_ref());
+        let endpoints = BTreeSet::from_iter(queries.map(|query| query.endpoint.as_str()));
         warnings.extend(endpoints.into_iter().filter(|it| !analysis.has_endpoint(it, product.as_str())).map(|endpoint| {
             let message = format!(
                 "prometheus.file has no endpoint {endpoint:?} for product {product}, so the gate will hold the rollout; correct the \
@@ -38,6 +37,18 @@ fn unknown_endpoints(analysis: &Analysis, outcome: &types::Outcome, after: &Cata
         }));
     }
     warnings
+}
+
+/// The product and stages of a policy, or of a cohort's default policy.
+fn stages_of<'c>(catalog: &'c Catalog, name: &ObjectRef) -> Option<(&'c ProductId, &'c [Stage])> {
+    match name {
+        ObjectRef::Policy(id) => Some((&catalog.releases().get(id)?.body.product, &catalog.policies().get(id)?.body.stages)),
+        ObjectRef::Cohort(product, id) => {
+            let cohort = &catalog.cohorts().get(&(product.clone(), id.clone()))?.body;
+            Some((&cohort.product, &cohort.default_policy.as_ref()?.stages))
+        }
+        _ => None, // Nothing else has a gate.
+    }
 }
 
 /// The outcome of a dry run, with a warning if the write would need review.

@@ -110,7 +110,7 @@ fn has_only_key(request: &device::CheckRequest) -> bool {
 async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) {
     let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return };
     let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return };
-    if known.runs.is_empty() && known.attributes.is_empty() {
+    if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
         return;
     }
     let release = match ReleaseId::new(&known.runs) {

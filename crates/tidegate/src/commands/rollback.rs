@@ -151,7 +151,10 @@ fn describe(plan: &RollbackResponse) {
     if let [_, others @ ..] = &plan.releases[..]
         && !others.is_empty()
     {
-        note(format!("the counts include the devices of {}; `rollout status` counts one release", others.join(" and ")));
+        note(format!(
+            "the counts include any devices that go back from {}; `rollout status` counts one release",
+            others.join(" or ")
+        ));
     }
     plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
     plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()).iter().for_each(apply::warn);

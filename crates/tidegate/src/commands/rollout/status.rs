@@ -136,7 +136,8 @@ fn print_details(summary: &RolloutSummary, status: &RolloutStatus) {
     }
     let unavailable =
         || vec!["device progress is unavailable: the leader is unreachable, or has not loaded the fleet state".to_owned()];
-    let mut lines = status.progress.as_ref().map_or_else(unavailable, progress_lines);
+    let has_ended = summary.lifecycle == RolloutState::RolledBack.as_str() && summary.cause != Cause::GateFailed.as_str();
+    let mut lines = status.progress.as_ref().map_or_else(unavailable, |progress| progress_lines(progress, has_ended));
     // With refused reports, the leader's only wait repeats the held line.
     let is_refused = Cause::parse(&summary.cause) == Some(Cause::ReportsRefused) && summary.held.is_some();
     lines.extend(status.progress.iter().filter(|_| !is_refused).flat_map(|progress| progress.waits.clone()));
@@ -177,11 +178,11 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
     }
 }
 
-/// Progress for table output.
-fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
+/// Progress for table output. A rollout that `has_ended` without a verdict awaits none.
+fn progress_lines(progress: &RolloutProgress, has_ended: bool) -> Vec<String> {
     let line = |name: &str, counts: &Option<RolloutCounts>, verdict: &str| {
         let counts = counts.unwrap_or_default();
-        let verdict = if verdict.is_empty() { String::new() } else { format!("; gate: {verdict}") };
+        let verdict = if verdict.is_empty() || has_ended { String::new() } else { format!("; gate: {verdict}") };
         format!(
             "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} not started{verdict}",
             counts.attempted, counts.succeeded, counts.failed, counts.rolled_back, counts.running, counts.silent
@@ -201,11 +202,11 @@ fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
     let RolloutProgress { crashes, restarts, run_minutes, .. } = progress;
     if crashes + restarts + run_minutes > 0 {
         let time = match run_minutes {
-            0 => "less than a minute".to_owned(),
-            1..60 => plural(run_minutes, "minute"),
-            _ => plural(run_minutes / 60, "hour"),
+            0 => String::new(),
+            1..60 => format!(" in {}", plural(run_minutes, "minute")),
+            _ => format!(" in {}", plural(run_minutes / 60, "hour")),
         };
-        out.push(format!("{} and {} in {time}", plural(crashes, "crash"), plural(restarts, "unplanned restart")));
+        out.push(format!("{} and {}{time}", plural(crashes, "crash"), plural(restarts, "unplanned restart")));
     }
     out.extend(tidegate_planning::diagnosis::discards_summary(progress));
     out

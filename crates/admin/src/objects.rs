@@ -25,7 +25,8 @@ impl Admin {
     }
 
     async fn commit(node: &Backends, write: Write) -> Result<types::Outcome> {
-        pruning::require_unneeded(node, node.replica.snapshots.load().state.trust().effective(&write.command)).await?;
+        let (replica, events) = (&node.replica, &node.events);
+        pruning::require_unneeded(replica, events, replica.snapshots.load().state.trust().effective(&write.command)).await?;
         let clears_failures = node.events.clear_evidence(&write).await?;
         let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
         let publications = Publications::of(node.replica.snapshots.peek().state.trust().effective(&write.command));

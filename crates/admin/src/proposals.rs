@@ -48,7 +48,7 @@ impl Admin {
             return Ok(response);
         };
         response.effects = command.parts().iter().flat_map(|part| caveats(&published.state, part, caller.role)).collect();
-        let is_unneeded = crate::pruning::require_unneeded(node, command).await;
+        let is_unneeded = crate::pruning::require_unneeded(replica, &node.events, command).await;
         match is_unneeded.and_then(|()| replica.preview_proposal(&published, proposal.proposer.clone(), command.clone())) {
             Ok(run) if run.changes.is_empty() => {}
             Ok(mut run) => {

@@ -10,7 +10,6 @@ use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionRule
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{Published, Replica, RequestError, Result};
 
-use crate::access::Backends;
 use crate::limits::PRUNE_INTERVAL;
 
 /// What can be deleted at one instant.
@@ -50,10 +49,10 @@ async fn apply_rule(replica: &Replica, events: &Events, product: ProductId, rule
 }
 
 /// Refuses a deletion that a device has come to need since it was previewed or proposed. The state machine knows no devices.
-pub(crate) async fn require_unneeded(node: &Backends, command: &Command) -> Result<()> {
+pub(crate) async fn require_unneeded(replica: &Replica, events: &Events, command: &Command) -> Result<()> {
     let Command::PruneReleases(PruneReleases { product, releases }) = command else { return Ok(()) };
     let (rule, only) = (RetentionRule { keep: 0, min_age: Span::ZERO }, releases.iter().cloned().collect());
-    let Planned { plan, .. } = plan_now(&node.replica, &node.events, product.clone(), rule, only).await?;
+    let Planned { plan, .. } = plan_now(replica, events, product.clone(), rule, only).await?;
     let Some((id, kept)) = releases.iter().find_map(|id| Some((id, (*plan.get(id)?)?))) else { return Ok(()) };
     let (code, message) = ("CONFLICT".to_owned(), format!("{id} is needed now ({}), so nothing can be deleted", kept.as_str()));
     Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })))

@@ -20,9 +20,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     let at = arguments.at.as_deref().map(|text| parse_instant("at", text)).transpose()?;
     let product = names::product(client, arguments.product.as_deref()).await?;
     let mut request = request(&product, arguments)?;
-    if has_only_key(&request) {
-        fill_last_report(client, &product, &mut request).await;
-    }
+    let is_assumed = has_only_key(&request) && fill_last_report(client, &product, &mut request).await;
     let checked = client.check(&request, at).await?;
     let decision = &checked.decision;
     let value = map([
@@ -41,7 +39,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         ("retry_after_s", number(u64::from(decision.retry_after_s))),
         ("next_eligible_at", decision.next_eligible_at_ms.map_or(Value::Null, instant)),
         ("decided_at", instant(checked.decided_at.as_millis())),
-        ("hypothetical", Value::Bool(checked.is_hypothetical)),
+        ("hypothetical", Value::Bool(checked.is_hypothetical || is_assumed)),
         ("trace", Value::List(decision.trace.iter().map(step).collect())),
     ]);
     let columns = [
@@ -106,12 +104,12 @@ fn has_only_key(request: &device::CheckRequest) -> bool {
     request.device.is_some() && !has_installed && request.attributes.is_empty() && request.tags.is_empty()
 }
 
-/// Fills in the device's last reported state, if any.
-async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) {
-    let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return };
-    let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return };
+/// Fills in the device's last reported state, if any. Returns whether its version had to be assumed.
+async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) -> bool {
+    let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return false };
+    let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return false };
     if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
-        return;
+        return false;
     }
     let release = match ReleaseId::new(&known.runs) {
         Ok(id) => lookup::get::<Release>(client, &ObjectRef::Release(id)).await.ok(),
@@ -135,6 +133,7 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
         ));
         request.version = Some(version);
     }
+    is_unknown && request.version.is_some()
 }
 
 async fn assumed_version(client: &Client, id: &ProductId, cohort: &str) -> Option<String> {

@@ -167,7 +167,9 @@ impl Health {
             seen.history.metrics.record(tidegate_model::metrics::read(attributes), at);
         }
         if offered.is_some() && *offered != seen.offered {
-            seen.history.has_skipped_offer = seen.has_pending_offer();
+            // A quick success is logged before its offer.
+            let had = if seen.runs == *offered { &seen.history.previous } else { &seen.runs };
+            seen.history.has_skipped_offer = seen.was_offered_other_than(had.as_ref());
             seen.history.replaced.clear();
             (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
         }

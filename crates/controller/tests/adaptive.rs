@@ -297,6 +297,20 @@ fn a_failure_counts_soon_although_its_offer_was_never_logged() {
 }
 
 #[test]
+fn a_stage_does_not_pass_while_first_failures_could_still_fail_it() {
+    let gate = Gate { deadline: Some(BAKE.times(3)), ..gate() };
+    for retry in [Some(Succeeded), None] {
+        let mut runner = with_fleet(policy(Exposure::All, &gate), 200);
+        take(&mut runner, 0..160, &[Succeeded]);
+        take(&mut runner, 160..200, &[Failed]);
+        assert_eq!(runner.at(5 * HOUR / 2).release("r1").rollout.stage_index, 0);
+        retry.into_iter().for_each(|kind| _ = runner.reported(160..200, "r1", kind));
+        let rollout = &runner.at(5 * HOUR).release("r1").rollout;
+        assert_eq!((rollout.stage_index, rollout.gate_failed), (u32::from(retry.is_some()), retry.is_none()));
+    }
+}
+
+#[test]
 fn a_gate_that_fails_on_strikes_shows_them_as_failures() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 10);
     take(&mut runner, 0..10, &[Failed]);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_controller::EventKind::{Crashed, Failed, RolledBackLocally, Succeeded};
 use tidegate_controller::Sighting;
+use tidegate_controller::health::rows::HealthRow;
 use tidegate_model::{Policy, RolloutState, Spec, Verb};
 
 use crate::adaptive::built_in;
@@ -142,6 +143,21 @@ fn a_fault_of_one_carrier_or_previous_release_reaches_ten_of_its_devices_and_is_
         fleet.runner.settle();
         assert!(fleet.status().contains(name), "after its devices were offered another release: {}", fleet.status());
     }
+}
+
+#[test]
+fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
+    let mut fleet = Fleet::new(|_| vec![]);
+    (0..DEVICES).for_each(|device| fleet.checks(device, "r0", Some("r0"), &[]));
+    fleet.deploy("r1", true, PUBLISH);
+    let offered = fleet.runner.offered(DEVICES, "r1");
+    for device in &offered {
+        let known = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        fleet.runner.notes(*device, "r1", Succeeded, "");
+        fleet.runner.health.record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
+    }
+    let skipped = fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(seen) if seen.history.has_skipped_offer));
+    assert_eq!((offered.len(), skipped.count()), (10, 0));
 }
 
 #[test]

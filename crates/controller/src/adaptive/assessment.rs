@@ -3,7 +3,7 @@
 //! Each question resolves doubt on its own safe side. To stop a release, devices without an outcome count as healthy, so that the order
 //! of reports does not matter. To grow or pass, they count as nothing.
 
-use tidegate_model::Stage;
+use tidegate_model::{Exposure, Stage};
 
 use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
@@ -49,6 +49,8 @@ pub(crate) struct Tests {
     contact: ContactBaseline,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
+    /// Whether passing the stage may admit many devices at once. Otherwise only proof admits them.
+    is_step: bool,
     /// After completion, only a significant result fails the gate.
     is_completed: bool,
 }
@@ -63,7 +65,8 @@ impl Tests {
         let lost_contact =
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
-        Some(Self { failures, strikes, stalls, lost_contact, contact, has_roster, is_completed })
+        let is_step = !matches!(stage.exposure, Exposure::Proven(_));
+        Some(Self { failures, strikes, stalls, lost_contact, contact, has_roster, is_step, is_completed })
     }
 
     pub(super) const fn loses_proven(&self) -> bool {
@@ -94,7 +97,7 @@ impl Tests {
             && !self.contact.loses_proven
             && !self.misses_many(admitted, 1)
             && !self.may_lose_contact(admitted)
-            && !self.is_doubtful(admitted, admitted.missing)
+            && !self.is_doubtful(admitted, admitted.missing + if self.is_step { admitted.retrying } else { 0 })
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
             && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, slices));

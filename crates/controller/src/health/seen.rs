@@ -83,10 +83,15 @@ impl Seen {
         }
     }
 
-    /// Whether it runs neither the release that it was offered last, nor its copy in a cohort that was split off since.
+    /// Whether it does not run the release that it was offered last.
     pub(crate) fn has_pending_offer(&self) -> bool {
+        self.was_offered_other_than(self.runs.as_ref())
+    }
+
+    /// Whether its last offer is neither this release, nor the origin of this copy in a cohort that was split off since.
+    pub(super) fn was_offered_other_than(&self, release: Option<&ReleaseId>) -> bool {
         let Some(offered) = &self.offered else { return false };
-        let suffix = self.runs.as_ref().and_then(|runs| runs.as_str().strip_prefix(offered.as_str()));
+        let suffix = release.and_then(|release| release.as_str().strip_prefix(offered.as_str()));
         !suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('@'))
     }
 

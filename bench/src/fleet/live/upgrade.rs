@@ -118,7 +118,8 @@ impl Upgrade {
         let expected = [self.fleet.devices * self.fleet.products, events, installed];
         for is_restarted in [false, true] {
             if is_restarted {
-                timings::recovery(&mut self.nodes, good).await?;
+                // It checks as the device after the given fleet, which must not be a new one.
+                timings::recovery(&mut self.nodes, Fleet { devices: good.devices - 1, ..good }).await?;
             }
             let devices = self.nodes.known_devices(self.fleet, expected[0]).await?;
             let found = [devices, self.nodes.events(events).await?, self.nodes.successes(good, 1, installed).await?];

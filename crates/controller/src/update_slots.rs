@@ -164,8 +164,8 @@ fn devices(catalog: &Catalog, health: &Health, ledgers: &Ledgers, latest: &Relea
         return all;
     }
     let ledger = ledgers.get(latest).filter(|_| ledgers.coverage(latest) == Some(Coverage::All));
-    // Blocked targets do not update, but they serve.
-    all.min(ledger.map(|ledger| &ledger.summary().counts.stage).map_or_else(attempted, |counts| counts.known + counts.blocked))
+    // This includes blocked targets: they do not update, but they serve.
+    all.min(ledger.map(|ledger| &ledger.summary().counts.stage).map_or_else(attempted, |counts| counts.known))
 }
 
 fn store(hold: &HoldId, latest: &Release, limit: MaxUnavailable, devices: BTreeSet<DeviceKey>) -> Command {

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{Installing, Succeeded};
+use tidegate_controller::EventKind::{Installing, Running, Succeeded};
 use tidegate_controller::{CheckTiming, Sighting};
 use tidegate_model::update_slots::{QUEUED_ATTRIBUTE, hold_id, holders};
 use tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE;
-use tidegate_model::{Command, MaxUnavailable, ObjectRef, Policy, Rollback, Span, Spec, Verb};
+use tidegate_model::{Command, HoldKind, HoldScope, MaxUnavailable, ObjectRef, Policy, Rollback, Selector, Span, Spec, Verb};
 
 use crate::adaptive::built_in;
-use crate::support::{HOUR, Runner, cohort_id, key, os, release_id};
+use crate::support::{HOUR, Runner, cohort_id, hold, key, of_env, os, release_id};
 
 fn limited(limit: Option<&str>) -> Policy {
     let mut policy = built_in();
@@ -58,6 +58,23 @@ fn a_slot_is_freed_by_a_success() {
     (0..2).for_each(|device| begins(&mut runner, device));
     assert_eq!(slots(runner.at(600)), "d0 d1");
     assert_eq!(slots(runner.reports(1, "r1", Succeeded, "")), "d0 d2");
+}
+
+#[test]
+fn a_percentage_counts_the_targets_that_are_blocked() {
+    let mut policy = limited(Some("25%"));
+    policy.stages.iter_mut().for_each(|stage| stage.selector = of_env("prod"));
+    let mut runner = Runner::with(policy);
+    runner.sees(0..12, &[("env", "prod")]).sees(12..40, &[("env", "test")]).reported(0..40, "r0", Running);
+    let devices = (0..6).map(|device| key(&format!("d{device}"))).collect();
+    runner.apply(vec![Spec::Hold(hold(
+        "h",
+        HoldKind::Safeguard,
+        HoldScope::Selector(Selector { devices, ..Selector::default() }),
+    ))]);
+    runner.settle();
+    let waits = runner.explain("r1").waits.join("\n");
+    assert!(waits.contains("max_unavailable 25%: 0 of 3 updating"), "{waits}");
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod cluster;
 mod deploy;
 mod deployments;
 mod downgrades;
+mod endpoints;
 mod events;
 mod fields;
 mod fleet_check;

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 use crate::cluster::member_status_out;
+use crate::endpoints;
 use crate::limits::VIEW_TIMEOUT;
 
 impl Admin {
@@ -32,7 +33,11 @@ impl Admin {
         _: admin::ListTaskFailuresRequest,
     ) -> Result<admin::ListTaskFailuresResponse> {
         let mut response = admin::ListTaskFailuresResponse::default();
-        response.failures = self.authorize(caller, Action::ReadCluster)?.replica.task_failures.list();
+        let node = self.authorize(caller, Action::ReadCluster)?;
+        response.failures = node.replica.task_failures.list();
+        if let Ok(published) = node.replica.published() {
+            response.failures.extend(endpoints::failures(&node.analysis, published.state.catalog()));
+        }
         response.failures.retain(|_| caller.terms.covers(None));
         Ok(response)
     }

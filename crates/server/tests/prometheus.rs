@@ -23,6 +23,12 @@ async fn wait_for_status(clients: &Clients, text: &str) {
     tokio::time::timeout(Duration::from_secs(60), found).await.expect(text);
 }
 
+async fn task_errors(clients: &Clients) -> Vec<String> {
+    let mut status = admin::status_service_client::StatusServiceClient::new(clients.channel.clone());
+    let response = status.list_task_failures(admin::ListTaskFailuresRequest::default()).await.unwrap();
+    response.into_inner().failures.into_iter().map(|failure| failure.error).collect()
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_query_out_of_bounds_pauses_the_rollout_once_its_product_may_use_the_endpoint() {
     let requests = Arc::new(Mutex::new(Vec::new()));
@@ -55,8 +61,10 @@ async fn a_query_out_of_bounds_pauses_the_rollout_once_its_product_may_use_the_e
 
     wait_for_status(&clients, "no such endpoint").await;
     assert!(requests.lock().unwrap().is_empty());
+    assert_eq!(task_errors(&clients).await, [r#"prometheus.file has no endpoint "prod" for product os"#]);
     allow("os");
     node.reload_prometheus(Some(&file));
+    assert_eq!(task_errors(&clients).await, [""; 0]);
     wait_for_status(&clients, "QUERY_FAILED").await;
     assert!(clients.apply(vec![policy], "").await.unwrap().warnings.iter().all(|it| it.code != "UNKNOWN_ENDPOINT"));
     assert_eq!(requests.lock().unwrap()[..3], [r#""a" query=a%2Br1"#; 3]);

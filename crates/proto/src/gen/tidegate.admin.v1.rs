@@ -14621,7 +14621,7 @@ pub struct TaskFailure {
     /// The last error.
     #[prost(string, tag = "2")]
     pub error: ::prost::alloc::string::String,
-    /// The first of the failed attempts, in milliseconds since the Unix epoch.
+    /// The first of the failed attempts, in milliseconds since the Unix epoch; 0 if an attempt would fail.
     #[prost(int64, tag = "3")]
     pub since_ms: i64,
     /// Failed attempts since then.

@@ -49,6 +49,8 @@ impl fmt::Debug for Digest {
 
 /// The most leaves that are held as a list. A change copies and hashes all of them.
 const BUCKET_MAX: usize = 32;
+/// Levels without such lists. They have at most 17 branches, so a list would save next to no memory there.
+const TOP_LEVELS: usize = 2;
 
 #[derive(Clone, Copy)]
 struct Leaf {
@@ -111,7 +113,9 @@ impl Node {
         let hash = OnceLock::new();
         match leaves.len() {
             0 => None,
-            1..=BUCKET_MAX => Some(Self::Bucket(Arc::new(Hashed { content: leaves.into(), hash }))),
+            count if count == 1 || count <= BUCKET_MAX && depth >= TOP_LEVELS => {
+                Some(Self::Bucket(Arc::new(Hashed { content: leaves.into(), hash })))
+            }
             _ => {
                 let content = by_nibble(&leaves, depth).map(|child| Self::of(child.to_vec(), depth + 1));
                 Some(Self::Branch(Arc::new(Hashed { content, hash })))

@@ -502,7 +502,7 @@ async fn rollback_waits_for_the_devices_and_a_deploy_of_the_old_version_points_t
     assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["rollback: 0 of 5 devices back, 5 pending"]);
     check("app-3.0.0").await;
     check("app-2.0.0").await;
-    assert_has(&site.run("rollback app", 0).await.1, &["already being rolled back to app-2.0.0", " back"]);
+    assert_has(&site.run("rollback app", 0).await.1, &["to app-2.0.0 is already in effect", " back"]);
     assert_has(&site.run("rollback app --bake 1h --for 2s", 5).await.1, &["watching them for 1h"]);
     assert_has(&site.run("rollback app --bake 1s", 0).await.1, &["watching them for 1s"]);
     assert_has(&site.run("rollback app --version 9.0.0", 2).await.1, &["no published release"]);
@@ -593,7 +593,7 @@ async fn a_rollback_reaches_the_devices_of_an_environment_through_its_copies() {
     assert_has(&site.run("rollout list", 0).await.1, &["app-2.0.0@test: Withdrawn"]);
     assert_eq!(check("app-test-4.0.0").await["target_release"], "app-1.0.0@test");
     for line in ["rollback app --env test --no-wait", "rollback app --version app-2.0.0 --no-wait"] {
-        assert_has(&site.run(line, 0).await.1, &["already being rolled back to app-1.0.0"]);
+        assert_has(&site.run(line, 0).await.1, &["to app-1.0.0", "is already in effect"]);
     }
 }
 
@@ -615,7 +615,10 @@ async fn a_metric_pauses_a_completed_release() {
     });
     assert_has(&status.await, &["METRIC_FAILED", "metric memory_bytes: 1k on 5 updated devices, 100 before the update"]);
     site.run("rollback app --no-wait", 0).await;
-    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ROLLED_BACK", "METRIC_FAILED: memory_bytes"]);
+    assert_has(
+        &site.run("rollout status app-2.0.0", 0).await.0,
+        &["ROLLED_BACK", "METRIC_FAILED: memory_bytes (from 100 to 1k)"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -102,7 +102,7 @@ async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_
         ...
         approved and executed change [..]
         $ tidegate --token-file a rollback app 2>&1 | grep already
-        app-4.0.0 is already being rolled back to app-3.0.0
+        the rollback of app-4.0.0 to app-3.0.0 is already in effect
         $ tidegate --token-file a trust rollback --product app --without-review-for 1h 2> out; echo $?
         6
         $ tidegate --token-file b $(grep -o 'change approve [0-9]*' out)

@@ -16,7 +16,7 @@ named_enum! {
         MoreSilent = "MORE_SILENT",
         /// The Prometheus query of its gate is out of bounds.
         QueryFailed = "QUERY_FAILED",
-        /// A metric of its devices has changed by more than its limit. The reason [goes on](Self::with_details) with its name.
+        /// A metric of its devices has changed by more than its limit. The reason [goes on](Self::with_details) with its name and change.
         MetricFailed = "METRIC_FAILED",
         /// Devices of a passed stage are failing.
         LateTrouble = "LATE_TROUBLE",

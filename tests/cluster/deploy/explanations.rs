@@ -11,7 +11,7 @@ async fn withdrawn_releases_show_their_cause_and_a_rollback_names_all_that_it_co
     site.introduce(&["a"]).await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     site.run("deploy FILE --product app --version 3.0.0 --no-wait --supersede", 0).await;
-    assert_has(&site.run("rollback app --to 1.0.0 --dry-run", 0).await.1, &["any devices that go back from app-2.0.0"]);
+    assert_has(&site.run("rollback app --to 1.0.0 --dry-run", 0).await.1, &["any devices on the withdrawn app-2.0.0"]);
     site.run("rollback app --no-wait", 0).await;
     let (list, _) = site.run("rollout list --all", 0).await;
     for (release, cause) in [("app-2.0.0", "SUPERSEDED"), ("app-3.0.0", "WITHDRAWN")] {
@@ -34,4 +34,22 @@ async fn check_repeats_the_offer_to_a_device_whose_version_is_no_release() {
     .await;
     let (out, err) = site.run("check --product app --device old", 0).await;
     assert_has(&(out + &err), &["OFFER_LATEST", "assuming version 0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_and_outcomes_say_why_devices_crash_and_how_far_the_rollback_is() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    let event = |(device, kind, code)| {
+        let id = format!("{device}-{kind}");
+        json!({"event_id": id, "product": "app", "device": device, "release": "app-2.0.0", "kind": kind, "code": code})
+    };
+    let events =
+        [("d1", "succeeded", ""), ("d1", "crashed", "SEGV"), ("d2", "crashed", "SEGV"), ("d3", "crashed", "OOM")].map(event);
+    site.cluster.device(0).report(&json!(events), TIMEOUT).await.expect("it responds");
+    site.run("rollback app --no-wait", 0).await;
+    fleet::agree(&site.cluster).await;
+    let causes = "2 recent crashes, such as on d1: SEGV\n1 recent crash, such as on d3: OOM\nrollback: ";
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &[causes]);
+    assert_has(&site.run("rollout outcomes app-2.0.0", 0).await.0, &["INSTALLED", causes]);
 }

@@ -175,12 +175,16 @@ pub fn format_metric(millionths: i64) -> String {
 }
 
 impl Finding {
-    /// The metric and its slice, if it fails the gate.
+    /// The metric, its slice and its change, if it fails the gate.
     pub(crate) fn failure(&self) -> Option<String> {
-        let MetricComparison { name, verdict, .. } = &self.comparison;
-        (*verdict == MetricVerdict::Failed).then(|| match &self.reason {
-            Some(Reason::Slice { slice, .. }) => format!("{name} for {slice}"),
-            Some(Reason::Level | Reason::Growth { .. }) | None => name.clone(),
+        let MetricComparison { name, verdict, updated, before, .. } = &self.comparison;
+        (*verdict == MetricVerdict::Failed).then(|| match (&self.reason, before) {
+            (Some(Reason::Slice { slice, percent }), _) => format!("{name} for {slice} ({percent:+.0}%)"),
+            (Some(Reason::Growth { per_hour }), _) => format!("{name} ({:+.0}% an hour)", 100.0 * per_hour),
+            (Some(Reason::Level) | None, Some(before)) => {
+                format!("{name} (from {} to {})", format_metric(*before), format_metric(*updated))
+            }
+            (Some(Reason::Level) | None, None) => name.clone(),
         })
     }
 }

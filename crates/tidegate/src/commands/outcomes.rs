@@ -3,10 +3,13 @@
 use tidegate_client::admin::v1::{CodeCount, CountOutcomesResponse, OutcomeCounts};
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
-use tidegate_model::ReleaseId;
+use tidegate_model::{Release, ReleaseId, RolloutState};
+use tidegate_planning::plural;
 
+use super::rollout::status::{print_crashes, rollback_progress};
 use crate::cli::Output;
 use crate::exit::Outcome;
+use crate::lookup;
 use crate::output::{map, note, number, print, print_documents, print_line, text};
 
 /// Runs `rollout outcomes`.
@@ -22,6 +25,9 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         note("the release has not been offered to any device yet");
         return Ok(());
     }
+    let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
+    let stored = &lookup::downcast::<Release>(&status.release)?.body;
+    let is_withdrawn = stored.rollout.state == RolloutState::RolledBack;
     let mut columns = vec![("stage", "stage")];
     columns.extend(by.map(|by| (by, "value")));
     columns.extend([
@@ -29,13 +35,15 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         ("offered", "offered"),
         ("downloading", "downloading"),
         ("installing", "installing"),
-        ("healthy", "succeeded"),
+        (if is_withdrawn { "installed" } else { "healthy" }, "succeeded"),
         ("failed", "failed"),
         ("went back", "rolled_back"),
         ("silent", "silent"),
     ]);
     print_documents(output, outcomes.iter().map(row).collect(), &columns);
     codes.iter().map(describe).for_each(print_line);
+    print_crashes(client, release, &status).await;
+    rollback_progress(client, stored).await.iter().for_each(|rollback| print_line(format!("rollback: {rollback}")));
     Ok(())
 }
 
@@ -60,5 +68,5 @@ fn code(counted: &CodeCount) -> Value {
 
 fn describe(counted: &CodeCount) -> String {
     let new = if counted.is_new { ", not seen in any other release" } else { "" };
-    format!("failure {}: {}{new}", counted.code, counted.count)
+    format!("failure {}: {}{new}", counted.code, plural(counted.count, "report"))
 }

@@ -136,14 +136,11 @@ fn failure(error: Error) -> Failure {
 fn describe(plan: &RollbackResponse) {
     let (release, cohort) = (&plan.release, &plan.cohort);
     match &plan.target {
-        Some(target) if plan.is_in_effect => note(format!("{release} is already being rolled back to {target}")),
+        Some(target) if plan.is_in_effect => note(format!("the rollback of {release} to {target} is already in effect")),
         Some(target) => {
             let live: Vec<_> =
                 plan.releases.iter().filter(|id| !plan.withdrawn_before.contains(id)).map(String::as_str).collect();
             note(format!("plan: withdraw {} in cohort {cohort}, and send its devices back to {target}", live.join(" and ")));
-            if !plan.withdrawn_before.is_empty() {
-                note(format!("any devices that are still on the withdrawn {} go there too", plan.withdrawn_before.join(" or ")));
-            }
         }
         None if plan.is_in_effect => {}
         None => note(format!("plan: only stop {release} in cohort {cohort}")),
@@ -151,10 +148,9 @@ fn describe(plan: &RollbackResponse) {
     if let [_, others @ ..] = &plan.releases[..]
         && !others.is_empty()
     {
-        note(format!(
-            "the counts include any devices that go back from {}; `rollout status` counts one release",
-            others.join(" or ")
-        ));
+        let others =
+            others.iter().map(|id| if plan.withdrawn_before.contains(id) { format!("the withdrawn {id}") } else { id.clone() });
+        note(format!("any devices on {} go back too, and are counted with these", Vec::from_iter(others).join(" or ")));
     }
     plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
     plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()).iter().for_each(apply::warn);

@@ -5,7 +5,7 @@ mod list;
 mod narrator;
 pub mod ramp;
 mod render;
-mod status;
+pub mod status;
 pub mod wait;
 
 use std::time::Duration;

@@ -1,8 +1,11 @@
 //! `rollout status` and `rollout watch`.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
+use tidegate_client::device::v1::InstallEventKind;
 use tidegate_client::{Client, Consistency, Error, Filter, RolloutStatus, WatchError, WatchPosition};
 use tidegate_controller::status::Cause;
 use tidegate_manifest::print::{Value, view};
@@ -12,14 +15,18 @@ use tidegate_planning::reach::Reach;
 use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, RolloutSummary, StageProgress};
 use tokio::time::MissedTickBehavior;
 
-use super::fetch;
 use super::render::{self, counts};
+use super::{fetch, wait};
 use crate::cli::Output;
 use crate::commands::rollback::progress::Progress;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
 use crate::time::instant;
 use crate::{lookup, stages, stdio};
+
+/// The newest crash reports that are read, and how many of their causes are shown.
+const CRASHES_READ: u64 = 20;
+const CRASH_CAUSES_SHOWN: usize = 3;
 
 /// Prints the state and progress of a rollout.
 pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Outcome {
@@ -62,6 +69,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     if output == Output::Table {
         print_details(&summary, &status);
         render::estimate(&summary).into_iter().for_each(|time| print_line(format!("estimated finish: in {time}")));
+        print_crashes(client, release, &status).await;
         if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
             rollback.name_devices(client, target.as_str(), tidegate_model::withdrawal::is_halted(rollout)).await;
@@ -73,8 +81,24 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     Ok(())
 }
 
+/// Prints the codes and messages of the newest crash reports.
+pub async fn print_crashes(client: &Client, release: &ReleaseId, status: &RolloutStatus) {
+    let count = status.progress.as_ref().map_or(0, |progress| progress.crashes).min(CRASHES_READ) as usize;
+    if count == 0 {
+        return;
+    }
+    let reports = wait::failures(client, release.as_str(), None, InstallEventKind::Crashed, count).await;
+    let mut devices: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    reports.iter().filter(|(_, what)| !what.is_empty()).for_each(|(device, what)| devices.entry(what).or_default().push(device));
+    let mut causes = Vec::from_iter(devices);
+    causes.sort_by_key(|(_, devices)| Reverse(devices.len()));
+    for (what, devices) in causes.iter().take(CRASH_CAUSES_SHOWN) {
+        print_line(format!("{}, such as on {}: {what}", plural(devices.len(), "recent crash"), devices[0]));
+    }
+}
+
 /// `None` unless devices are sent back from the release, and the node can count them.
-async fn rollback_progress(client: &Client, release: &Release) -> Option<Progress> {
+pub async fn rollback_progress(client: &Client, release: &Release) -> Option<Progress> {
     release.rollout.revert_to.as_ref()?;
     client.rollback_progress(&release.id).await.ok().map(Progress)
 }
@@ -131,8 +155,9 @@ fn print_details(summary: &RolloutSummary, status: &RolloutStatus) {
         print_line(reach.summary);
     }
     stages::render(status).iter().for_each(print_line);
-    if super::view(status).is_ok_and(|view| !view.release.rollout.evidence.is_empty()) {
-        print_line("at the gate's verdict (the bars above include later reports):");
+    if let Some(view) = super::view(status).ok().filter(|view| !view.release.rollout.evidence.is_empty()) {
+        let verdict = if view.release.rollout.gate_failed { "failed" } else { "passed" };
+        print_line(format!("when the gate {verdict} (the bars above include later reports):"));
     }
     let unavailable =
         || vec!["device progress is unavailable: the leader is unreachable, or has not loaded the fleet state".to_owned()];

@@ -4,7 +4,12 @@ use tidegate_model::Span;
 
 /// Deduplication window for event ids, in days.
 pub const EVENT_ID_DAYS: u16 = 30;
-/// Keys of changed devices and attempts that are retained. A controller that falls further behind reads all devices again.
+/// Keys of changed devices and attempts that are retained: so many for each device, within these bounds. A controller that falls
+/// further behind reads all devices again.
+pub const ROW_CHANGES_PER_DEVICE: usize = 4;
+/// At least this many.
+pub const ROW_CHANGES_MIN: usize = 1 << 15;
+/// At most this many.
 pub const ROW_CHANGES_MAX: usize = 1 << 19;
 /// Rows that the leader scans between two verdicts, shared equally between products: about 80 ms from disk. The rest follows later.
 pub const SCAN_ROWS_MAX: u64 = 16_384;

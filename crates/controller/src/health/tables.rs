@@ -18,10 +18,12 @@ pub use super::layered::{StoredTables, TableId};
 pub use super::register_row::Register;
 pub use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
-use crate::limits::ROW_CHANGES_MAX;
+use crate::limits::{ROW_CHANGES_MAX, ROW_CHANGES_MIN, ROW_CHANGES_PER_DEVICE};
 
 /// What the allocator and a half-full tree node add to a row or a string.
 const OVERHEAD_BYTES: usize = 48;
+/// Changes after which the log is cut to its length again. That reads the totals of all products.
+const TRIM_EVERY: u64 = 1024;
 
 /// A row that is only in memory. Without a value it was deleted.
 #[derive(Clone, Copy, Debug)]
@@ -96,16 +98,6 @@ impl Tables {
         self.last
     }
 
-    pub(super) fn put_device(&mut self, table: TableId, key: &DeviceKey, seen: Option<Seen>) {
-        self.devices.put(table, key.clone(), seen.map(Arc::new));
-        self.log_change(table, key);
-    }
-
-    pub(super) fn put_attempt(&mut self, table: TableId, key: &DeviceKey, trial: Option<Trial>) {
-        self.attempts.put(table, key.clone(), trial.map(Arc::new));
-        self.log_change(table, key);
-    }
-
     /// Frees the memory of a table that is no longer referred to.
     pub(super) fn drop_table(&mut self, table: TableId) {
         self.devices.retain(table, |_| false);
@@ -113,17 +105,22 @@ impl Tables {
         self.registers.retain(table, |_| false);
         self.index.retain(table, |_| false);
     }
-
-    fn log_change(&mut self, table: TableId, key: &DeviceKey) {
-        self.version += 1;
-        self.changes.push_back((table, key.clone()));
-        if self.changes.len() > ROW_CHANGES_MAX {
-            self.changes.pop_front();
-        }
-    }
 }
 
 impl Health {
+    /// Logs that a device or an attempt was written.
+    pub(super) fn log_change(&mut self, table: TableId, key: &DeviceKey) {
+        let Tables { changes, version, .. } = &mut self.tables;
+        *version += 1;
+        changes.push_back((table, key.clone()));
+        if version.is_multiple_of(TRIM_EVERY) {
+            let devices = self.products.values().map(|product| product.totals.devices as usize).sum::<usize>();
+            while changes.len() > (devices * ROW_CHANGES_PER_DEVICE).clamp(ROW_CHANGES_MIN, ROW_CHANGES_MAX) {
+                changes.pop_front();
+            }
+        }
+    }
+
     /// The approximate memory of the rows that [`Self::unstored`] returns.
     #[must_use]
     pub fn unstored_bytes(&self) -> usize {
@@ -248,5 +245,28 @@ impl Weight for IndexKey {
 impl Weight for () {
     fn bytes(&self) -> usize {
         0
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use tidegate_model::{ProductId, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn the_log_of_changes_is_as_long_as_the_fleet_needs() {
+        let knows_changes = |devices: usize| {
+            let (mut health, product) = (Health::new(), ProductId::new("os").unwrap());
+            let earlier = health.clone();
+            let seen = Seen::new(Timestamp::from_secs(0), SeenFacts::default());
+            for number in 0..2 * ROW_CHANGES_MIN {
+                let key = DeviceKey::new(&(number % devices).to_string()).unwrap();
+                health.put_device(&product, &key, (number >= devices).then_some(&seen), Some(seen.clone()));
+            }
+            health.changes_since(&earlier).is_some()
+        };
+        assert_eq!([10, ROW_CHANGES_MIN / 2].map(knows_changes), [false, true]);
     }
 }

@@ -1,5 +1,7 @@
 //! Writes devices and attempts, and keeps the totals, counters and indexes that are derived from them in step.
 
+use std::sync::Arc;
+
 use imbl::OrdMap;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 
@@ -67,7 +69,8 @@ impl Health {
                 rows.offers.remove(release);
             }
         }
-        self.tables.put_device(table, key, new);
+        self.tables.devices.put(table, key.clone(), new.map(Arc::new));
+        self.log_change(table, key);
     }
 
     fn has_table(&self, open: &OpenAttempt) -> bool {
@@ -116,7 +119,8 @@ impl Health {
         }
         let (table, product) = (trials.table, trials.product.clone());
         self.product_mut(&product).totals.replace(before, after);
-        self.tables.put_attempt(table, key, new);
+        self.tables.attempts.put(table, key.clone(), new.map(Arc::new));
+        self.log_change(table, key);
     }
 
     /// Like [`Self::put_attempt`], and updates the device too.

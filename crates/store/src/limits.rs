@@ -49,8 +49,8 @@ pub const DRIVE_OPS_MAX: usize = 1024;
 /// Bytes written before one sync. The operation that crosses it is the last of its batch.
 pub const DRIVE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Bytes of recent entries served from memory. Older ones are read from disk.
-pub const CACHE_BYTES: usize = 64 * 1024 * 1024;
+/// Bytes of recent entries served from memory: a few seconds of the peak load. A follower that lags further is served from disk.
+pub const CACHE_BYTES: usize = 8 * 1024 * 1024;
 
 /// Bytes of an encoded vote. A larger one is refused as too large.
 pub const VOTE_BYTES_MAX: usize = 256;

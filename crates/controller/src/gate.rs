@@ -35,6 +35,27 @@ pub(crate) enum BakeState {
     Baked,
 }
 
+/// A gate's `max_failure_percent` and `max_failures`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FixedLimits {
+    share: Option<tidegate_model::Ppm>,
+    number: Option<u32>,
+}
+
+impl FixedLimits {
+    pub(crate) const fn of(gate: &Gate) -> Self {
+        Self { share: gate.max_failure_share, number: gate.max_failures }
+    }
+
+    /// The share counts only if the devices that have tried are a sufficient sample.
+    pub(crate) fn exceeded(self, failed: u64, attempted: u64, is_sample: bool) -> Option<Failure> {
+        if is_sample && self.share.is_some_and(|share| parts(failed) > at_most(share, attempted)) {
+            return Some(Failure::Share);
+        }
+        self.number.is_some_and(|cap| failed >= u64::from(cap)).then_some(Failure::Number)
+    }
+}
+
 /// Evaluates a gate. Failure takes precedence.
 pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
     if let Some(failure) = failure(gate, counts) {
@@ -76,12 +97,8 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if failed <= counts.acknowledged {
         return of_slices;
     }
-    let is_sample = attempted >= u64::from(gate.min_sample);
-    if is_sample && gate.max_failure_share.is_some_and(|share| parts(failed) > at_most(share, attempted)) {
-        return Some(Failure::Share);
-    }
-    if gate.max_failures.is_some_and(|cap| failed >= u64::from(cap)) {
-        return Some(Failure::Number);
+    if let Some(failure) = FixedLimits::of(gate).exceeded(failed, attempted, attempted >= u64::from(gate.min_sample)) {
+        return Some(failure);
     }
     gate.sequential_test
         .is_some_and(|test| !gate.adaptive && Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))

@@ -296,11 +296,45 @@ fn a_failure_counts_soon_although_its_offer_was_never_logged() {
     runner.at(5).expect("r1", PAUSED);
 }
 
+/// As `--max-failure-percent 10` sets it. Its test accepts a fifth of failures.
+fn at_most_a_tenth(gate: &Gate) -> Gate {
+    let sequential_test = Some(SequentialTest { tolerate: share(10), stop: share(55) });
+    Gate { sequential_test, max_failure_share: Some(share(10)), ..gate.clone() }
+}
+
+#[test]
+fn a_roster_does_not_grow_while_first_failures_could_exceed_a_fixed_limit() {
+    let gate = at_most_a_tenth(&Gate { deadline: Some(BAKE.times(3)), ..gate() });
+    let mut runner = with_fleet(policy(built_in().stages[0].exposure.clone(), &gate), 600);
+    let first = Vec::from_iter(take(&mut runner, 0..600, &[]));
+    for (number, device) in first.iter().enumerate() {
+        runner.notes(*device, "r1", if number < 2 { Failed } else { Succeeded }, "");
+    }
+    assert_eq!(runner.at(5 * HOUR / 2).offered(600, "r1").len(), 10);
+    runner.at(4 * HOUR).expect("r1", PAUSED);
+}
+
+#[test]
+fn a_release_that_crashes_on_every_device_just_after_the_soak_is_stopped() {
+    for (devices, minutes, fails) in [(5, 70, true), (100, 70, true), (100, 130, false)] {
+        let gate = Gate { learn: true, approvals: 1, ..gate() };
+        let mut runner = with_fleet(policy(Exposure::All, &gate), devices);
+        take(&mut runner, 0..devices, &[Succeeded]);
+        runner.at(60 * minutes).reported(0..devices, "r1", Crashed);
+        assert_eq!(runner.release("r1").rollout.gate_failed, fails, "{devices} devices, {minutes} minutes");
+    }
+}
+
 #[test]
 fn a_stage_does_not_pass_while_first_failures_could_still_fail_it() {
-    let gate = Gate { deadline: Some(BAKE.times(3)), ..gate() };
-    for retry in [Some(Succeeded), None] {
-        let mut runner = with_fleet(policy(Exposure::All, &gate), 200);
+    let tested = Gate { deadline: Some(BAKE.times(3)), ..gate() };
+    let gates = [
+        tested.clone(),
+        at_most_a_tenth(&tested),
+        Gate { max_failure_share: None, max_failures: Some(40), ..at_most_a_tenth(&tested) },
+    ];
+    for (gate, retry) in gates.iter().flat_map(|gate| [(gate, Some(Succeeded)), (gate, None)]) {
+        let mut runner = with_fleet(policy(Exposure::All, gate), 200);
         take(&mut runner, 0..160, &[Succeeded]);
         take(&mut runner, 160..200, &[Failed]);
         assert_eq!(runner.at(5 * HOUR / 2).release("r1").rollout.stage_index, 0);
@@ -316,5 +350,5 @@ fn a_gate_that_fails_on_strikes_shows_them_as_failures() {
     take(&mut runner, 0..10, &[Failed]);
     let progress = runner.expect("r1", PAUSED).explain("r1");
     assert_eq!([progress.counts.failed, progress.stages[0].outcomes.failed, progress.counts.running], [10, 10, 0]);
-    assert!(progress.waits[0].contains("(too many devices fail their first attempt or crash)"), "{:?}", progress.waits);
+    assert!(progress.waits[0].contains("too many devices fail their first attempt or crash"), "{:?}", progress.waits);
 }

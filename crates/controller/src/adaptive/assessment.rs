@@ -8,6 +8,7 @@ use tidegate_model::{Exposure, Stage};
 use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
+use crate::gate::FixedLimits;
 use crate::limits::{FALSE_ALARMS, LATE_FAILURES_MIN, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 
@@ -44,6 +45,7 @@ pub(crate) struct Tests {
     failures: Weights,
     strikes: Weights,
     stalls: Weights,
+    limits: FixedLimits,
     /// For silent and missing devices, under a gate that learns.
     lost_contact: Option<Weights>,
     contact: ContactBaseline,
@@ -58,7 +60,8 @@ pub(crate) struct Tests {
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
     pub(crate) fn of(stage: &Stage, timing: Option<Timing>, contact: ContactBaseline) -> Option<Self> {
-        let (test, timing) = (stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?, timing?);
+        let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
+        let (test, limits, timing) = (gate.sequential_test?, FixedLimits::of(gate), timing?);
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
         let failures = Weights::above_usual(test, timing.learned.unwrap_or_default().failure_rate);
         let usual = fraction(test.tolerate).max(contact.gone.at_least());
@@ -66,7 +69,7 @@ impl Tests {
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
         let is_step = !matches!(stage.exposure, Exposure::Proven(_));
-        Some(Self { failures, strikes, stalls, lost_contact, contact, has_roster, is_step, is_completed })
+        Some(Self { failures, strikes, stalls, limits, lost_contact, contact, has_roster, is_step, is_completed })
     }
 
     pub(super) const fn loses_proven(&self) -> bool {
@@ -97,6 +100,7 @@ impl Tests {
             && !self.contact.loses_proven
             && !self.misses_many(admitted, 1)
             && !self.may_lose_contact(admitted)
+            && !self.may_exceed_limit(admitted)
             && !self.is_doubtful(admitted, admitted.missing + if self.is_step { admitted.retrying } else { 0 })
             && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
@@ -177,6 +181,12 @@ impl Tests {
         unknown > 0 && self.failures.sum(census.failed + unknown, census.healthy()) > 0.0
     }
 
+    /// Whether a fixed limit would be exceeded if the pending retries failed.
+    fn may_exceed_limit(&self, census: &Census) -> bool {
+        let tried = census.started() - census.deferred;
+        census.retrying > 0 && self.limits.exceeded(census.failed + census.retrying, tried, true).is_some()
+    }
+
     /// Whether the slice would fail if its missing devices had, or clearly more of its devices lose contact than of others. They may
     /// return, as after a power cut, so they only hold the rollout.
     fn misses_many(&self, census: &Census, slices: usize) -> bool {
@@ -207,7 +217,11 @@ impl Tests {
         let awaits_stalled = self.is_doubtful(census, census.stalled)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
         let loses_contact = self.contact.loses_proven || self.may_lose_contact(census);
-        self.is_suspect(census) || loses_contact || awaits_stalled || self.stalls_often(census, 1)
+        self.is_suspect(census)
+            || self.may_exceed_limit(census)
+            || loses_contact
+            || awaits_stalled
+            || self.stalls_often(census, 1)
     }
 
     /// Whether some devices have not finished, and too few others have to rule out that this is common.

@@ -223,15 +223,19 @@ impl Timing {
         self.acknowledged.is_some_and(|(_, baseline)| baseline.covers(moment))
     }
 
-    /// A single crash after the soak is left to the comparison with other releases, because most software crashes now and then.
+    /// A device's first crash is a strike only soon after its update, because most software crashes now and then. A gate that learns
+    /// allows as much time as it looks back before the update.
     pub(crate) fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
-        let is_early = |crash: &Moment| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, self.soak));
-        let standing = |crashes: &[Moment]| match crashes {
-            [] => None,
-            [only] => ((is_early(only) || self.was_stopped) && trial.healthy_since().is_some()).then_some(Standing::Crashed),
-            [.., previous, last] => {
-                (is_early(&crashes[0]) || last.at <= previous.at.plus(self.configured)).then_some(Standing::Failed)
+        let is_within = |crash: &Moment, span| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, span));
+        let strike_window = if self.learned.is_some() { self.crash_window() } else { self.soak };
+        let standing = |crashes: &[Moment]| {
+            let first = crashes.first()?;
+            let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
+            if matches!(crashes, [.., previous, last] if is_within(first, self.soak) || is_repeated(previous, last)) {
+                return Some(Standing::Failed);
             }
+            ((is_within(first, strike_window) || self.was_stopped) && trial.healthy_since().is_some())
+                .then_some(Standing::Crashed)
         };
         let covered = trial.crashes.iter().take_while(|crash| self.covers(**crash)).count();
         let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));

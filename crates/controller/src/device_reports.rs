@@ -1,5 +1,6 @@
 //! What the ledgers say about each rollout at one instant.
 
+use tidegate_machine::ReasonCode;
 use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
 
 use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests};
@@ -124,9 +125,13 @@ impl DeviceReports<'_> {
         lines
     }
 
-    /// The first metric that is beyond its limit, with its slice.
-    pub(crate) fn failed_metric(&self, rollout: &RolloutView<'_>) -> Option<String> {
-        self.ledgers.get(rollout.release())?.summary().metrics.iter().find_map(Finding::failure)
+    /// What is stored with the reason: the first metric that is beyond its limit, or the result of the query.
+    pub(crate) fn failure_details(&self, rollout: &RolloutView<'_>, code: ReasonCode) -> Option<String> {
+        match code {
+            ReasonCode::MetricFailed => self.ledgers.get(rollout.release())?.summary().metrics.iter().find_map(Finding::failure),
+            ReasonCode::QueryFailed => self.queries.violation(rollout),
+            _ => None, // Their counts are stored as evidence.
+        }
     }
 
     /// Names some of the missing and silent devices, from the roster if there is one.

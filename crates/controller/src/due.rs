@@ -231,10 +231,10 @@ impl<'a> Round<'a> {
     /// Attaches the evidence to a verdict, if the cluster version supports it.
     fn with_evidence(&self, view: &RolloutView<'_>, mut step: StepAction, counted: &StageCounts) -> StepAction {
         if let StepAction::Fail { reason, .. } = &mut step
-            && ReasonCode::parse(reason) == Some(ReasonCode::MetricFailed)
-            && let Some(metric) = self.reports.failed_metric(view)
+            && let Some(code) = ReasonCode::parse(reason)
+            && let Some(details) = self.reports.failure_details(view, code)
         {
-            *reason = ReasonCode::MetricFailed.with_details(&metric);
+            *reason = code.with_details(&details);
         }
         let has_failed = matches!(step, StepAction::Fail { .. });
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step

@@ -235,8 +235,10 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
             let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
         }
-        _ => failed_limit(view, counts)
-            .map_or_else(|| "its gate failed".to_owned(), |failure| format!("its gate failed ({})", Verdict::Fail(failure))),
+        _ => failed_limit(view, counts).map_or_else(
+            || "its gate failed".to_owned(),
+            |failure| format!("its gate failed (latest finding: {})", Verdict::Fail(failure)),
+        ),
     }
 }
 

@@ -143,6 +143,15 @@ impl Queries {
         self.samples(view).filter(|samples| samples.last.is_some()).map(ToString::to_string)
     }
 
+    /// The last result and the bound that it violates, if it does.
+    pub(crate) fn violation(&self, view: &RolloutView<'_>) -> Option<String> {
+        let samples = self.samples(view)?;
+        let (_, Sample::OutOfBounds(Series { value, .. })) = samples.last.as_ref()? else { return None };
+        // In full, the largest values have 300 digits.
+        let shown = if value.abs() < 1e15 { format!("{}", *value as f32) } else { format!("{value:e}") };
+        Some(format!("{shown}, {}", violated_bound(&samples.subject.query, *value)))
+    }
+
     fn samples(&self, view: &RolloutView<'_>) -> Option<&Samples> {
         self.by_release.get(&view.release().id).filter(|samples| Subject::of(view).as_ref() == Some(&samples.subject))
     }
@@ -182,6 +191,13 @@ impl Sample {
     }
 }
 
+fn violated_bound(query: &PrometheusQuery, value: f64) -> String {
+    match (query.min, query.max) {
+        (Some(min), _) if value < min.get() => format!("below its min of {min}"),
+        (_, max) => format!("above its max of {}", max.map_or(f64::MAX, |max| max.get())),
+    }
+}
+
 impl fmt::Display for Samples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let query = &self.subject.query;
@@ -190,11 +206,7 @@ impl fmt::Display for Samples {
             Some(Sample::Holds) => f.write_str("is within its bounds"),
             Some(Sample::OutOfBounds(Series { labels, value })) => {
                 let of = if labels.is_empty() { "" } else { " for " };
-                write!(f, "returned {value}{of}{labels}, ")?;
-                match (query.min, query.max) {
-                    (Some(min), _) if *value < min.get() => write!(f, "below its min of {min}"),
-                    (_, max) => write!(f, "above its max of {}", max.map_or(f64::MAX, |max| max.get())),
-                }?;
+                write!(f, "returned {value}{of}{labels}, {}", violated_bound(query, *value))?;
                 write!(f, " ({} of {QUERY_MISSES_MAX} such results that fail the gate)", self.violations.min(QUERY_MISSES_MAX))
             }
             Some(Sample::Error(error)) => write!(f, "failed: {error}"),

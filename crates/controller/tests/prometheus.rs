@@ -81,14 +81,15 @@ fn a_release_completes_while_all_series_are_within_bounds() {
 
 #[test]
 fn three_results_out_of_bounds_fail_the_gate_and_status_names_the_worst_series() {
-    for (bad, named) in [(0.5, "returned 0.5 for {site=\"1\"}, above its max of 0.01"), (-1.0, "below its min of 0")] {
+    let above = (0.5, "returned 0.5 for {site=\"1\"}, above its max of 0.01", "0.5, above its max of 0.01");
+    for (bad, named, stored) in [above, (-1.0, "below its min of 0", "-1, below its min of 0")] {
         let (mut runner, bad) = (with_fleet(with_query(built_in()), 100), values(&[0.02, bad, 0.0]));
         for result in [&bad, &values(&[0.0]), &bad, &values(&[])] {
             play(&mut runner, 2, result);
         }
         assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "a good result resets the count");
         play(&mut runner, 1, &bad);
-        assert!(waits(runner.expect("r1", "Paused canary - QUERY_FAILED")).contains(named));
+        assert!(waits(runner.expect("r1", &format!("Paused canary - QUERY_FAILED: {stored}"))).contains(named));
 
         play(runner.act_because("r1", Verb::Resume { acknowledge: true }, "known"), 2, &bad);
         assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "the count starts again");
@@ -152,7 +153,7 @@ fn a_stage_with_domains_needs_the_query_whether_or_not_each_has_a_gate() {
         play(&mut runner, 3 * 60, &values(&[]));
         assert_eq!(runner.release("r1").rollout.state, RolloutState::Active);
         play(&mut runner, 3, &values(&[1.0]));
-        assert_eq!(runner.release("r1").rollout.reason, "QUERY_FAILED");
+        assert_eq!(runner.release("r1").rollout.reason, "QUERY_FAILED: 1, above its max of 0.01");
     }
 }
 

@@ -14,7 +14,7 @@ named_enum! {
         MoreCrashes = "MORE_CRASHES",
         /// Its devices go silent more often than similar devices.
         MoreSilent = "MORE_SILENT",
-        /// The Prometheus query of its gate is out of bounds.
+        /// The Prometheus query of its gate is out of bounds. The reason [goes on](Self::with_details) with its value.
         QueryFailed = "QUERY_FAILED",
         /// A metric of its devices has changed by more than its limit. The reason [goes on](Self::with_details) with its name and change.
         MetricFailed = "METRIC_FAILED",
@@ -31,7 +31,7 @@ named_enum! {
 const DETAILS: &str = ": ";
 
 impl ReasonCode {
-    /// The reason for a verdict whose evidence does not last: devices report other metrics once they have gone back.
+    /// The reason for a verdict whose evidence does not last: metrics change once the devices have gone back.
     #[must_use]
     pub fn with_details(self, details: &str) -> String {
         format!("{}{DETAILS}{details}", self.as_str())
@@ -40,8 +40,8 @@ impl ReasonCode {
     /// The code and the details of a reason.
     #[must_use]
     pub fn split(reason: &str) -> (Option<Self>, &str) {
-        match reason.split_once(DETAILS) {
-            Some((code, details)) if code == Self::MetricFailed.as_str() => (Some(Self::MetricFailed), details),
+        match reason.split_once(DETAILS).map(|(code, details)| (Self::parse(code), details)) {
+            Some(split @ (Some(Self::MetricFailed | Self::QueryFailed), _)) => split,
             Some(_) | None => (Self::parse(reason), ""),
         }
     }

@@ -218,7 +218,10 @@ impl Status<'_> {
             Some(ReasonCode::NewProblem) => "devices report a failure code that is new to the product",
             Some(ReasonCode::MoreCrashes) => "its devices crash more than similar devices",
             Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices",
-            Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds",
+            Some(ReasonCode::QueryFailed) => match ReasonCode::split(&rollout.reason).1 {
+                "" => "its Prometheus query is out of bounds",
+                result => &format!("its Prometheus query returned {result}"),
+            },
             Some(ReasonCode::MetricFailed) => match ReasonCode::split(&rollout.reason).1 {
                 "" => "a metric of its devices is beyond its limit",
                 metric => &format!("the metric {metric} went beyond its limit"),

@@ -3,6 +3,7 @@
 use tidegate_model::{Gate, Lack};
 
 use crate::failure::Failure;
+use crate::fixed_limits::{FixedLimits, at_most, parts};
 use crate::gate_counts::{Counts, GateCounts};
 use crate::limits::FALSE_ALARMS;
 use crate::metrics::MetricVerdict;
@@ -33,27 +34,6 @@ pub(crate) enum BakeState {
     Baking,
     /// Settled, and the bake is over.
     Baked,
-}
-
-/// A gate's `max_failure_percent` and `max_failures`.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct FixedLimits {
-    share: Option<tidegate_model::Ppm>,
-    number: Option<u32>,
-}
-
-impl FixedLimits {
-    pub(crate) const fn of(gate: &Gate) -> Self {
-        Self { share: gate.max_failure_share, number: gate.max_failures }
-    }
-
-    /// The share counts only if the devices that have tried are a sufficient sample.
-    pub(crate) fn exceeded(self, failed: u64, attempted: u64, is_sample: bool) -> Option<Failure> {
-        if is_sample && self.share.is_some_and(|share| parts(failed) > at_most(share, attempted)) {
-            return Some(Failure::Share);
-        }
-        self.number.is_some_and(|cap| failed >= u64::from(cap)).then_some(Failure::Number)
-    }
 }
 
 /// Evaluates a gate. Failure takes precedence.
@@ -141,14 +121,6 @@ pub(crate) fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
     }
     let reported = counts.own.succeeded + counts.own.failed;
     !counts.is_growing && (reported >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
-}
-
-fn parts(devices: u64) -> u128 {
-    u128::from(devices) * 1_000_000
-}
-
-fn at_most(share: tidegate_model::Ppm, devices: u64) -> u128 {
-    u128::from(share.get()) * u128::from(devices)
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ mod due;
 mod event;
 mod explain;
 mod failure;
+mod fixed_limits;
 mod fleet;
 mod freeze;
 mod gate;

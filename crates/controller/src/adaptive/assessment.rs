@@ -8,7 +8,7 @@ use tidegate_model::{Exposure, Stage};
 use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
-use crate::gate::FixedLimits;
+use crate::fixed_limits::FixedLimits;
 use crate::limits::{FALSE_ALARMS, LATE_FAILURES_MIN, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 

@@ -235,20 +235,21 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
             let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
         }
-        _ => failed_limit(view, counts).map_or_else(
-            || "its gate failed".to_owned(),
-            |failure| format!("its gate failed (latest finding: {})", Verdict::Fail(failure)),
-        ),
+        // The test that failed is not stored, and later reports may have changed it.
+        _ => match (counts.adaptive.failure, failed_limit(view, counts)) {
+            (Some(failure), _) => format!("its gate failed (latest finding: {})", Verdict::Fail(failure)),
+            (None, Some(failure)) => format!("its gate failed ({})", Verdict::Fail(failure)),
+            (None, None) => "its gate failed".to_owned(),
+        },
     }
 }
 
-/// The limit that a failed gate exceeds. It is not stored, so later reports may have refuted it.
+/// The limit that the stored evidence of a failed gate exceeds.
 fn failed_limit(view: &RolloutView<'_>, counts: &GateCounts) -> Option<Failure> {
-    // The stored evidence includes strikes, which the fixed limits do not count.
-    counts.adaptive.failure.or(match gate::verdict(view.stage()?.gate.as_ref()?, counts, BakeState::Open, 0) {
+    match gate::verdict(view.stage()?.gate.as_ref()?, counts, BakeState::Open, 0) {
         Verdict::Fail(failure) => Some(failure),
         Verdict::Unsettled | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => None,
-    })
+    }
 }
 
 /// One line for each condition that interrupts the rollout, and then the details of its stage.

@@ -326,6 +326,28 @@ fn a_release_that_crashes_on_every_device_just_after_the_soak_is_stopped() {
 }
 
 #[test]
+fn five_devices_that_each_crash_just_after_the_soak_fail_the_canary() {
+    let mut policy = built_in();
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let (mut runner, mut updated_at) = (with_fleet(policy, 5), [None; 5]);
+    // Twelve steps are one bake.
+    for step in 0..48 {
+        for device in runner.offered(5, "r1") {
+            if updated_at[device].is_none() {
+                updated_at[device] = Some(step);
+                runner.offer(device);
+                runner.notes(device, "r1", Succeeded, "");
+            }
+        }
+        (0..5)
+            .filter(|device| updated_at[*device] == Some(step - 15))
+            .for_each(|device| _ = runner.notes(device, "r1", Crashed, ""));
+        wait(&mut runner, HOUR / 12);
+    }
+    runner.expect("r1", PAUSED);
+}
+
+#[test]
 fn a_stage_does_not_pass_while_first_failures_could_still_fail_it() {
     let tested = Gate { deadline: Some(BAKE.times(3)), ..gate() };
     let gates = [

@@ -33,7 +33,7 @@ pub(crate) enum Standing {
     Proven { is_weak: bool },
     /// It is overdue for its check after the soak, or during an installation that may only be slow or is not reported.
     Missing,
-    /// It crashed once while it was soaking.
+    /// It first crashed soon after its update, and has not failed by crashing again.
     Crashed,
     /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
     Failed,

@@ -22,7 +22,7 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
     let text = listed(&[
         (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
         (census.missing, "missing"),
-        (census.crashed, if is_in_doubt { "crashed" } else { "crashed once" }),
+        (census.crashed, "crashed"),
         (census.retrying, "failed once and may retry"),
         (
             census.healthy(),

@@ -31,6 +31,7 @@ pub(crate) mod totals;
 pub(crate) mod trial;
 mod usage;
 mod version_counts;
+mod write_buffer;
 mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};

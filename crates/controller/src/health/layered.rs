@@ -1,10 +1,12 @@
 //! Sorted tables whose recently written rows are in memory, on top of an immutable view of the others.
 
-use std::cmp::Ordering;
 use std::fmt;
+use std::hash::Hash;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+
+use super::write_buffer::{Weight, WriteBuffer, overlay};
 
 /// Names a table on this node. A dropped table's id is not reused, so its stored rows can be deleted later.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,21 +29,16 @@ pub trait StoredTables<K, V>: Send + Sync {
     fn is_intact(&self) -> bool;
 }
 
-/// The approximate memory of a key or value, including what it owns.
-pub(super) trait Weight {
-    fn bytes(&self) -> usize;
-}
-
 /// A clone is a cheap snapshot.
 #[derive(Clone)]
 pub(super) struct Layered<K, V> {
     /// `None` marks a deleted row.
-    unstored: OrdMap<TableId, OrdMap<K, Option<V>>>,
+    unstored: OrdMap<TableId, WriteBuffer<K, Option<V>>>,
     unstored_bytes: usize,
     stored: Option<Arc<dyn StoredTables<K, V>>>,
 }
 
-impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
+impl<K: Ord + Hash + Clone + Weight, V: Clone + Weight> Layered<K, V> {
     pub(super) fn get(&self, table: TableId, key: &K) -> Option<V> {
         let unstored = self.unstored.get(&table).and_then(|rows| rows.get(key));
         unstored.cloned().unwrap_or_else(|| self.stored.as_ref()?.get(table, key))
@@ -49,42 +46,31 @@ impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
 
     /// Writes a row, or deletes it.
     pub(super) fn put(&mut self, table: TableId, key: K, value: Option<V>) {
-        let key_bytes = key.bytes();
-        self.unstored_bytes += key_bytes + bytes_of(value.as_ref());
-        let replaced = self.unstored.entry(table).or_default().insert(key, value);
-        self.unstored_bytes -= replaced.map_or(0, |value| key_bytes + bytes_of(value.as_ref()));
+        let rows = self.unstored.entry(table).or_default();
+        self.unstored_bytes -= rows.bytes();
+        rows.insert(key, value);
+        self.unstored_bytes += rows.bytes();
     }
 
     /// The rows from `first` on, or all of them, in key order.
     pub(super) fn range(&self, table: TableId, first: Option<K>) -> impl Iterator<Item = (K, V)> + '_ {
-        let mut stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref())).into_iter().flatten().peekable();
-        let bounds = (first.map_or(std::ops::Bound::Unbounded, std::ops::Bound::Included), std::ops::Bound::Unbounded);
-        let mut unstored = self.unstored.get(&table).map(|rows| rows.range(bounds)).into_iter().flatten().peekable();
-        let merged = std::iter::from_fn(move || {
-            let order = match (unstored.peek(), stored.peek()) {
-                (Some((new, _)), Some((old, _))) => (*new).cmp(old),
-                (Some(_), None) => Ordering::Less,
-                (None, _) => Ordering::Greater,
-            };
-            let old = if order.is_ge() { stored.next() } else { None };
-            let new = if order.is_le() { unstored.next() } else { None };
-            new.map(|(key, value)| value.clone().map(|value| (key.clone(), value))).or(old.map(Some))
-        });
-        merged.flatten()
+        let stored = self.stored.as_ref().map(|stored| stored.range(table, first.as_ref())).into_iter().flatten();
+        let unstored = self.unstored.get(&table).map(|rows| rows.range(first.as_ref())).into_iter().flatten();
+        let unstored = unstored.map(|(key, value)| (key.clone(), value.clone()));
+        overlay(unstored, stored.map(|(key, value)| (key, Some(value)))).filter_map(|(key, value)| Some((key, value?)))
     }
 
     /// Frees the memory of the rows that are not `is_live`. Readers must ignore such rows, because stored ones remain.
     pub(super) fn retain(&mut self, table: TableId, is_live: impl Fn(Option<&V>) -> bool) {
-        for (key, value) in self.unstored.remove(&table).into_iter().flatten() {
-            self.unstored_bytes -= key.bytes() + bytes_of(value.as_ref());
-            if is_live(value.as_ref()) {
-                self.put(table, key, value);
-            }
+        let Some(rows) = self.unstored.remove(&table) else { return };
+        self.unstored_bytes -= rows.bytes();
+        for (key, value) in rows.range(None).filter(|(_, value)| is_live(value.as_ref())) {
+            self.put(table, key.clone(), value.clone());
         }
     }
 
     pub(super) fn unstored(&self) -> impl Iterator<Item = (TableId, &K, Option<&V>)> {
-        self.unstored.iter().flat_map(|(table, rows)| rows.iter().map(|(key, value)| (*table, key, value.as_ref())))
+        self.unstored.iter().flat_map(|(table, rows)| rows.range(None).map(|(key, value)| (*table, key, value.as_ref())))
     }
 
     pub(super) fn unstored_bytes(&self) -> usize {
@@ -101,7 +87,7 @@ impl<K: Ord + Clone + Weight, V: Clone + Weight> Layered<K, V> {
     }
 }
 
-impl<K: Ord + Clone + Weight + Send + Sync + 'static, V: Clone + Weight + Send + Sync + 'static> Layered<K, V> {
+impl<K: Ord + Hash + Clone + Weight + Send + Sync + 'static, V: Clone + Weight + Send + Sync + 'static> Layered<K, V> {
     /// Makes the present rows the immutable view below later writes.
     pub(super) fn seal(&mut self) {
         let sealed = Arc::new(std::mem::take(self));
@@ -109,7 +95,7 @@ impl<K: Ord + Clone + Weight + Send + Sync + 'static, V: Clone + Weight + Send +
     }
 }
 
-impl<K: Ord + Clone + Weight + Send + Sync, V: Clone + Weight + Send + Sync> StoredTables<K, V> for Layered<K, V> {
+impl<K: Ord + Hash + Clone + Weight + Send + Sync, V: Clone + Weight + Send + Sync> StoredTables<K, V> for Layered<K, V> {
     fn get(&self, table: TableId, key: &K) -> Option<V> {
         Self::get(self, table, key)
     }
@@ -121,10 +107,6 @@ impl<K: Ord + Clone + Weight + Send + Sync, V: Clone + Weight + Send + Sync> Sto
     fn is_intact(&self) -> bool {
         Self::is_intact(self)
     }
-}
-
-fn bytes_of(value: Option<&impl Weight>) -> usize {
-    value.map_or(0, Weight::bytes)
 }
 
 impl<K, V> Default for Layered<K, V> {

@@ -13,11 +13,12 @@ use super::Health;
 pub use super::facts::SeenFacts;
 pub use super::ids::IdHash;
 pub use super::index::IndexKey;
-use super::layered::{Layered, Weight};
+use super::layered::Layered;
 pub use super::layered::{StoredTables, TableId};
 pub use super::register_row::Register;
 pub use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
+use super::write_buffer::Weight;
 use crate::limits::{ROW_CHANGES_MAX, ROW_CHANGES_MIN, ROW_CHANGES_PER_DEVICE};
 
 /// What the allocator and a half-full tree node add to a row or a string.
@@ -126,7 +127,13 @@ impl Health {
     pub fn unstored_bytes(&self) -> usize {
         let Tables { devices, attempts, registers, index, .. } = &self.tables;
         let others = devices.unstored_bytes() + attempts.unstored_bytes() + registers.unstored_bytes() + index.unstored_bytes();
-        self.ids.days.unstored_bytes() + others
+        self.unstored_id_bytes() + others
+    }
+
+    /// The part of that which event ids take.
+    #[must_use]
+    pub fn unstored_id_bytes(&self) -> usize {
+        self.ids.days.unstored_bytes()
     }
 
     /// The rows written since [`Self::seal`], ordered by variant, table and key.

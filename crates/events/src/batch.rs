@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prost::Message as _;
 use tidegate_consensus::RpcRejection;
 use tidegate_proto::peer::v1::{Evidence, TakenIn};
 use tidegate_replica::Result;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
-use crate::limits::{BATCH_INTERVAL_MIN, SMALL_BATCH_BYTES};
+use crate::limits::{BATCH_INTERVAL_MIN, BATCH_REPORTS_MIN};
 
 /// A request that waits to be forwarded to the leader.
 pub(crate) struct Outgoing {
@@ -29,39 +30,60 @@ pub(crate) struct Batcher<T> {
     queue: mpsc::Receiver<T>,
     in_flight: Arc<Semaphore>,
     bytes_max: usize,
-    bytes_of: fn(&T) -> usize,
+    evidence_of: fn(&T) -> &Evidence,
     /// Until then, requests gather for the next batch.
     gather_until: Option<Instant>,
 }
 
 impl<T> Batcher<T> {
     /// The last request of a batch may exceed `bytes_max`.
-    pub(crate) fn new(queue: mpsc::Receiver<T>, in_flight_max: usize, bytes_max: usize, bytes_of: fn(&T) -> usize) -> Self {
-        Self { queue, in_flight: Arc::new(Semaphore::new(in_flight_max)), bytes_max, bytes_of, gather_until: None }
+    pub(crate) fn new(
+        queue: mpsc::Receiver<T>,
+        in_flight_max: usize,
+        bytes_max: usize,
+        evidence_of: fn(&T) -> &Evidence,
+    ) -> Self {
+        Self { queue, in_flight: Arc::new(Semaphore::new(in_flight_max)), bytes_max, evidence_of, gather_until: None }
     }
 
     /// The next batch, which is in flight until the permit is dropped. `None` once the queue is closed.
     ///
-    /// A batch costs far more than a small request. So while small requests overlap, their batches are [`BATCH_INTERVAL_MIN`] apart. A
-    /// single client never waits.
+    /// A batch costs far more than a small request. So while requests overlap, a batch waits until it has [`BATCH_REPORTS_MIN`] reports,
+    /// or is [`BATCH_INTERVAL_MIN`] after the previous one. A single client never waits.
     pub(crate) async fn next(&mut self) -> Option<(Vec<T>, OwnedSemaphorePermit)> {
-        let first = self.queue.recv().await?;
-        let mut bytes = (self.bytes_of)(&first);
-        if let Some(until) = self.gather_until.filter(|until| bytes < SMALL_BATCH_BYTES && Instant::now() < *until) {
-            tokio::time::sleep_until(until).await;
+        let mut batch = Batch { requests: Vec::new(), bytes: 0, reports: 0, evidence_of: self.evidence_of };
+        batch.push(self.queue.recv().await?);
+        while let Some(until) = self.gather_until.filter(|until| batch.reports < BATCH_REPORTS_MIN && Instant::now() < *until)
+            && batch.bytes < self.bytes_max
+            && let Ok(Some(next)) = timeout_at(until, self.queue.recv()).await
+        {
+            batch.push(next);
         }
         let overlaps = Arc::strong_count(&self.in_flight) > 1;
         let permit = Arc::clone(&self.in_flight).acquire_owned().await.ok()?;
-        let mut batch = vec![first];
-        while bytes < self.bytes_max
+        while batch.bytes < self.bytes_max
             && let Ok(next) = self.queue.try_recv()
         {
-            bytes += (self.bytes_of)(&next);
             batch.push(next);
         }
-        let should_gather = (overlaps || batch.len() > 1) && bytes < SMALL_BATCH_BYTES;
-        self.gather_until = should_gather.then(|| Instant::now() + BATCH_INTERVAL_MIN);
-        Some((batch, permit))
+        self.gather_until = (overlaps || batch.requests.len() > 1).then(|| Instant::now() + BATCH_INTERVAL_MIN);
+        Some((batch.requests, permit))
+    }
+}
+
+struct Batch<T> {
+    requests: Vec<T>,
+    bytes: usize,
+    reports: usize,
+    evidence_of: fn(&T) -> &Evidence,
+}
+
+impl<T> Batch<T> {
+    fn push(&mut self, request: T) {
+        let evidence = (self.evidence_of)(&request);
+        self.bytes += evidence.encoded_len();
+        self.reports += evidence.events.len() + evidence.sightings.len() + evidence.registers.len();
+        self.requests.push(request);
     }
 }
 
@@ -116,21 +138,25 @@ fn summarize(events: Bytes, registers: Bytes) -> TakenIn {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_proto::device::v1::InstallEvent;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn only_small_requests_that_overlap_wait_for_each_other() {
-        let (queue, queued) = mpsc::channel(8);
-        let mut batcher = Batcher::new(queued, 4, 2 * SMALL_BATCH_BYTES, |bytes: &usize| *bytes);
+        let (queue, queued) = mpsc::channel(BATCH_REPORTS_MIN);
+        let mut batcher = Batcher::new(queued, 4, 1_000, |evidence: &Evidence| evidence);
         let mut waits = async |requests: &[usize]| {
-            requests.iter().for_each(|bytes| queue.try_send(*bytes).unwrap());
+            let request = |events: &usize| Evidence { events: vec![InstallEvent::default(); *events], ..Evidence::default() };
+            requests.iter().for_each(|events| queue.try_send(request(events)).unwrap());
             let began = Instant::now();
-            assert_eq!(batcher.next().await.unwrap().0, requests);
+            assert_eq!(batcher.next().await.unwrap().0.len(), requests.len());
             began.elapsed() >= BATCH_INTERVAL_MIN
         };
         assert!(!waits(&[1]).await && !waits(&[1]).await && !waits(&[1, 1]).await);
-        assert!(waits(&[1, 1, 1]).await);
-        assert!(!waits(&[SMALL_BATCH_BYTES, 1]).await && !waits(&[1]).await);
+        assert!(waits(&[1; BATCH_REPORTS_MIN - 1]).await);
+        assert!(!waits(&[1; BATCH_REPORTS_MIN]).await && !waits(&[BATCH_REPORTS_MIN, 1]).await);
+        assert!(waits(&[1]).await && !waits(&[1]).await);
     }
 
     #[test]

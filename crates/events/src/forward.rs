@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use prost::Message as _;
 use tidegate_consensus::{RpcError, RpcRejection, Target};
 use tidegate_gateway::event_rules::EventPriority;
 use tidegate_proto::device::v1::InstallEvent;
@@ -18,7 +17,7 @@ use crate::events::Events;
 use crate::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX, RETRY_DELAY};
 
 pub(crate) async fn run(service: Arc<Events>, queue: mpsc::Receiver<Outgoing>) {
-    let mut batches = Batcher::new(queue, REQUESTS_IN_FLIGHT_MAX, REQUEST_BYTES_MAX, |request| request.evidence.encoded_len());
+    let mut batches = Batcher::new(queue, REQUESTS_IN_FLIGHT_MAX, REQUEST_BYTES_MAX, |request| &request.evidence);
     while let Some((mut batch, slot)) = batches.next().await {
         batch.retain(|request| !request.reply.is_closed());
         let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));

@@ -24,7 +24,7 @@ use crate::shedding::{ShedCounter, SightingBudget, is_far_over_quota};
 use crate::unnamed::UnnamedReleases;
 
 pub(crate) async fn run(service: Arc<Events>, queue: mpsc::Receiver<Incoming>) {
-    let mut batches = Batcher::new(queue, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, |request| request.evidence.encoded_len());
+    let mut batches = Batcher::new(queue, ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, |request| &request.evidence);
     while let Some((batch, slot)) = batches.next().await {
         let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
         let entries = async move {

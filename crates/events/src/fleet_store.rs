@@ -14,7 +14,7 @@ use tidegate_store::{IsGarbage, SortedStore, SortedView};
 
 use crate::archive::EventArchive;
 use crate::availability::RunFault;
-use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_WRITE_BUFFER_PART};
+use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_ID_BUFFER_PART, FLEET_WRITE_BUFFER_PART};
 use crate::log_state::LogState;
 use crate::stored_rows::{self, StoredRows};
 use crate::stored_state;
@@ -45,7 +45,7 @@ pub(crate) struct FleetStore {
     files: OnceLock<Arc<SortedStore>>,
     /// Held during a write.
     writes: Mutex<Writes>,
-    /// The size of the unstored rows at which they are written.
+    /// The [`buffer_usage`] at which the rows are written.
     flush_at: AtomicUsize,
     is_compacting: Arc<AtomicBool>,
     is_closed: AtomicBool,
@@ -134,13 +134,13 @@ impl FleetStore {
     }
 
     pub(crate) fn is_flush_due(&self, health: &Health) -> bool {
-        health.unstored_bytes() >= self.flush_at.load(Ordering::Relaxed)
+        buffer_usage(health) >= self.flush_at.load(Ordering::Relaxed)
     }
 
     /// After a failed write, the rows stay in memory until there is another buffer of them.
     pub(crate) fn postpone(&self, health: &Health, error: &io::Error) {
         tracing::warn!(%error, bytes = health.unstored_bytes(), "cannot write to the fleet store, keeping its rows in memory");
-        self.flush_at.store(health.unstored_bytes() + self.stores.write_buffer_bytes(), Ordering::Relaxed);
+        self.flush_at.store(buffer_usage(health) + self.stores.write_buffer_bytes(), Ordering::Relaxed);
     }
 
     /// Takes the next state to write from `seal`, unless one is waiting. Blocks during a write.
@@ -233,6 +233,11 @@ impl FleetStore {
     fn writes(&self) -> MutexGuard<'_, Writes> {
         self.writes.lock().expect("no panic happens under this lock")
     }
+}
+
+/// The size of the smallest write buffer that holds the unstored rows.
+fn buffer_usage(health: &Health) -> usize {
+    health.unstored_bytes().max(health.unstored_id_bytes() * FLEET_ID_BUFFER_PART)
 }
 
 /// Damage ends the run. Other errors, such as a full disk, pass.

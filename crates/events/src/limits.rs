@@ -38,8 +38,8 @@ pub const REQUEST_BYTES_MAX: usize = 128 * 1024;
 pub const ENTRY_BYTES: usize = 128 * 1024;
 /// Time between two small batches of requests that overlap. It bounds the log's writes and messages, which checks compete with.
 pub const BATCH_INTERVAL_MIN: Duration = Duration::from_millis(5);
-/// Bytes from which a batch is worth its cost, and waits for no others.
-pub const SMALL_BATCH_BYTES: usize = 8 * 1024;
+/// Reports from which a batch is worth its cost, and waits for no others. Otherwise that time would limit the rate of each client.
+pub const BATCH_REPORTS_MIN: usize = 10;
 /// Concurrent proposals. Requests that arrive meanwhile are batched into the next entry.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 /// Maximum staleness of the registers behind a response to a device. Devices poll again within seconds.
@@ -163,6 +163,9 @@ pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// One in this many bytes of the fleet cache holds changed rows. When they exceed that, they are written. Applying waits only if the
 /// previous write has not ended.
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
+/// Event ids may take one in this many bytes of that buffer. They are hardly ever read or replaced, so a small fleet would only fill
+/// its memory and its snapshots with them.
+pub const FLEET_ID_BUFFER_PART: usize = 8;
 /// One in this many bytes of the fleet cache holds blocks of files. The rest is left for the rows that are being written, and for
 /// older versions that readers still use.
 pub const FLEET_BLOCK_CACHE_PART: u64 = 4;

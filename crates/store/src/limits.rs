@@ -123,7 +123,7 @@ pub const OBJECTS_CACHED_MAX: usize = 1024;
 pub const OLDEST_CACHED_MAX: u64 = 32;
 
 /// Memory that the embedded database may use for its cache, in bytes (its default would be 1 GiB).
-pub const JOURNAL_CACHE_BYTES: u64 = 32 * 1024 * 1024;
+pub const JOURNAL_CACHE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Disk space reserved past the end of sled's file. Appends wait until it is available.
 pub const JOURNAL_RESERVE_BYTES: u64 = 4 * 1024 * 1024;

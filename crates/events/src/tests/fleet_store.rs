@@ -4,6 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
+use tidegate_controller::{Event, EventKind, Health};
+use tidegate_model::{DeviceKey, ProductId};
 use tidegate_platform::Platform;
 use tidegate_store::{IncomingStore, Manifest};
 
@@ -96,4 +98,25 @@ async fn a_damaged_store_stays_until_a_whole_one_replaces_it() {
     }
     assert_eq!(records_of(load(directory.path(), reference(8), Some(whole)).unwrap()), records_of(state()));
     assert_eq!(names(), ["2"]);
+}
+
+#[tokio::test]
+async fn the_event_ids_of_a_small_fleet_are_written_at_an_eighth_of_the_buffer_and_a_failed_write_waits_for_as_many() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut health) = (stores(directory.path()).empty(), Health::new());
+    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("only").unwrap());
+    for ids in [1_024, 2_048] {
+        while !store.is_flush_due(&health) {
+            let (event_id, product, device) = (health.arrivals().to_string(), product.clone(), device.clone());
+            let (release, bundle, version, code, message, run_minutes) = Default::default();
+            let (kind, at) = (EventKind::Running, at(0));
+            health.record(
+                &Event { event_id, product, device, release, bundle, version, kind, at, code, message, run_minutes },
+                None,
+                at,
+            );
+        }
+        assert_eq!(health.ids_remembered(), ids);
+        store.postpone(&health, &io::ErrorKind::StorageFull.into());
+    }
 }

@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 use http::{Response, StatusCode};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tidegate_eligibility::spelling::trimmed;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
@@ -35,16 +35,19 @@ fn invalid(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
 /// The fields of one event. Names ignore case and word separators.
 struct Fields {
     number: usize,
-    by_name: Map<String, Value>,
+    named: Vec<(String, Value)>,
     /// Whether invalid UTF-8 in the body was replaced.
     is_repaired: bool,
 }
 
 fn parse_event(number: usize, event: Value, is_repaired: bool) -> Result<InstallEvent, Refusal> {
     let Value::Object(raw) = event else { return Err(invalid(format!("events[{number}]"), "must be an object")) };
-    let plain = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect();
-    let by_name = raw.into_iter().map(|(name, value)| (plain(&name), value)).collect();
-    let mut fields = Fields { number, by_name, is_repaired };
+    let plain = |(mut name, value): (String, Value)| {
+        name.retain(|letter| letter.is_ascii_alphanumeric());
+        name.make_ascii_lowercase();
+        (name, value)
+    };
+    let mut fields = Fields { number, named: raw.into_iter().map(plain).collect(), is_repaired };
     Ok(InstallEvent {
         event_id: fields.text("event_id")?.unwrap_or_default(),
         product: fields.text("product")?.unwrap_or_default(),
@@ -66,7 +69,8 @@ impl Fields {
     }
 
     fn take(&mut self, field: &str) -> Value {
-        self.by_name.remove(&field.replace('_', "")).unwrap_or_default()
+        let is_field = |name: &str| name.bytes().eq(field.bytes().filter(|letter| *letter != b'_'));
+        self.named.iter_mut().rfind(|(name, _)| is_field(name)).map(|(_, value)| value.take()).unwrap_or_default()
     }
 
     fn text(&mut self, field: &str) -> Result<Option<String>, Refusal> {

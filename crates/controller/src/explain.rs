@@ -205,8 +205,9 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
     };
     let stage = |(index, stage): (u32, &Stage)| {
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
-        // A device without an outcome may have failed.
-        let excludes = outcomes.failed + outcomes.running == 0 && outcomes.succeeded > 0 && !view.rollout().gate_failed;
+        let strikes = ledger.and_then(|ledger| ledger.summary().by_stage_with_strikes.get(&index)).map_or(0, |it| it.failed);
+        // A device without an outcome, or on a strike, may yet fail.
+        let excludes = outcomes.failed + outcomes.running + strikes == 0 && outcomes.succeeded > 0 && !view.rollout().gate_failed;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }
     };

@@ -23,7 +23,7 @@ pub enum Failure {
     Windowed,
     /// Too many devices fail their first attempt, or crash once.
     Strikes,
-    /// No more evidence can come, and what there is speaks against the release.
+    /// The devices are too few for a significant result, but most have failed, or no more evidence can come and what there is looks bad.
     SmallSample,
     /// Too many devices fail some time after their installation.
     Age,

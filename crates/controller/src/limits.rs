@@ -63,8 +63,8 @@ pub const CRASH_HOURS_MAX: usize = 720;
 pub const VERSION_DAYS: u32 = 90;
 /// Probability that a sequential test stops a release that fails at the tolerated rate.
 pub const FALSE_ALARMS: f64 = 0.001;
-/// The fewest failures that stop a completed release. Over its lifetime, any fleet has one or two.
-pub const LATE_FAILURES_MIN: u64 = 3;
+/// The fewest failures that stop a release by being the majority of a small fleet. Over time, any fleet has one or two.
+pub const MAJORITY_FAILURES_MIN: u64 = 3;
 /// Probability that it passes a release that fails at the stop rate.
 pub const MISSED_FAILURES: f64 = 0.05;
 /// False-positive budget for late failures, divided among the devices of the rollout.

@@ -59,7 +59,9 @@ fn outcomes(stage: &StageProgress) -> String {
     if counts.attempted == 0 {
         return "no install attempts".to_owned();
     }
-    let mut summary = format!("{} healthy, {} failed", counts.succeeded, counts.failed);
+    // Without a bound, some of them may have crashed since.
+    let state = if stage.excluded_ppm.is_some() { "healthy" } else { "succeeded" };
+    let mut summary = format!("{} {state}, {} failed", counts.succeeded, counts.failed);
     if counts.running > 0 {
         summary.push_str(&format!(", {} in progress", counts.running));
     }
@@ -93,6 +95,6 @@ mod tests {
     #[test]
     fn the_summary_bounds_the_failure_rate() {
         assert_eq!(outcomes(&stage("canary", 10, 0, 0)), "10 healthy, 0 failed; failure rate below 25.9% (95% confidence)");
-        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 healthy, 2 failed, 1 in progress");
+        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 succeeded, 2 failed, 1 in progress");
     }
 }

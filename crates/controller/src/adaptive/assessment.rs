@@ -9,7 +9,7 @@ use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
-use crate::limits::{FALSE_ALARMS, LATE_FAILURES_MIN, LOST_CONTACT_FACTOR, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
+use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 
 /// What the tests say about a stage or cell.
@@ -37,6 +37,11 @@ pub(crate) struct Outlook {
     pub(crate) are_others_absent: bool,
     /// Devices that are down hold all update slots, so no other can get the release.
     pub(crate) is_stuck: bool,
+}
+
+/// Whether so many of a few devices have reported trouble that the outcomes of the others no longer matter.
+const fn is_majority(reported: u64, devices: u64) -> bool {
+    reported >= MAJORITY_FAILURES_MIN && 2 * reported > devices
 }
 
 /// One sequential test for each thing that can go wrong.
@@ -88,7 +93,9 @@ impl Tests {
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
             let at_best = Census { proven: admitted.proven + admitted.deferred, deferred: 0, ..*admitted };
-            self.significant_failure(population).or((is_exhausted && self.looks_worse(&at_best)).then_some(Failure::SmallSample))
+            let is_decided = is_exhausted && self.looks_worse(&at_best)
+                || is_majority(admitted.failed - admitted.silent + admitted.crashed, admitted.total());
+            self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
         };
         let slices = population.slice_count();
         let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
@@ -139,8 +146,7 @@ impl Tests {
     /// never reaches a bound of the test, so it fails once most of its devices have.
     fn failure_after_completion(&self, population: &Population) -> Option<Failure> {
         let Population { admitted, current, outside, .. } = population;
-        let reported = admitted.failed - admitted.silent;
-        if reported >= LATE_FAILURES_MIN && 2 * reported > admitted.started() {
+        if is_majority(admitted.failed - admitted.silent, admitted.started()) {
             return self.significant_failure(population).or(Some(Failure::SmallSample));
         }
         let failure = self.significant_failure(population)?;

@@ -162,10 +162,15 @@ impl Health {
             self.record_running(product, &mut seen, runs.as_ref(), at);
         }
         let is_pending = |release: &ReleaseId| seen.has_pending_offer() && seen.offered.as_ref() == Some(release);
+        let attributes = sighting.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let values = tidegate_model::metrics::read(attributes);
         // During an installation, the numbers may be of either release.
-        if !seen.open_attempts.iter().any(|open| open.phase == tables::Phase::Installing && is_pending(&open.release)) {
-            let attributes = sighting.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-            seen.history.metrics.record(tidegate_model::metrics::read(attributes), at);
+        let is_installing = seen.open_attempts.iter().any(|it| it.phase == tables::Phase::Installing && is_pending(&it.release));
+        if offered.is_some() && *offered == seen.runs {
+            // A quick success is logged before the check that got the offer.
+            seen.history.metrics.record_before(values, at);
+        } else if !is_installing {
+            seen.history.metrics.record(values, at);
         }
         if offered.is_some() && *offered != seen.offered {
             // A quick success is logged before its offer.

@@ -6,7 +6,7 @@ use tidegate_controller::EventKind::Succeeded;
 use tidegate_controller::{CheckTiming, Sighting};
 use tidegate_model::{MetricLimit, RolloutState, Span, Spec, metrics};
 
-use crate::adaptive::built_in;
+use crate::adaptive::{built_in, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, key, os, release_id};
 
 const DEVICES: usize = 200;
@@ -113,4 +113,36 @@ fn growing_memory_holds_the_rollout_until_it_levels_off_or_passes_the_limit() {
 #[test]
 fn a_lasting_change_fails_the_gate_although_the_sample_is_too_small_to_be_sure() {
     assert_stopped(play(metrics::MEMORY, &[], |_, _, age| age.map_or(1e8, |_| 1.6e8)), 10, "beyond its limit of +50%");
+}
+
+#[test]
+fn the_check_that_got_the_offer_is_the_baseline_also_if_the_success_is_logged_before_it() {
+    for (first, finding) in [(Some("10"), "10 before the update; beyond its limit"), (None, "no earlier value")] {
+        let mut policy = built_in();
+        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+        let mut runner = with_fleet(policy, 5);
+        let canary = runner.offered(5, "r1").pop_first().unwrap();
+        let check = |runner: &mut Runner, runs: Option<&str>, value: Option<&str>| {
+            let sighting = Sighting {
+                product: os(),
+                device: key(&format!("d{canary}")),
+                attributes: value
+                    .map(|value| ([metrics::PREFIX, metrics::MEMORY].concat(), value.to_owned()))
+                    .into_iter()
+                    .collect(),
+                tags: BTreeSet::new(),
+                runs: runs.map(release_id),
+                offered: runs.is_none().then(|| release_id("r1")),
+                timing: Some(CheckTiming { at: runner.now, interval: None }),
+            };
+            runner.health.record_sighting(&sighting, runner.now);
+        };
+        runner.notes(canary, "r1", Succeeded, "");
+        check(&mut runner, None, first);
+        check(runner.at(1), Some("r1"), Some("10"));
+        check(runner.at(2 * HOUR), Some("r1"), Some("20"));
+        runner.settle();
+        let status = runner.explain("r1").waits.join("\n");
+        assert!(status.contains(finding), "{status}");
+    }
 }

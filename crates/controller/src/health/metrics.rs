@@ -49,16 +49,29 @@ impl Metrics {
     pub(super) fn record<'a>(&mut self, values: impl Iterator<Item = (&'a str, i64)>, at: Timestamp) {
         for (name, value) in values {
             let since = *self.since.get_or_insert(at);
-            let index = self.series.iter().position(|series| series.name == name);
-            let new = || MetricSeries { name: name.to_owned(), ..MetricSeries::default() };
-            let mut series = index.map_or_else(new, |index| self.series.remove(index));
+            let series = self.touch(name);
             let is_spaced = |sample: &mut Sample| at.since(since).times(2) >= sample.at.since(since).times(3);
             series.next_earlier = series.next_earlier.or(series.latest.replace(Sample { at, value }));
             series.earlier = series.next_earlier.take_if(is_spaced).or(series.earlier);
-            // The metric that was reported longest ago makes room.
-            self.series.drain(..(self.series.len() + 1).saturating_sub(METRICS_MAX));
-            self.series.push(series);
         }
+    }
+
+    /// Records values from the previous release that are logged after the update.
+    pub(super) fn record_before<'a>(&mut self, values: impl Iterator<Item = (&'a str, i64)>, at: Timestamp) {
+        for (name, value) in values {
+            self.since.get_or_insert(at);
+            self.touch(name).before = Some(value);
+        }
+    }
+
+    /// Makes a series the last one. The metric that was reported longest ago makes room for a new one.
+    fn touch(&mut self, name: &str) -> &mut MetricSeries {
+        let index = self.series.iter().position(|series| series.name == name);
+        let new = || MetricSeries { name: name.to_owned(), ..MetricSeries::default() };
+        let series = index.map_or_else(new, |index| self.series.remove(index));
+        self.series.drain(..(self.series.len() + 1).saturating_sub(METRICS_MAX));
+        self.series.push(series);
+        self.series.last_mut().expect("it was just added")
     }
 
     /// For how long the device had run its release at a sample.

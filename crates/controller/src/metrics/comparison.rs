@@ -202,6 +202,7 @@ impl fmt::Display for Finding {
         control.iter().try_for_each(|control| write!(f, ", {} on the others", format_metric(*control)))?;
         let limit = format!("its limit of {:+}%", self.limit_percent);
         match &self.reason {
+            None if before.is_none() => write!(f, "; they have no earlier value to compare it with")?,
             None => write!(f, "; within {limit}")?,
             Some(Reason::Level) => write!(f, "; beyond {limit}")?,
             Some(Reason::Slice { slice, percent }) => write!(f, "; about {percent:+.0}% for {slice}, beyond {limit}")?,

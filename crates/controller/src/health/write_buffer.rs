@@ -5,11 +5,11 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::hash::Hash;
+use std::hash::{BuildHasher as _, BuildHasherDefault, Hash};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::digest;
+use siphasher::sip::SipHasher13;
 
 /// Fewer shared rows than this are copied, because a run costs each later lookup a probe.
 const RUN_ROWS_MIN: usize = 16;
@@ -152,7 +152,7 @@ impl<K: Ord + Hash + Clone + Weight, V: Clone + Weight> Run<K, V> {
 }
 
 fn hash(key: &impl Hash) -> u32 {
-    (digest::hash(key) >> 32) as u32
+    (BuildHasherDefault::<SipHasher13>::default().hash_one(key) >> 32) as u32
 }
 
 /// The slots in which a hash may be. Their number is a power of two.

@@ -203,11 +203,12 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
         }
         None => reports.health.outcomes(&view.release().id),
     };
+    let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|it| it.summary().crashes.updated.now.affected > 0);
     let stage = |(index, stage): (u32, &Stage)| {
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
         let strikes = ledger.and_then(|ledger| ledger.summary().by_stage_with_strikes.get(&index)).map_or(0, |it| it.failed);
         // A device without an outcome, or on a strike, may yet fail.
-        let excludes = outcomes.failed + outcomes.running + strikes == 0 && outcomes.succeeded > 0 && !view.rollout().gate_failed;
+        let excludes = outcomes.failed + outcomes.running + strikes == 0 && outcomes.succeeded > 0 && !is_in_doubt;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }
     };

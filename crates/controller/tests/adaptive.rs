@@ -322,6 +322,7 @@ fn a_release_that_crashes_on_every_device_just_after_the_soak_is_stopped() {
         take(&mut runner, 0..devices, &[Succeeded]);
         runner.at(60 * minutes).reported(0..devices, "r1", Crashed);
         assert_eq!(runner.release("r1").rollout.gate_failed, fails, "{devices} devices, {minutes} minutes");
+        assert_eq!(runner.explain("r1").stages[0].excluded_percent, None);
     }
 }
 
@@ -341,7 +342,7 @@ fn five_devices_that_each_crash_just_after_the_soak_fail_the_canary() {
         }
         (0..5)
             .filter(|device| updated_at[*device] == Some(step - 15))
-            .for_each(|device| _ = runner.notes(device, "r1", Crashed, ""));
+            .for_each(|device| _ = runner.reports(device, "r1", Crashed, ""));
         wait(&mut runner, HOUR / 12);
     }
     runner.expect("r1", PAUSED);

@@ -170,8 +170,9 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_oth
             rollout.admitted.map(|admitted| format!("{} admitted, ", admitted.min(progress.known))).unwrap_or_default();
         let known = plural(progress.known, "known device");
         let scope = if has_other_targets { "with earlier stages, " } else { "" };
+        let crashes = if progress.crashes > 0 { format!("; {}", plural(progress.crashes, "crash")) } else { String::new() };
         format!(
-            "has {known}: {scope}{admitted}{} tried, {} succeeded, {} failed",
+            "has {known}: {scope}{admitted}{} tried, {} succeeded, {} failed{crashes}",
             counts.attempted, counts.succeeded, counts.failed
         )
     });
@@ -209,6 +210,15 @@ pub fn report(output: Output, Reached { release, summary, .. }: &Reached, more: 
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn progress_names_crashes_before_they_count_as_failures() {
+        let counts = |crashes| {
+            let progress = RolloutProgress { known: 5, crashes, ..RolloutProgress::default() };
+            observe(&RolloutSummary::default(), Some(&progress), false).counts.unwrap()
+        };
+        assert!(counts(0).ends_with("0 failed") && counts(2).ends_with("0 failed; 2 crashes"), "{}", counts(2));
+    }
 
     #[test]
     fn conditions_ignore_case_and_spaces() {

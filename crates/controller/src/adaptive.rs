@@ -4,6 +4,7 @@
 mod assessment;
 mod census;
 pub(crate) mod control;
+mod crashes;
 mod learned;
 mod slots;
 mod standing;
@@ -12,6 +13,7 @@ mod waitlist;
 
 pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Membership, Population, Scope};
+pub(crate) use self::crashes::Unsettled;
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Standing, Timing};

@@ -217,6 +217,8 @@ impl Table<'_> {
             Some(Ending::Succeeded) if standing == Some(Standing::Crashed) && has_gate_failed() => Column::Ended(Ending::Failed),
             Some(_) if standing == Some(Standing::Missing) => Column::Silent,
             Some(ending) => Column::Ended(ending),
+            // Counters know no checks, so they cannot tell that a device is missing.
+            None if standing == Some(Standing::Missing) && contact.last_at.is_some() => Column::Silent,
             None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => Column::Silent,
             None => Column::Open(trial.map_or(Phase::Offered, Trial::phase)),
         }

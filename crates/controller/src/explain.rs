@@ -12,6 +12,7 @@ use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
+use crate::ledger::Summary;
 use crate::ledgers::Ledgers;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -203,12 +204,12 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
         }
         None => reports.health.outcomes(&view.release().id),
     };
-    let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|it| it.summary().crashes.updated.now.affected > 0);
+    // A device that has crashed, or has no outcome, may yet fail.
+    let has_trouble = |summary: &Summary| summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0;
+    let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|ledger| has_trouble(ledger.summary()));
     let stage = |(index, stage): (u32, &Stage)| {
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
-        let strikes = ledger.and_then(|ledger| ledger.summary().by_stage_with_strikes.get(&index)).map_or(0, |it| it.failed);
-        // A device without an outcome, or on a strike, may yet fail.
-        let excludes = outcomes.failed + outcomes.running + strikes == 0 && outcomes.succeeded > 0 && !is_in_doubt;
+        let excludes = outcomes.failed + outcomes.running == 0 && outcomes.succeeded > 0 && !is_in_doubt;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }
     };

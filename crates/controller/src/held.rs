@@ -42,6 +42,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         match target.verdict(view, &counts, now) {
             _ if counts.adaptive.loses_proven => true,
             _ if counts.awaits_blocked => false,
+            _ if counts.adaptive.awaits_crashes && !counts.adaptive.is_stalled => false,
             // A device that checks rarely may take many bakes to prove its success.
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
             // The rollout has been held, and is growing again.

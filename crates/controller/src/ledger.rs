@@ -65,6 +65,8 @@ pub(crate) struct Summary {
     pub(crate) crashes: Comparison,
     /// Which of its own count as failures.
     pub(crate) counted_crashes: Counted,
+    /// The devices whose next crash would tell more.
+    pub(crate) unsettled: crate::adaptive::Unsettled,
     /// Its silent devices, and the overdue ones of its control group.
     pub(crate) silence: Comparison,
     /// Whether its own count as failures.

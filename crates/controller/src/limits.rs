@@ -157,6 +157,13 @@ pub const ROUND_PART: u64 = 2;
 pub const ESTIMATE_MIN: Span = Span::from_secs(30 * 60);
 /// While all its canaries wait like that, it may admit one in this many known devices.
 pub const SPARE_KNOWN_PART: u64 = 5;
+/// Crashes recur if they begin within this many crash windows of the update, and follow each other as closely.
+pub const RECURRENCE_WINDOWS: u64 = 48;
+/// The limit of that time.
+pub const RECURRENCE_MAX: Span = Span::from_secs(24 * 60 * 60);
+/// They do not count on a device that crashed within this many times as long before its update. At an unchanged rate of crashes,
+/// whatever it is, less than 1% of the devices then have a strike.
+pub const RECURRENCE_LOOKBACKS: u64 = 7;
 /// The tolerated and the unacceptable share of devices with one failed attempt or one early crash, unless the gate's are higher.
 pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
 /// The tolerated and the unacceptable share of devices that do not finish downloading and installing.

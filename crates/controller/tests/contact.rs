@@ -166,6 +166,16 @@ fn a_few_devices_that_vanish_do_not_hold_a_good_release() {
 }
 
 #[test]
+fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
+    const IS_BRICKED: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
+    let mut fleet = Fleet::learning(60);
+    assert!(fleet.play(3, |_| IS_BRICKED).status().contains("10 missing"), "{}", fleet.status());
+    let Runner { state, health, now, .. } = &fleet.runner;
+    let counts = &count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts[0];
+    assert_eq!((counts.installing, counts.silent), (0, 10));
+}
+
+#[test]
 fn the_rollout_continues_when_missing_devices_return() {
     const POWER_CUT: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
     let mut fleet = Fleet::new(60);

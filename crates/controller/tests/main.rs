@@ -4,6 +4,7 @@
 mod adaptive;
 mod contact;
 mod continuous;
+mod crashes;
 mod device_metrics;
 mod domains;
 mod evidence;

@@ -9,6 +9,7 @@ use super::control::ContactBaseline;
 use super::{Census, Population, Timing};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
+use crate::ledger::Summary;
 use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 
@@ -24,6 +25,8 @@ pub(crate) struct Assessment {
     pub(crate) is_stalled: bool,
     /// Whether that is because proven devices have stopped checking.
     pub(crate) loses_proven: bool,
+    /// Whether it waits to see if crashes recur, which ends by itself.
+    pub(crate) awaits_crashes: bool,
     /// The admitted devices.
     pub(crate) census: Census,
 }
@@ -40,7 +43,8 @@ pub(crate) struct Outlook {
 }
 
 /// Whether so many of a few devices have reported trouble that the outcomes of the others no longer matter.
-const fn is_majority(reported: u64, devices: u64) -> bool {
+const fn is_majority(census: &Census, devices: u64) -> bool {
+    let reported = census.failed - census.silent + census.crashed;
     reported >= MAJORITY_FAILURES_MIN && 2 * reported > devices
 }
 
@@ -54,6 +58,8 @@ pub(crate) struct Tests {
     /// For silent and missing devices, under a gate that learns.
     lost_contact: Option<Weights>,
     contact: ContactBaseline,
+    /// Whether the stage must neither grow nor pass until it is clear whether crashes recur.
+    pub(super) awaits_crashes: bool,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
     /// Whether passing the stage may admit many devices at once. Otherwise only proof admits them.
@@ -64,7 +70,8 @@ pub(crate) struct Tests {
 
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
-    pub(crate) fn of(stage: &Stage, timing: Option<Timing>, contact: ContactBaseline) -> Option<Self> {
+    pub(crate) fn of(stage: &Stage, timing: Option<Timing>, summary: &Summary) -> Option<Self> {
+        let contact = summary.contact;
         let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
         let (test, limits, timing) = (gate.sequential_test?, FixedLimits::of(gate), timing?);
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
@@ -74,7 +81,8 @@ impl Tests {
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
         let is_step = !matches!(stage.exposure, Exposure::Proven(_));
-        Some(Self { failures, strikes, stalls, limits, lost_contact, contact, has_roster, is_step, is_completed })
+        let awaits_crashes = summary.unsettled.is_in_doubt(&summary.population.admitted, strikes);
+        Some(Self { failures, strikes, stalls, limits, lost_contact, contact, awaits_crashes, has_roster, is_step, is_completed })
     }
 
     pub(super) const fn loses_proven(&self) -> bool {
@@ -93,8 +101,7 @@ impl Tests {
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
             let at_best = Census { proven: admitted.proven + admitted.deferred, deferred: 0, ..*admitted };
-            let is_decided = is_exhausted && self.looks_worse(&at_best)
-                || is_majority(admitted.failed - admitted.silent + admitted.crashed, admitted.total());
+            let is_decided = is_exhausted && self.looks_worse(&at_best) || is_majority(admitted, admitted.total());
             self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
         };
         let slices = population.slice_count();
@@ -104,6 +111,7 @@ impl Tests {
             && is_conclusive
             && admitted.proven > 0
             && !is_worse
+            && !self.awaits_crashes
             && !self.contact.loses_proven
             && !self.misses_many(admitted, 1)
             && !self.may_lose_contact(admitted)
@@ -118,7 +126,8 @@ impl Tests {
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
-        Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, loses_proven, census: *admitted }
+        let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
+        Assessment { failure, has_success, is_sufficient, is_stalled, loses_proven, awaits_crashes, census: *admitted }
     }
 
     /// The failure that remains even if devices are still to be added: at most `offered_max` with an offer or an attempt, and
@@ -146,7 +155,7 @@ impl Tests {
     /// never reaches a bound of the test, so it fails once most of its devices have.
     fn failure_after_completion(&self, population: &Population) -> Option<Failure> {
         let Population { admitted, current, outside, .. } = population;
-        if is_majority(admitted.failed - admitted.silent, admitted.started()) {
+        if is_majority(admitted, admitted.started()) {
             return self.significant_failure(population).or(Some(Failure::SmallSample));
         }
         let failure = self.significant_failure(population)?;
@@ -224,6 +233,7 @@ impl Tests {
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
         let loses_contact = self.contact.loses_proven || self.may_lose_contact(census);
         self.is_suspect(census)
+            || self.awaits_crashes
             || self.may_exceed_limit(census)
             || loses_contact
             || awaits_stalled

@@ -39,7 +39,7 @@ impl<'a> Slots<'a> {
             stage,
             ledger,
             population: &ledger.summary().population,
-            tests: Tests::of(stage, ledger.rules().timing, ledger.summary().contact)?,
+            tests: Tests::of(stage, ledger.rules().timing, ledger.summary())?,
             now,
         })
     }

@@ -33,7 +33,7 @@ pub(crate) enum Standing {
     Proven { is_weak: bool },
     /// It is overdue for its check after the soak, or during an installation that may only be slow or is not reported.
     Missing,
-    /// It first crashed soon after its update, and has not failed by crashing again.
+    /// It first crashed soon after its update, or its crashes recur, and it is not in a crash loop.
     Crashed,
     /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
     Failed,
@@ -71,7 +71,7 @@ pub(crate) struct Timing {
     /// The time for a download or an installation.
     pub(crate) deadline: Span,
     /// The deadline in the policy. It is shorter if the gate has learned that the fleet is slow.
-    configured: Span,
+    pub(super) configured: Span,
     /// `None` unless the gate learns.
     pub(crate) learned: Option<Learned>,
     /// Whether users decide when to install the release.
@@ -79,7 +79,7 @@ pub(crate) struct Timing {
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
-    was_stopped: bool,
+    pub(super) was_stopped: bool,
     /// The time for which an installing device may be silent; `None` while its reports may be refused.
     silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
@@ -142,7 +142,8 @@ impl Timing {
     pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
         let reached =
             self.timeline(trial, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
-        let crashed = trial.and_then(|trial| self.after_crashes(trial));
+        let recurs = trial.and_then(|trial| self.late_crashes(trial)).is_some_and(|late| late.is_strike);
+        let crashed = if recurs { Some(Standing::Crashed) } else { trial.and_then(|trial| self.after_crashes(trial)) };
         crashed.or(reached.map(|(_, standing)| standing)).unwrap_or(Standing::Waiting)
     }
 
@@ -164,11 +165,6 @@ impl Timing {
         let timeline = self.timeline(trial, offer, contact);
         let is_deferred = || timeline.iter().flatten().any(|(_, standing)| *standing == Standing::Deferred);
         timeline[0] == Some((None, Standing::Waiting)) || would_report && !has_begun && is_deferred()
-    }
-
-    /// The window in which crashes are compared with the control group.
-    pub(crate) fn crash_window(&self) -> Span {
-        self.soak.plus(self.configured)
     }
 
     /// The standings apart from [crashes](Self::after_crashes).
@@ -219,28 +215,8 @@ impl Timing {
         end_of(soaked_at, overdue_after.plus(cadence::repeat_interval(self.soak)).plus(PRESENCE_LAG))
     }
 
-    fn covers(&self, moment: Moment) -> bool {
+    pub(super) fn covers(&self, moment: Moment) -> bool {
         self.acknowledged.is_some_and(|(_, baseline)| baseline.covers(moment))
-    }
-
-    /// A device's first crash is a strike only soon after its update, because most software crashes now and then. A gate that learns
-    /// allows as much time as it looks back before the update.
-    pub(crate) fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
-        let is_within = |crash: &Moment, span| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, span));
-        let strike_window = if self.learned.is_some() { self.crash_window() } else { self.soak };
-        let standing = |crashes: &[Moment]| {
-            let first = crashes.first()?;
-            let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
-            if matches!(crashes, [.., previous, last] if is_within(first, self.soak) || is_repeated(previous, last)) {
-                return Some(Standing::Failed);
-            }
-            ((is_within(first, strike_window) || self.was_stopped) && trial.healthy_since().is_some())
-                .then_some(Standing::Crashed)
-        };
-        let covered = trial.crashes.iter().take_while(|crash| self.covers(**crash)).count();
-        let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
-        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure).and(Some(ACKNOWLEDGED));
-        standing(&trial.crashes[covered..]).or_else(acknowledged)
     }
 
     fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer, contact: Contact) -> Timeline {

@@ -1,6 +1,6 @@
 //! Describes a population for `rollout status`.
 
-use tidegate_model::Span;
+use tidegate_model::{RolloutState, Span};
 
 use super::control::{Arms, Comparison, Counted};
 use super::{Census, Population, Tests};
@@ -37,8 +37,9 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
 }
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
-pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: bool) -> Vec<String> {
-    let summary = |census: &Census| summary(census, tests.loses_proven() || is_withdrawn);
+pub(crate) fn findings(tests: &Tests, population: &Population, state: RolloutState) -> Vec<String> {
+    let (is_active, is_withdrawn) = (state == RolloutState::Active, state == RolloutState::RolledBack);
+    let summary = |census: &Census| summary(census, tests.loses_proven() || tests.awaits_crashes || is_withdrawn);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.
@@ -66,8 +67,13 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     if population.carried.total() > 0 && is_notable(&population.carried) {
         lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
     }
+    if tests.awaits_crashes && is_active {
+        lines.push("devices have crashed: the stage neither grows nor passes until it is clear whether that recurs".to_owned());
+    }
     if let (weak @ 1.., false) = (population.admitted.weakly_proven, is_withdrawn) {
-        lines.push(format!("weaker evidence: {weak} of the healthy devices do not check regularly, so their own report counts"));
+        lines.push(format!(
+            "weaker evidence: {weak} of the healthy devices have no known check interval yet, so their own report counts"
+        ));
     }
     if population.outside.strikes() > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
@@ -95,11 +101,11 @@ fn is_bystander(slice: &Census, population: &Population) -> bool {
         || rest > 0 && others.any(is_cause)
 }
 
-/// Compares the crashes with those of the control group, if either has any.
+/// Compares the crashes with those of the control group, if updated devices have any.
 pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -> Option<String> {
     let (own, control) = (comparison.updated.now, comparison.control());
     let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
-    (own.affected > 0 && control.affected > 0).then(|| {
+    (own.affected > 0).then(|| {
         format!(
             "crashed within {window}: {} of {} updated devices, and {} of {} on earlier releases{verdict}",
             own.affected, own.devices, control.affected, control.devices

@@ -40,6 +40,10 @@ pub(super) enum Entry {
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
+    /// It is admitted, has not crashed, and has run the release for less than the crash window.
+    Young,
+    /// It is admitted, and has a recent crash that is no strike. See [`State::excused_by`].
+    LateCrash { excused_by: Option<Label> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
     /// It is an active target without an offer, and is blocked or the last stage has passed.
@@ -104,8 +108,10 @@ pub(crate) const TRAITS_MAX: usize = SLICED_ATTRIBUTES_MAX + 1;
 pub(super) struct State {
     pub(super) without_crashes: Standing,
     pub(super) by_crashes: Option<Standing>,
-    /// Whether it has crashed within the window.
+    /// Whether its crashes are recent.
     pub(super) is_crashing: bool,
+    /// Its previous release, if its crashes are late and it crashed on that one too. They then count only if that was stopped.
+    pub(super) excused_by: Option<Label>,
 }
 
 impl State {
@@ -140,9 +146,13 @@ impl Entry {
             Self::Idle { slice, .. } => period.from.filter(|_| slice.is_none()),
             // These change together with another entry, or only matter at the next crash.
             Self::InSlice { .. } | Self::UnstartedInSlice(_) | Self::NotUpdated { .. } | Self::Updated { .. } => None,
-            Self::InProgress { .. } | Self::Blocked { .. } | Self::Unstarted(_) | Self::Present | Self::JustUpdated => {
-                period.until
-            }
+            Self::InProgress { .. }
+            | Self::Blocked { .. }
+            | Self::Unstarted(_)
+            | Self::Present
+            | Self::JustUpdated
+            | Self::Young
+            | Self::LateCrash { .. } => period.until,
             Self::Registered
             | Self::RosterMember { .. }
             | Self::Member { .. }

@@ -58,7 +58,7 @@ pub(super) fn of(
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
-                let standing = state.standing(counted_crashes, counted_silence);
+                let standing = sums.standing_of(catalog, state);
                 let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
                 let tried = devices * u64::from(!standing.is_uncounted());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
@@ -70,7 +70,8 @@ pub(super) fn of(
                 sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InSlice { slice, state } => {
-                sums.summary.population.add_trait(labels.text(slice), state.standing(counted_crashes, counted_silence), devices);
+                let standing = sums.standing_of(catalog, state);
+                sums.summary.population.add_trait(labels.text(slice), standing, devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
             Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } => {}
@@ -85,6 +86,11 @@ pub(super) fn of(
                 sums.summary.unstarted.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices);
             }
             Entry::JustUpdated => sums.summary.contact.just_updated = devices,
+            Entry::Young => sums.summary.unsettled.young = devices,
+            Entry::LateCrash { excused_by } => {
+                let is_counted = counted_crashes != Counted::None && !sums.is_usual(catalog, excused_by);
+                sums.summary.unsettled.crashed += devices * u64::from(is_counted);
+            }
             Entry::Present => sums.summary.present = devices,
             Entry::MissedSlot => sums.summary.missed_slots = devices,
             Entry::Proven => sums.summary.proven = devices,
@@ -136,25 +142,33 @@ struct Sums<'a> {
 }
 
 impl Sums<'_> {
+    /// Whether a device crashed on a release that belongs to the baseline.
+    fn is_usual(&mut self, catalog: &Catalog, crashed_on: Option<Label>) -> bool {
+        let release = crashed_on.map(|release| self.labels.text(release));
+        release.is_some_and(|id| !*self.summary.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
+    }
+
+    fn standing_of(&mut self, catalog: &Catalog, state: State) -> Standing {
+        let crashes = if self.is_usual(catalog, state.excused_by) { Counted::None } else { self.summary.counted_crashes };
+        state.standing(crashes, self.summary.counted_silence)
+    }
+
     fn compare_crashes(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { crashes, baseline, .. }, labels) = (&mut self.summary, self.labels);
-        let mut is_usual = |crashed_on: Option<Label>| {
-            let release = crashed_on.map(|release| labels.text(release));
-            release.is_some_and(|id| !*baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
-        };
         for (entry, devices) in entries {
             if let Entry::NotUpdated { crashed_on } = entry {
-                crashes.not_updated.add(devices, is_usual(crashed_on));
+                let is_usual = self.is_usual(catalog, crashed_on);
+                self.summary.crashes.not_updated.add(devices, is_usual);
             } else if let Entry::Updated { slice, crashed_on, is_crashing } = entry {
+                let is_usual = self.is_usual(catalog, crashed_on);
                 let counts = match slice {
-                    Some(slice) => crashes.slice(labels.text(slice)),
-                    None => &mut crashes.updated,
+                    Some(slice) => self.summary.crashes.slice(self.labels.text(slice)),
+                    None => &mut self.summary.crashes.updated,
                 };
-                counts.before.add(devices, is_usual(crashed_on));
+                counts.before.add(devices, is_usual);
                 counts.now.add(devices, is_crashing);
             }
         }
-        crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late)
+        self.summary.crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late)
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {

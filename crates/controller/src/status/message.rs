@@ -212,7 +212,7 @@ impl Status<'_> {
             None if rollout.reason.is_empty() => return String::new(),
             None => return format!(" with the reason “{}”", rollout.reason),
             Some(ReasonCode::GateFailed) if counts.failed > 0 => {
-                &format!("{} of {} {devices} had failed or timed out", counts.failed, counts.attempted)
+                &format!("{} of {} {devices} had failed, crashed or timed out", counts.failed, counts.attempted)
             }
             Some(ReasonCode::GateFailed) => "its gate failed",
             Some(ReasonCode::NewProblem) => "devices report a failure code that is new to the product",

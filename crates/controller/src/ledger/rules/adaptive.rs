@@ -54,7 +54,10 @@ impl Rules {
         } else {
             Scope::Current
         };
-        let by_crashes = row.trial.filter(|_| !has_moved_on).and_then(|trial| timing.after_crashes(trial));
+        let judged = row.trial.filter(|_| !has_moved_on);
+        let late = judged.and_then(|trial| timing.late_crashes(trial));
+        let late_strike = late.filter(|late| late.is_strike);
+        let by_crashes = late_strike.map(|_| Standing::Crashed).or_else(|| timing.after_crashes(judged?));
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
@@ -65,7 +68,14 @@ impl Rules {
         }
         let slices = self.slices_of(row, labels);
         let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };
-        let crashing_until = by_crashes.and_then(|_| Self::crashing_until(timing, row));
+        let excused_by = late.and_then(|_| self.excuse(timing, row, labels));
+        let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed;
+        match (judged.filter(|_| is_watched).and_then(Trial::healthy_since), late) {
+            (Some(_), Some(late)) => emit(Entry::LateCrash { excused_by }, Period::until(Some(late.until))),
+            (Some(since), None) => emit(Entry::Young, Period::until(Some(end_of(since, timing.crash_window())))),
+            (None, _) => {}
+        }
+        let crashing_until = late_strike.map(|late| late.until).or_else(|| by_crashes.and(Self::crashing_until(timing, row)));
         let mut steps = timeline.into_iter().flatten().peekable();
         while let Some((from, without_crashes)) = steps.next() {
             let is_excused = has_moved_on && without_crashes.ending_with_strikes().is_some_and(Ending::is_failure);
@@ -75,7 +85,7 @@ impl Rules {
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
             for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
-                let state = State { without_crashes, by_crashes, is_crashing };
+                let state = State { without_crashes, by_crashes, is_crashing, excused_by: late_strike.and(excused_by) };
                 emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
                 traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
             }

@@ -82,6 +82,13 @@ impl Rules {
         row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
     }
 
+    /// The device's previous release, if its last crash on that one would explain late crashes on this one.
+    pub(super) fn excuse(&self, timing: &Timing, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
+        let seen = row.known.seen.filter(|seen| seen.runs.as_ref() == Some(&self.release))?;
+        seen.history.crashed_before.filter(|before| timing.excuses(*before))?;
+        Some(labels.intern(self.previous(row)?.as_str()))
+    }
+
     pub(super) fn crash_entries(
         &self,
         timing: &Timing,

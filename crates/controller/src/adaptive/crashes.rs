@@ -1,0 +1,95 @@
+//! What a device's crashes say about a release.
+//!
+//! Most software crashes now and then, and an outage crashes many devices at once. So a single crash is a strike only soon after the
+//! update. A later one makes the gate wait, and becomes a strike if it recurs.
+
+use tidegate_model::{Span, Timestamp};
+
+use super::{Census, Standing, Timing};
+use crate::bucket::end_of;
+use crate::health::trial::{Moment, Trial};
+use crate::limits::{RECURRENCE_LOOKBACKS, RECURRENCE_MAX, RECURRENCE_WINDOWS};
+use crate::sequential::Weights;
+
+/// A device's crashes that began after the [window](Timing::crash_window).
+#[derive(Clone, Copy)]
+pub(crate) struct LateCrashes {
+    /// Whether they recur, and so are a strike.
+    pub(crate) is_strike: bool,
+    /// Until when they are recent.
+    pub(crate) until: Timestamp,
+}
+
+/// The admitted devices that count as healthy, but may be about to crash or to crash again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Unsettled {
+    /// They have run the release for less than the window.
+    pub(crate) young: u64,
+    /// They have crashed within the window, and that is no strike.
+    pub(crate) crashed: u64,
+}
+
+impl Unsettled {
+    /// Whether the crashes look common, and time will tell more. Young devices must not outvote those that have crashed.
+    pub(super) fn is_in_doubt(self, admitted: &Census, strikes: Weights) -> bool {
+        let unsettled = self.young + self.crashed;
+        unsettled > 0 && strikes.sum(admitted.crashed + self.crashed, admitted.healthy().saturating_sub(unsettled)) > 0.0
+    }
+}
+
+fn is_within(trial: &Trial, crash: &Moment, span: Span) -> bool {
+    trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, span))
+}
+
+impl Timing {
+    /// The window in which crashes are compared with the control group.
+    pub(crate) fn crash_window(&self) -> Span {
+        self.soak.plus(self.configured)
+    }
+
+    /// The longest time from the update to the first crash, and between two crashes, at which they recur.
+    fn recurrence(&self) -> Span {
+        self.crash_window().times(RECURRENCE_WINDOWS).min(RECURRENCE_MAX)
+    }
+
+    /// Whether a crash this long before the update shows that late crashes are usual for the device.
+    pub(crate) fn excuses(&self, crashed_before: Span) -> bool {
+        crashed_before <= self.recurrence().times(RECURRENCE_LOOKBACKS)
+    }
+
+    /// The standing that early crashes, or a crash loop, give a device. A gate that learns allows as much time for the first as it
+    /// looks back before the update.
+    pub(crate) fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
+        let strike_window = if self.learned.is_some() { self.crash_window() } else { self.soak };
+        let standing = |crashes: &[Moment]| {
+            let first = crashes.first()?;
+            let is_repeated = |previous: &Moment, last: &Moment| last.at <= previous.at.plus(self.configured);
+            if matches!(crashes, [.., previous, last] if is_within(trial, first, self.soak) || is_repeated(previous, last)) {
+                return Some(Standing::Failed);
+            }
+            ((is_within(trial, first, strike_window) || self.was_stopped) && trial.healthy_since().is_some())
+                .then_some(Standing::Crashed)
+        };
+        let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
+        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure);
+        standing(self.new_crashes(trial)).or_else(|| acknowledged().and(Some(Standing::Acknowledged { has_rolled_back: false })))
+    }
+
+    /// The crashes that [`Self::after_crashes`] leaves out; `None` unless the gate learns.
+    pub(crate) fn late_crashes(&self, trial: &Trial) -> Option<LateCrashes> {
+        let (crashes, _) = (self.new_crashes(trial), self.learned.and(trial.healthy_since())?);
+        let (first, last) = crashes.first().zip(crashes.last())?;
+        if matches!(self.after_crashes(trial), Some(Standing::Crashed | Standing::Failed)) {
+            return None;
+        }
+        let previous = crashes.iter().nth_back(1).filter(|_| is_within(trial, first, self.recurrence()));
+        let recurs_until = previous.map(|previous| end_of(previous.at, self.recurrence())).filter(|until| last.at < *until);
+        let until = end_of(last.at, self.crash_window());
+        Some(LateCrashes { is_strike: recurs_until.is_some(), until: recurs_until.map_or(until, |recurs| recurs.max(until)) })
+    }
+
+    /// The crashes that no operator has acknowledged.
+    fn new_crashes<'a>(&self, trial: &'a Trial) -> &'a [Moment] {
+        &trial.crashes[trial.crashes.iter().take_while(|crash| self.covers(**crash)).count()..]
+    }
+}

@@ -1,0 +1,144 @@
+//! Crashes that begin long after the update, under the built-in policy. Time passes in steps of a quarter of a bake.
+
+use tidegate_controller::EventKind::{Crashed, Succeeded};
+use tidegate_controller::Sighting;
+use tidegate_model::{RolloutState, Salt};
+
+use crate::adaptive::built_in;
+use crate::support::{HOUR, PUBLISH, Runner, START, key, os, release_id};
+
+/// Steps in a day, which is the longest time after which crashes recur.
+const DAY: u64 = 96;
+
+/// Devices on `r0`, which install `r1` when they are offered it.
+struct Fleet {
+    runner: Runner,
+    step: u64,
+    updated_at: Vec<Option<u64>>,
+    has_completed: bool,
+}
+
+impl Fleet {
+    fn new(devices: usize) -> Self {
+        let mut fleet = Self { runner: Runner::new(), step: 0, updated_at: vec![None; devices], has_completed: false };
+        (0..devices).for_each(|device| fleet.checks(device, None));
+        fleet
+    }
+
+    fn checks(&mut self, device: usize, offered: Option<&str>) {
+        let (attributes, tags) = Default::default();
+        let (runs, offered) = (Some(release_id("r0")), offered.map(release_id));
+        let check = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
+        self.runner.health.record_sighting(&check, self.runner.now);
+    }
+
+    fn deploy(&mut self) -> &mut Self {
+        let mut policy = built_in();
+        for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
+            (gate.learn, gate.continuous) = (true, true);
+        }
+        self.runner.apply(vec![tidegate_model::Spec::Policy(policy)]).act("r1", PUBLISH);
+        self
+    }
+
+    /// Plays until the rollout is paused. `crashes` gets the device, the step, and the steps since its update.
+    fn play(&mut self, steps: u64, crashes: impl Fn(usize, u64, Option<u64>) -> bool) -> RolloutState {
+        for _ in 0..steps {
+            for device in self.runner.offered(self.updated_at.len(), "r1") {
+                if self.updated_at[device].is_none() {
+                    self.updated_at[device] = Some(self.step);
+                    self.checks(device, Some("r1"));
+                    self.runner.notes(device, "r1", Succeeded, "");
+                }
+            }
+            for (device, updated_at) in self.updated_at.iter().enumerate() {
+                if crashes(device, self.step, updated_at.map(|at| self.step - at)) {
+                    self.runner.notes(device, if updated_at.is_some() { "r1" } else { "r0" }, Crashed, "");
+                }
+            }
+            self.runner.settle();
+            self.has_completed |= self.state() == RolloutState::Completed;
+            if self.state() == RolloutState::Paused {
+                break;
+            }
+            self.step += 1;
+            self.runner.at(self.runner.now.since(START).as_millis() / 1_000 + HOUR / 4);
+        }
+        self.state()
+    }
+
+    fn state(&self) -> RolloutState {
+        self.runner.release("r1").rollout.state
+    }
+
+    fn updated(&self) -> usize {
+        self.updated_at.iter().flatten().count()
+    }
+}
+
+fn every(steps: u64) -> impl Fn(usize, u64, Option<u64>) -> bool {
+    move |_, _, age| age.is_some_and(|age| age > 0 && age % steps == 0)
+}
+
+#[test]
+fn a_release_that_crashes_every_device_at_intervals_is_stopped() {
+    for (devices, interval) in [5, 60].into_iter().flat_map(|devices| [5, 10, 16, 40, 90].map(|interval| (devices, interval))) {
+        let mut fleet = Fleet::new(devices);
+        assert_eq!(fleet.deploy().play(3 * DAY, every(interval)), RolloutState::Paused, "{devices} devices, {interval} steps");
+        assert!(interval > 10 || !fleet.has_completed, "{devices} devices, {interval} steps");
+    }
+}
+
+#[test]
+fn newer_devices_do_not_outvote_a_crashed_canary() {
+    let mut fleet = Fleet::new(5);
+    assert_eq!(fleet.deploy().play(DAY, every(6)), RolloutState::Paused);
+    assert_eq!(fleet.updated(), 4);
+}
+
+#[test]
+fn a_single_crash_only_delays_a_good_release() {
+    for crashed_at in 6..24 {
+        let mut fleet = Fleet::new(5);
+        fleet.deploy().play(1, |_, _, _| false);
+        let canary = fleet.updated_at.iter().position(Option::is_some);
+        let state = fleet.play(DAY / 2, |device, step, _| Some(device) == canary && step == crashed_at);
+        assert_eq!(state, RolloutState::Completed, "step {crashed_at}");
+    }
+}
+
+#[test]
+fn status_says_that_the_stage_waits_after_late_crashes() {
+    let mut fleet = Fleet::new(5);
+    assert_eq!(fleet.deploy().play(18, every(11)), RolloutState::Active);
+    let progress = fleet.runner.explain("r1");
+    let status = progress.waits.join("\n");
+    assert!(status.contains("whether that recurs") && status.contains("crashed within 2h"), "{status}");
+    assert!(!status.contains("5 healthy") && progress.held.is_none(), "{status}");
+}
+
+#[test]
+fn outages_do_not_stop_a_completed_release() {
+    // One on its first day, and two on a later one.
+    let outages = [DAY / 2, 3 * DAY, 3 * DAY + DAY / 2];
+    let mut fleet = Fleet::new(5);
+    assert_eq!(fleet.deploy().play(DAY, |_, step, _| step == outages[0]), RolloutState::Completed);
+    let mut fleet = Fleet::new(5);
+    assert_eq!(fleet.deploy().play(4 * DAY, |_, step, _| outages[1..].contains(&step)), RolloutState::Completed);
+}
+
+#[test]
+fn late_crashes_at_the_rate_of_the_previous_release_rarely_stop_one() {
+    for (devices, steps_per_crash) in [(5, 7 * DAY), (5, 2 * DAY), (30, 2 * DAY), (30, DAY / 2)] {
+        let is_stopped = |seed: &u8| {
+            let drawn = |device, step| Salt([*seed; 16]).position(&format!("{device}/{step}")).group(steps_per_crash as u32) == 0;
+            // Earlier crashes have rules of their own.
+            let crashes = |device, step, age: Option<u64>| age.is_none_or(|age| age > 9) && drawn(device, step);
+            let mut fleet = Fleet::new(devices);
+            fleet.play(7 * DAY, crashes);
+            fleet.deploy().play(3 * DAY, crashes) != RolloutState::Completed
+        };
+        let stopped: Vec<u8> = (0..10).filter(is_stopped).collect();
+        assert!(stopped.len() <= 1, "{devices} devices, a crash in {steps_per_crash} steps: seeds {stopped:?}");
+    }
+}

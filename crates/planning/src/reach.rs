@@ -145,9 +145,9 @@ fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) 
         Exposure::Percent { share, .. } => format!("{share} % of {devices}"),
         Exposure::Count(count) => format!("{count} of {devices}"),
         Exposure::Proven(proven) => {
-            let bound = if stage.is_adaptive() { "at most " } else { "" };
+            let (bound, fewer) = if stage.is_adaptive() { ("at most ", " (fewer in a small fleet)") } else { ("", "") };
             format!(
-                "{bound}{} of {devices}, and {} more for each that has been healthy for {}",
+                "{bound}{} of {devices}{fewer}, and {} more for each that has been healthy for {}",
                 proven.first, proven.factor, proven.soak
             )
         }

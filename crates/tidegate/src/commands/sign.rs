@@ -45,7 +45,8 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
         Ok(*targets != before)
     };
     signer.update(client, edit).await?;
-    let reverts = Some(reverts.take()).filter(|list| !list.is_empty()).map(|list| format!("; it may be reverted to {list}"));
+    let reverts =
+        Some(reverts.take()).filter(|list| !list.is_empty()).map(|list| format!("; the signature allows a downgrade to {list}"));
     note(format!("version {} of {} is signed{}", wanted.version, signer.product, reverts.unwrap_or_default()));
     Ok(())
 }

@@ -56,22 +56,27 @@ async fn read(
     let (running, absent): (Vec<_>, Vec<_>) = matches.devices.into_iter().chain(named_elsewhere).partition(runs_it);
     let reasons = reasons(client, &catalog, release, &absent).await?;
     let total = plural(running.len() + absent.len() + matches.unknown.len(), "target");
-    note(format!("{} runs on {} of {}{total}", release.id, running.len(), if matches.is_partial { "the first " } else { "" }));
     let own = eligible::Targets::under(&catalog, release, std::iter::empty());
     let absence = |device, reason: &str| {
         let higher = release_of(device).and_then(|runs| Installed::of(&catalog, &runs.id)).filter(|runs| own.is_below(*runs));
         Absence::of(Reason::parse(reason), higher.map(|runs| if runs.is_stopped() { Absence::Stranded } else { Absence::Ahead }))
     };
     let rows: Vec<_> = absent.iter().zip(&reasons).map(|(device, reason)| (device, reason, absence(device, reason))).collect();
+    let count = |absence| rows.iter().filter(|row| row.2 == absence).count() as u64;
+    // It is no cause for a warning that a later deployment has overtaken this one.
+    let overtaken = if *was_awaited && release.next.is_some() { count(Absence::Ahead) } else { 0 };
+    let later = if overtaken > 0 { format!(", and a later version on {overtaken}") } else { String::new() };
+    let first = if matches.is_partial { "the first " } else { "" };
+    note(format!("{} runs on {} of {first}{total}{later}", release.id, running.len()));
     let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
     let (failing, failing_count) = failing_after_rollback(client, &catalog, release, &running, absent.len(), selector).await;
-    let lines = rows.iter().map(|(device, reason, absence)| describe(device, reason, *absence, release));
+    let notable = rows.iter().filter(|row| overtaken == 0 || row.2 != Absence::Ahead);
+    let lines = notable.map(|(device, reason, absence)| describe(device, reason, *absence, release));
     (failing.iter().map(|key| format!("failed: {key} (runs it, and has been failing since it was rolled back to it)")))
         .chain(lines)
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
         .take(NAMES_MAX)
         .for_each(|line| note(format!("warning: {line}")));
-    let count = |absence| rows.iter().filter(|row| row.2 == absence).count() as u64;
     let progress = progress.clone().unwrap_or_default();
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
     let reported =
@@ -132,8 +137,8 @@ async fn read(
             .or(unhealthy.filter(|_| !is_inserted)),
     };
     let absent: Vec<String> = absent.into_iter().map(|device| device.key).chain(matches.unknown).collect();
-    if absent.len() > NAMES_MAX {
-        note(format!("warning: {} more do not run it; -o json lists them", absent.len() - NAMES_MAX));
+    if let unnamed @ 1.. = absent.len().saturating_sub(NAMES_MAX + overtaken as usize) {
+        note(format!("warning: {unnamed} more do not run it; -o json lists them"));
     }
     Ok(Summary { absent, problem })
 }

@@ -22,8 +22,8 @@ pub struct Observation {
     pub counts: Option<String>,
     /// Why the rollout cannot progress.
     pub held: Option<RolloutHeld>,
-    /// How long it will take. Only the first is printed.
-    pub estimate: Option<String>,
+    /// How long it will take, in words and as a duration. The next is printed only once that has passed.
+    pub estimate: Option<(String, Duration)>,
 }
 
 impl Observation {
@@ -41,7 +41,7 @@ pub struct Narrator {
     counts: String,
     counts_due: Duration,
     causes: BTreeSet<String>,
-    has_estimated: bool,
+    estimate_due: Duration,
 }
 
 impl Narrator {
@@ -58,7 +58,8 @@ impl Narrator {
             self.counts_due = elapsed + COUNTS_INTERVAL_MIN.max(elapsed / COUNTS_INTERVAL_DIVISOR);
             lines.push(counts.clone());
         }
-        if let Some(estimate) = now.estimate.as_ref().filter(|_| !std::mem::replace(&mut self.has_estimated, true)) {
+        if let Some((estimate, remaining)) = now.estimate.as_ref().filter(|_| elapsed >= self.estimate_due) {
+            self.estimate_due = elapsed + *remaining;
             lines.push(format!("is expected to finish in {estimate}"));
         }
         if let Some(held) = &now.held
@@ -84,6 +85,14 @@ mod tests {
         assert_eq!(lines("NO_OFFERS", "0 of 1"), ["runs", "is held: NO_OFFERS: 0 of 1"]);
         assert!(lines("NO_OFFERS", "0 of 2").is_empty());
         assert_eq!(lines("NO_REPORTS", "0 of 2"), ["is held: NO_REPORTS: 0 of 2"]);
+    }
+
+    #[test]
+    fn an_estimate_is_printed_again_once_it_has_passed() {
+        let mut narrator = Narrator::default();
+        let estimate = Some(("a minute".to_owned(), Duration::from_secs(60)));
+        let poll = Observation { estimate, ..Observation::of(String::new()) };
+        assert_eq!([0, 59, 60, 61].map(|secs| narrator.lines(&poll, Duration::from_secs(secs)).len()), [1, 0, 1, 0]);
     }
 
     #[test]

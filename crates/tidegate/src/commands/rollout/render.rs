@@ -43,16 +43,21 @@ pub fn advice(rollout: &RolloutSummary) -> String {
     if rollout.command.is_empty() { rollout.message.clone() } else { format!("{} Next: {}", rollout.message, rollout.command) }
 }
 
-/// How long it is expected to run, as in "about 3 hours".
+/// How long it is expected to run.
+pub fn remaining(rollout: &RolloutSummary) -> Option<tidegate_model::Span> {
+    Some(Timestamp::from_millis(rollout.estimated_finish_ms?).since(crate::time::now()))
+}
+
+/// The same in words, as in "about 3 hours". The cluster cannot tell how long blocked targets will delay it.
 pub fn estimate(rollout: &RolloutSummary) -> Option<String> {
-    let minutes =
-        Timestamp::from_millis(rollout.estimated_finish_ms?).since(crate::time::now()).as_millis().div_ceil(60_000) as usize;
+    let minutes = remaining(rollout)?.as_millis().div_ceil(60_000) as usize;
     let (count, unit) = match minutes {
         ..=100 => (minutes.next_multiple_of(5), "minute"),
         101..=2_880 => ((minutes + 30) / 60, "hour"),
         _ => ((minutes + 720) / 1_440, "day"),
     };
-    Some(format!("about {}", tidegate_planning::plural(count, unit)))
+    let delay = if rollout.blocked() > 0 { ", plus any wait for targets that are held or outside their window" } else { "" };
+    Some(format!("about {}{delay}", tidegate_planning::plural(count, unit)))
 }
 
 /// The numbers behind a held rollout.

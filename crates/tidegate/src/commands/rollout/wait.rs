@@ -81,9 +81,12 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 }
                 was_awaited = true;
                 if let Some(ending) = ending(&summary) {
-                    if Cause::parse(&summary.cause) == Some(Cause::GateFailed) {
+                    if view.release.rollout.gate_failed {
                         progress.iter().flat_map(|progress| &progress.waits).for_each(note);
                         note_failures(client, release.as_str()).await;
+                    }
+                    if State::parse(&summary.state) == Some(State::Withdrawn) {
+                        note(&summary.message);
                     }
                     return Err(Failure::Refused(format!("{release} {ending}{}", reason(&summary.reason))));
                 }
@@ -176,7 +179,8 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_oth
             counts.attempted, counts.succeeded, counts.failed
         )
     });
-    Observation { state, advice, counts, held, estimate: render::estimate(rollout) }
+    let estimate = render::estimate(rollout).zip(render::remaining(rollout).map(Duration::from));
+    Observation { state, advice, counts, held, estimate }
 }
 
 fn parse_until(text: &str) -> Outcome<Until> {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::{Span, Timestamp};
 
-use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL};
+use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL, WAITING_GAP_MIN};
 
 const WAYS: usize = 8;
 const COLUMNS: usize = 1 << 12;
@@ -173,11 +173,13 @@ impl Lookup<'_> {
     }
 
     /// Notes the time of the check, and returns the device's usual interval. Only the gap before an idle check counts that is unchanged,
-    /// or follows another idle one of a device that keeps changing. Concurrent checks may lose a gap, which lengthens the interval.
-    pub(crate) fn measure(&mut self, is_idle: bool, now: Timestamp) -> Option<Measured> {
-        self.after |= if is_idle { IDLE_BIT } else { 0 };
+    /// or follows another idle one of a device that keeps changing. A device that waits for a release is idle unless it polls rapidly.
+    /// Concurrent checks may lose a gap, which lengthens the interval.
+    pub(crate) fn measure(&mut self, is_idle: bool, is_waiting: bool, now: Timestamp) -> Option<Measured> {
         let (_, pace) = self.slot?;
         let before = if self.novelty == Novelty::First { 0 } else { u64::from(pace.load(Ordering::Relaxed)) };
+        let is_idle = is_idle || is_waiting && age(before, now) >= WAITING_GAP_MIN;
+        self.after |= if is_idle { IDLE_BIT } else { 0 };
         let gaps = ((before % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
         let mut cadence = Cadence { interval: Span::from_millis((before >> INTERVAL_SHIFT) * TICK_MS), gaps };
         let is_new = cadence.usual().is_none();

@@ -146,7 +146,8 @@ impl Sightings {
             .hash(&mut hasher);
         let recent = self.recent.load();
         let mut lookup = recent.lookup(sender, hasher.finish(), at);
-        let measured = lookup.measure(outcome == CheckOutcome::Idle, at);
+        let is_waiting = matches!(outcome, CheckOutcome::Waiting | CheckOutcome::Queued(_));
+        let measured = lookup.measure(outcome == CheckOutcome::Idle, is_waiting, at);
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),
             Novelty::Changed => (Priority::High, SIGHTING_CONFIRMATIONS),
@@ -174,8 +175,9 @@ impl Sightings {
         };
         match (self.queue.has_room(priority), priority) {
             (true, _) => {
-                let is_waiting = matches!(outcome, CheckOutcome::Waiting | CheckOutcome::Queued(_));
-                let interval = measured.map(|it| it.interval).or(is_waiting.then_some(Span::ZERO));
+                // The table forgets a device that checks rarely. The gaps between its sightings then count instead.
+                let may_poll = is_waiting && lookup.novelty != Novelty::First;
+                let interval = measured.map(|it| it.interval).or(may_poll.then_some(Span::ZERO));
                 let mut sighting = sighting(request, outcome, token, at, interval);
                 sighting.attributes.extend(lookup.keeps_changing().then(|| (CHANGING_ATTRIBUTE.to_owned(), String::new())));
                 self.queue.push(&sighting);

@@ -126,22 +126,19 @@ async fn a_device_that_reports_its_uptime_is_marked_and_still_checks_regularly()
 }
 
 #[tokio::test(start_paused = true)]
-async fn polling_for_a_rollout_is_no_regular_checking() {
-    let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
-    for _ in 0..10 {
-        process.sightings.record(
-            process.snapshot.catalog(),
-            &request,
-            CheckOutcome::Waiting,
-            &DeviceToken::default(),
-            process.now,
-        );
-        process.now = process.now.plus(Span::from_secs(5));
+async fn checks_during_a_rollout_are_regular_unless_they_are_rapid_polls() {
+    for (secs, interval) in [(5, None), (10, Some("10000"))] {
+        let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
+        for _ in 0..10 {
+            let token = DeviceToken::default();
+            process.sightings.record(process.snapshot.catalog(), &request, CheckOutcome::Waiting, &token, process.now);
+            process.now = process.now.plus(Span::from_secs(secs));
+        }
+        process.check(&request, Some("os-r1"));
+        let delivered = process.delivered().await;
+        let intervals: Vec<_> = delivered.iter().map(|it| it.attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str)).collect();
+        assert_eq!((intervals.first(), intervals.last()), (Some(&None), Some(&interval)), "{secs} s");
     }
-    process.check(&request, Some("os-r1"));
-    let delivered = process.delivered().await;
-    let intervals: Vec<_> = delivered.iter().map(|it| it.attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str)).collect();
-    assert_eq!(intervals, [Some("0"), None]);
 }
 
 #[tokio::test(start_paused = true)]

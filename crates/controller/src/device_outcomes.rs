@@ -214,7 +214,9 @@ impl Table<'_> {
         match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
             Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => Column::Ended(Ending::Failed),
             // As status counts it.
-            Some(Ending::Succeeded) if standing == Some(Standing::Crashed) && has_gate_failed() => Column::Ended(Ending::Failed),
+            Some(Ending::Succeeded) if matches!(standing, Some(Standing::Crashed { .. })) && has_gate_failed() => {
+                Column::Ended(Ending::Failed)
+            }
             Some(_) if standing == Some(Standing::Missing) => Column::Silent,
             Some(ending) => Column::Ended(ending),
             // Counters know no checks, so they cannot tell that a device is missing.

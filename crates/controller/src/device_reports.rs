@@ -1,7 +1,7 @@
 //! What the ledgers say about each rollout at one instant.
 
 use tidegate_machine::ReasonCode;
-use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, StepAction, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
 
 use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests};
 use crate::contact::Contact;
@@ -113,7 +113,7 @@ impl DeviceReports<'_> {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
         let mut lines = Tests::of(stage, rules.timing, summary)
-            .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state))
+            .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;

@@ -4,7 +4,7 @@
 use tidegate_model::{Held, HeldCause, Lack, Timestamp, pacing};
 
 use crate::adaptive;
-use crate::adaptive::control::Counted;
+use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
@@ -109,6 +109,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     let outcomes = format!("tidegate rollout outcomes {release}");
     let lost_proven = summary.lost_proven.as_ref().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms));
     let are_missing = lost_proven.is_some() || census.missing + census.silent > census.unfinished();
+    let missing = Share { devices: census.started(), affected: census.missing + census.silent };
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if summary.barred > 0 && view.stage().is_some_and(pacing::is_paced) {
@@ -118,7 +119,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
         (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
     } else if let Some(problem) = &lost_proven {
         (HeldCause::NoReports, problem.as_str(), outcomes)
-    } else if are_missing && summary.counted_silence == Counted::None {
+    } else if are_missing && summary.contact.overdue.explains(missing) {
         (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {
         (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)

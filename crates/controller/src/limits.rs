@@ -157,6 +157,10 @@ pub const ROUND_PART: u64 = 2;
 pub const ESTIMATE_MIN: Span = Span::from_secs(30 * 60);
 /// While all its canaries wait like that, it may admit one in this many known devices.
 pub const SPARE_KNOWN_PART: u64 = 5;
+/// With more updated devices than this for each other one, those may not show an outage of one slice.
+pub const UPDATED_PER_CONTROL_MAX: u64 = 3;
+/// Crashes on this many devices of a control group excuse only those devices.
+pub const ANECDOTAL_CRASHES_MAX: u64 = 2;
 /// Crashes recur if they begin within this many crash windows of the update, and follow each other as closely.
 pub const RECURRENCE_WINDOWS: u64 = 48;
 /// The limit of that time.

@@ -176,6 +176,13 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
 }
 
 #[test]
+fn one_absent_device_is_no_outage() {
+    let mut fleet = Fleet { is_cut: |device, secs| device < 2 && secs > HOUR, ..Fleet::learning(90) };
+    let held = fleet.play(8, |_| IS_CUT_OFF).runner.explain("r1").held.unwrap();
+    assert!(held.message.contains("since they began to update"), "{}", held.message);
+}
+
+#[test]
 fn the_rollout_continues_when_missing_devices_return() {
     const POWER_CUT: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
     let mut fleet = Fleet::new(60);

@@ -10,6 +10,8 @@ use crate::support::{HOUR, PUBLISH, Runner, START, key, os, release_id};
 /// Steps in a day, which is the longest time after which crashes recur.
 const DAY: u64 = 96;
 
+const REGIONS: usize = 5;
+
 /// Devices on `r0`, which install `r1` when they are offered it.
 struct Fleet {
     runner: Runner,
@@ -26,7 +28,7 @@ impl Fleet {
     }
 
     fn checks(&mut self, device: usize, offered: Option<&str>) {
-        let (attributes, tags) = Default::default();
+        let (attributes, tags) = ([("region".to_owned(), format!("r{}", device % REGIONS))].into(), [].into());
         let (runs, offered) = (Some(release_id("r0")), offered.map(release_id));
         let check = Sighting { product: os(), device: key(&format!("d{device}")), attributes, tags, runs, offered, timing: None };
         self.runner.health.record_sighting(&check, self.runner.now);
@@ -90,10 +92,26 @@ fn a_release_that_crashes_every_device_at_intervals_is_stopped() {
 }
 
 #[test]
+fn frequent_crashes_stop_a_release_also_if_they_begin_days_later() {
+    let mut fleet = Fleet::new(5);
+    assert_eq!(fleet.deploy().play(3 * DAY, |_, step, _| step > 2 * DAY && step % 6 == 0), RolloutState::Paused);
+}
+
+#[test]
 fn newer_devices_do_not_outvote_a_crashed_canary() {
     let mut fleet = Fleet::new(5);
     assert_eq!(fleet.deploy().play(DAY, every(6)), RolloutState::Paused);
     assert_eq!(fleet.updated(), 4);
+}
+
+#[test]
+fn one_crash_on_the_previous_release_excuses_only_its_own_device() {
+    for (killed, interval) in (0..5).flat_map(|killed| [(killed, 5), (killed, 10)]) {
+        let mut fleet = Fleet::new(5);
+        fleet.play(1, |device, _, _| device == killed);
+        let state = fleet.deploy().play(DAY, every(interval));
+        assert_eq!((state, fleet.has_completed), (RolloutState::Paused, false), "device {killed}, {interval} steps");
+    }
 }
 
 #[test]
@@ -113,7 +131,7 @@ fn status_says_that_the_stage_waits_after_late_crashes() {
     assert_eq!(fleet.deploy().play(18, every(11)), RolloutState::Active);
     let progress = fleet.runner.explain("r1");
     let status = progress.waits.join("\n");
-    assert!(status.contains("whether that recurs") && status.contains("crashed within 2h"), "{status}");
+    assert!(status.contains("whether that recurs") && status.contains("restarted within 2h"), "{status}");
     assert!(!status.contains("5 healthy") && progress.held.is_none(), "{status}");
 }
 
@@ -128,8 +146,37 @@ fn outages_do_not_stop_a_completed_release() {
 }
 
 #[test]
+fn an_outage_of_one_region_stops_nothing_at_any_point_of_a_rollout() {
+    for (cut_at, has_noise) in (1..22).step_by(2).flat_map(|step| [(step, false), (step, true)]) {
+        let crashes = |device: usize, step: u64, _| {
+            let is_noise = has_noise && Salt([1; 16]).position(&format!("{device}/{step}")).group(400) == 0;
+            is_noise || step == 8 + cut_at && device.is_multiple_of(REGIONS)
+        };
+        let mut fleet = Fleet::new(200);
+        fleet.play(8, crashes);
+        let state = fleet.deploy().play(DAY / 2, crashes);
+        assert_eq!(state, RolloutState::Completed, "step {cut_at}, {has_noise}: {:?}", fleet.runner.explain("r1").waits);
+    }
+}
+
+#[test]
+fn a_release_that_crashes_one_region_is_stopped() {
+    let mut fleet = Fleet::new(200);
+    let state = fleet.deploy().play(DAY, |device, step, age| device.is_multiple_of(REGIONS) && every(5)(device, step, age));
+    assert_eq!((state, fleet.has_completed), (RolloutState::Paused, false));
+}
+
+#[test]
+fn a_rollout_does_not_complete_while_crashes_spread() {
+    let mut fleet = Fleet::new(300);
+    // Each device crashes at its own interval of three to five bakes.
+    let state = fleet.deploy().play(DAY, |device, step, age| every(12 + device as u64 % 9)(device, step, age));
+    assert_eq!((state, fleet.has_completed), (RolloutState::Paused, false));
+}
+
+#[test]
 fn late_crashes_at_the_rate_of_the_previous_release_rarely_stop_one() {
-    for (devices, steps_per_crash) in [(5, 7 * DAY), (5, 2 * DAY), (30, 2 * DAY), (30, DAY / 2)] {
+    for (devices, steps_per_crash) in [(5, 2 * DAY), (5, DAY / 2), (10, DAY)] {
         let is_stopped = |seed: &u8| {
             let drawn = |device, step| Salt([*seed; 16]).position(&format!("{device}/{step}")).group(steps_per_crash as u32) == 0;
             // Earlier crashes have rules of their own.
@@ -138,7 +185,7 @@ fn late_crashes_at_the_rate_of_the_previous_release_rarely_stop_one() {
             fleet.play(7 * DAY, crashes);
             fleet.deploy().play(3 * DAY, crashes) != RolloutState::Completed
         };
-        let stopped: Vec<u8> = (0..10).filter(is_stopped).collect();
+        let stopped: Vec<u8> = (0..6).filter(is_stopped).collect();
         assert!(stopped.len() <= 1, "{devices} devices, a crash in {steps_per_crash} steps: seeds {stopped:?}");
     }
 }

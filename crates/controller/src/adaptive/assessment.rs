@@ -60,6 +60,8 @@ pub(crate) struct Tests {
     contact: ContactBaseline,
     /// Whether the stage must neither grow nor pass until it is clear whether crashes recur.
     pub(super) awaits_crashes: bool,
+    /// See [`Comparison::lacks_control`](super::control::Comparison::lacks_control).
+    lacks_control: bool,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
     /// Whether passing the stage may admit many devices at once. Otherwise only proof admits them.
@@ -81,8 +83,21 @@ impl Tests {
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
         let is_step = !matches!(stage.exposure, Exposure::Proven(_));
-        let awaits_crashes = summary.unsettled.is_in_doubt(&summary.population.admitted, strikes);
-        Some(Self { failures, strikes, stalls, limits, lost_contact, contact, awaits_crashes, has_roster, is_step, is_completed })
+        let awaits_crashes = summary.unsettled.is_in_doubt(&summary.population.admitted, failures);
+        let lacks_control = summary.crashes.lacks_control;
+        Some(Self {
+            failures,
+            strikes,
+            stalls,
+            limits,
+            lost_contact,
+            contact,
+            awaits_crashes,
+            lacks_control,
+            has_roster,
+            is_step,
+            is_completed,
+        })
     }
 
     pub(super) const fn loses_proven(&self) -> bool {
@@ -148,7 +163,9 @@ impl Tests {
         let of_slices =
             [admitted, current, &Census { waiting: 0, ..*outside }].into_iter().find_map(|census| self.failure(census, 1));
         let slices = population.slice_count();
-        of_slices.or_else(|| population.slices().find_map(|(census, failure)| self.failure(census, slices).map(|_| failure)))
+        let fails =
+            |it: &Census| self.failure(&if self.lacks_control { it.without_single_crashes() } else { *it }, slices).is_some();
+        of_slices.or_else(|| population.slices().find_map(|(census, failure)| fails(census).then_some(failure)))
     }
 
     /// Like [`Self::significant_failure`], but [`Failure::Silence`] if reported failures alone would not suffice. A small fleet

@@ -22,6 +22,8 @@ pub(crate) struct Census {
     pub(crate) weakly_proven: u64,
     pub(crate) missing: u64,
     pub(crate) crashed: u64,
+    /// Of these, devices that have crashed only once.
+    pub(crate) crashed_once: u64,
     /// All final failures.
     pub(crate) failed: u64,
     /// Of these, devices that went silent while installing.
@@ -44,7 +46,7 @@ impl Census {
             Standing::Soaking => (&mut self.soaking, None),
             Standing::Proven { is_weak } => (&mut self.proven, is_weak.then_some(&mut self.weakly_proven)),
             Standing::Missing => (&mut self.missing, None),
-            Standing::Crashed => (&mut self.crashed, None),
+            Standing::Crashed { is_once } => (&mut self.crashed, is_once.then_some(&mut self.crashed_once)),
             Standing::Failed => (&mut self.failed, None),
             Standing::Silent => (&mut self.failed, Some(&mut self.silent)),
             Standing::RolledBack => (&mut self.failed, Some(&mut self.rolled_back)),
@@ -67,6 +69,11 @@ impl Census {
     /// The same devices, if the silent ones were only slow.
     pub(crate) const fn without_silent(&self) -> Self {
         Self { failed: self.failed - self.silent, silent: 0, lost: self.lost + self.silent, ..*self }
+    }
+
+    /// The same devices, if an outage has caused the single crashes.
+    pub(crate) const fn without_single_crashes(&self) -> Self {
+        Self { crashed: self.crashed - self.crashed_once, crashed_once: 0, proven: self.proven + self.crashed_once, ..*self }
     }
 
     /// Devices that have not finished in time.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::limits::{CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN};
+use crate::limits::{ANECDOTAL_CRASHES_MAX, CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN};
 
 /// The affected devices that count as failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub(crate) enum Counted {
     All,
     /// Those of the last window. Older ones would add up to any limit in time.
     Recent,
+    /// Recent crashes that repeat, on devices that had none before. The control group has too few to explain those of others.
+    Unexcused,
     /// The control group explains them.
     None,
 }
@@ -32,6 +34,10 @@ pub(crate) struct Share {
 pub(crate) struct Updated {
     pub(crate) before: Share,
     pub(crate) now: Share,
+    /// Of the affected ones, those that have crashed only once.
+    pub(crate) once: u64,
+    /// The affected devices of the slice that are not updated.
+    pub(crate) not_updated: u64,
 }
 
 /// One signal of a rollout's devices and of their control group.
@@ -40,6 +46,8 @@ pub(crate) struct Comparison {
     pub(crate) not_updated: Share,
     pub(crate) updated: Updated,
     pub(crate) slices: BTreeMap<String, Updated>,
+    /// Whether too few devices are left on earlier releases to show an outage of one slice. Single crashes then fail no slice.
+    pub(crate) lacks_control: bool,
 }
 
 /// What the devices that lose contact after an update are measured against.
@@ -47,6 +55,8 @@ pub(crate) struct Comparison {
 pub(crate) struct ContactBaseline {
     /// The sampled devices that are not updated, and those of them that are gone for long.
     pub(crate) gone: Share,
+    /// The same devices, and those of them that are overdue.
+    pub(crate) overdue: Share,
     /// Healthy devices that are newer than any lost one can be. They must not outvote those.
     pub(crate) just_updated: u64,
     /// Whether clearly more proven devices are overdue than devices that are not updated.
@@ -110,6 +120,11 @@ impl Overdue {
         self.slices.entry(slice.map(str::to_owned)).or_default()
     }
 
+    /// The devices that are not updated.
+    pub(crate) fn control(&self) -> Share {
+        self.slices.get(&None).map(|all| all.control).unwrap_or_default()
+    }
+
     /// Of the slices in which the proven devices do clearly worse, the one with the highest share. No name stands for all devices.
     pub(crate) fn worst(&self, tolerated: f64) -> Option<(Option<&str>, Arms)> {
         let all = self.slices.get(&None).copied().unwrap_or_default();
@@ -126,6 +141,11 @@ impl Share {
     pub(crate) fn add(&mut self, devices: u64, is_affected: bool) {
         self.devices += devices;
         self.affected += devices * u64::from(is_affected);
+    }
+
+    /// Whether this control group is affected too, and at least half as often as `own`.
+    pub(crate) fn explains(self, own: Self) -> bool {
+        self.affected > 0 && own.rate() <= self.doubled()
     }
 
     /// A lower estimate of the true share.
@@ -169,13 +189,28 @@ impl Comparison {
         Share { devices: others.devices + own.devices, affected: others.affected + own.affected }
     }
 
+    /// The devices of a slice that are not updated. Devices are admitted in random order, so their number follows from the updated ones.
+    fn not_updated_in(&self, slice: &Updated) -> Share {
+        let devices = slice.now.devices * self.not_updated.devices / self.updated.now.devices.max(1);
+        Share { devices: devices.max(slice.not_updated), affected: slice.not_updated }
+    }
+
+    /// Whether the control group has so few affected devices that they show neither a usual rate nor an outage.
+    pub(crate) fn is_anecdotal(&self) -> bool {
+        let others = self.not_updated;
+        self.control().affected <= ANECDOTAL_CRASHES_MAX && (others.affected == 0 || 2 * others.affected < others.devices)
+    }
+
     /// `tolerated` is the share of failures that the gate accepts anyway.
     pub(crate) fn counted(&self, tolerated: f64, is_completed: bool) -> Counted {
         let control = self.control();
         // An outage affects the other devices now, and did not affect the updated ones before.
         let usual = control.doubled().max(self.not_updated.doubled());
         let false_alarms = FALSE_ALARMS / (self.slices.len() + 1) as f64;
-        let is_worse = |slice: &Updated| slice.now.exceeds(usual.max(slice.before.doubled()), false_alarms);
+        let is_worse = |slice: &Updated| {
+            let now = Share { affected: slice.now.affected - slice.once * u64::from(self.lacks_control), ..slice.now };
+            now.exceeds(usual.max(slice.before.doubled()).max(self.not_updated_in(slice).doubled()), false_alarms)
+        };
         if control.affected == 0 && !is_completed {
             Counted::All
         } else if usual <= tolerated || self.updated.now.exceeds(usual, false_alarms) || self.slices.values().any(is_worse) {

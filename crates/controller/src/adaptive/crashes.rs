@@ -30,10 +30,11 @@ pub(crate) struct Unsettled {
 }
 
 impl Unsettled {
-    /// Whether the crashes look common, and time will tell more. Young devices must not outvote those that have crashed.
-    pub(super) fn is_in_doubt(self, admitted: &Census, strikes: Weights) -> bool {
+    /// Whether the release would look bad if the crashes were failures, and time will tell more. Young devices must not
+    /// outvote those that have crashed.
+    pub(super) fn is_in_doubt(self, admitted: &Census, failures: Weights) -> bool {
         let unsettled = self.young + self.crashed;
-        unsettled > 0 && strikes.sum(admitted.crashed + self.crashed, admitted.healthy().saturating_sub(unsettled)) > 0.0
+        unsettled > 0 && failures.sum(admitted.crashed + self.crashed, admitted.healthy().saturating_sub(unsettled)) > 0.0
     }
 }
 
@@ -49,10 +50,10 @@ impl Timing {
 
     /// The longest time from the update to the first crash, and between two crashes, at which they recur.
     fn recurrence(&self) -> Span {
-        self.crash_window().times(RECURRENCE_WINDOWS).min(RECURRENCE_MAX)
+        self.crash_window().times(RECURRENCE_WINDOWS).min(RECURRENCE_MAX).max(self.crash_window())
     }
 
-    /// Whether a crash this long before the update shows that late crashes are usual for the device.
+    /// Whether a crash this long before the update shows that crashes are usual for the device.
     pub(crate) fn excuses(&self, crashed_before: Span) -> bool {
         crashed_before <= self.recurrence().times(RECURRENCE_LOOKBACKS)
     }
@@ -68,7 +69,7 @@ impl Timing {
                 return Some(Standing::Failed);
             }
             ((is_within(trial, first, strike_window) || self.was_stopped) && trial.healthy_since().is_some())
-                .then_some(Standing::Crashed)
+                .then_some(Standing::Crashed { is_once: crashes.len() == 1 })
         };
         let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
         let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure);
@@ -79,11 +80,11 @@ impl Timing {
     pub(crate) fn late_crashes(&self, trial: &Trial) -> Option<LateCrashes> {
         let (crashes, _) = (self.new_crashes(trial), self.learned.and(trial.healthy_since())?);
         let (first, last) = crashes.first().zip(crashes.last())?;
-        if matches!(self.after_crashes(trial), Some(Standing::Crashed | Standing::Failed)) {
+        if matches!(self.after_crashes(trial), Some(Standing::Crashed { .. } | Standing::Failed)) {
             return None;
         }
-        let previous = crashes.iter().nth_back(1).filter(|_| is_within(trial, first, self.recurrence()));
-        let recurs_until = previous.map(|previous| end_of(previous.at, self.recurrence())).filter(|until| last.at < *until);
+        let gap = if is_within(trial, first, self.recurrence()) { self.recurrence() } else { self.crash_window() };
+        let recurs_until = crashes.iter().nth_back(1).map(|previous| end_of(previous.at, gap)).filter(|until| last.at < *until);
         let until = end_of(last.at, self.crash_window());
         Some(LateCrashes { is_strike: recurs_until.is_some(), until: recurs_until.map_or(until, |recurs| recurs.max(until)) })
     }

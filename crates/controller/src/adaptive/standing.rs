@@ -34,7 +34,7 @@ pub(crate) enum Standing {
     /// It is overdue for its check after the soak, or during an installation that may only be slow or is not reported.
     Missing,
     /// It first crashed soon after its update, or its crashes recur, and it is not in a crash loop.
-    Crashed,
+    Crashed { is_once: bool },
     /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
     Failed,
     /// It began installing, and has been silent for the deadline.
@@ -143,7 +143,8 @@ impl Timing {
         let reached =
             self.timeline(trial, offer, contact).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
         let recurs = trial.and_then(|trial| self.late_crashes(trial)).is_some_and(|late| late.is_strike);
-        let crashed = if recurs { Some(Standing::Crashed) } else { trial.and_then(|trial| self.after_crashes(trial)) };
+        let crashed =
+            if recurs { Some(Standing::Crashed { is_once: false }) } else { trial.and_then(|trial| self.after_crashes(trial)) };
         crashed.or(reached.map(|(_, standing)| standing)).unwrap_or(Standing::Waiting)
     }
 
@@ -340,7 +341,7 @@ impl Standing {
     /// The outcome that fixed limits and `rollout status` count.
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {
-            Self::Soaking | Self::Proven { .. } | Self::Crashed => Some(Ending::Succeeded),
+            Self::Soaking | Self::Proven { .. } | Self::Crashed { .. } => Some(Ending::Succeeded),
             Self::Failed | Self::Silent | Self::Acknowledged { has_rolled_back: false } => Some(Ending::Failed),
             Self::RolledBack | Self::Acknowledged { has_rolled_back: true } => Some(Ending::RolledBack),
             Self::Waiting
@@ -360,6 +361,6 @@ impl Standing {
 
     /// The same as [`Self::ending`], if a strike counts as a failure.
     pub(crate) const fn ending_with_strikes(self) -> Option<Ending> {
-        if matches!(self, Self::Retrying | Self::Crashed) { Some(Ending::Failed) } else { self.ending() }
+        if matches!(self, Self::Retrying | Self::Crashed { .. }) { Some(Ending::Failed) } else { self.ending() }
     }
 }

@@ -1,6 +1,6 @@
 //! Describes a population for `rollout status`.
 
-use tidegate_model::{RolloutState, Span};
+use tidegate_model::Span;
 
 use super::control::{Arms, Comparison, Counted};
 use super::{Census, Population, Tests};
@@ -37,8 +37,7 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
 }
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
-pub(crate) fn findings(tests: &Tests, population: &Population, state: RolloutState) -> Vec<String> {
-    let (is_active, is_withdrawn) = (state == RolloutState::Active, state == RolloutState::RolledBack);
+pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: bool) -> Vec<String> {
     let summary = |census: &Census| summary(census, tests.loses_proven() || tests.awaits_crashes || is_withdrawn);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     let slices = population.slice_count();
@@ -66,9 +65,6 @@ pub(crate) fn findings(tests: &Tests, population: &Population, state: RolloutSta
     }
     if population.carried.total() > 0 && is_notable(&population.carried) {
         lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
-    }
-    if tests.awaits_crashes && is_active {
-        lines.push("devices have crashed: the stage neither grows nor passes until it is clear whether that recurs".to_owned());
     }
     if let (weak @ 1.., false) = (population.admitted.weakly_proven, is_withdrawn) {
         lines.push(format!(
@@ -103,12 +99,12 @@ fn is_bystander(slice: &Census, population: &Population) -> bool {
 
 /// Compares the crashes with those of the control group, if updated devices have any.
 pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -> Option<String> {
-    let (own, control) = (comparison.updated.now, comparison.control());
+    let (own, before, others) = (comparison.updated.now, comparison.updated.before, comparison.not_updated);
     let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
     (own.affected > 0).then(|| {
         format!(
-            "crashed within {window}: {} of {} updated devices, and {} of {} on earlier releases{verdict}",
-            own.affected, own.devices, control.affected, control.devices
+            "crashed or restarted within {window}: {} of {} updated devices ({} did before their update), and {} of {} on earlier releases{verdict}",
+            own.affected, own.devices, before.affected, others.affected, others.devices
         )
     })
 }

@@ -32,9 +32,10 @@ pub(super) enum Entry {
     /// The same for one of its [`Traits`], if it is admitted.
     InSlice { slice: Label, state: State },
     /// It is a recently seen target that runs another release, on which it may have crashed within the window.
-    NotUpdated { crashed_on: Option<Label> },
+    /// It counts in its slices only if it has.
+    NotUpdated { slice: Option<Label>, crashed_on: Option<Label> },
     /// It runs the release: overall, or in a slice. It may have crashed on the previous one within the window before its update.
-    Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool },
+    Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool, is_once: bool },
     /// It is sampled and not updating, overall or in a slice, and runs this release. Targets of an earlier stage are not compared with
     /// the others, because test machines may be switched off together.
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
@@ -110,14 +111,25 @@ pub(super) struct State {
     pub(super) by_crashes: Option<Standing>,
     /// Whether its crashes are recent.
     pub(super) is_crashing: bool,
-    /// Its previous release, if its crashes are late and it crashed on that one too. They then count only if that was stopped.
+    /// Its previous release, if it crashed on that one too. Unless that was stopped, this excuses late crashes, and others
+    /// [if the control group has few](Counted::Unexcused).
     pub(super) excused_by: Option<Label>,
+    pub(super) are_crashes_late: bool,
 }
 
 impl State {
+    pub(super) fn has_crashed_once(self) -> bool {
+        self.by_crashes == Some(Standing::Crashed { is_once: true })
+    }
+
     /// If the control group explains its silence, it may return like the others.
     pub(super) fn standing(self, crashes: Counted, silence: Counted) -> Standing {
-        let counts = crashes == Counted::All || crashes == Counted::Recent && self.is_crashing;
+        let counts = match crashes {
+            Counted::All => true,
+            Counted::Recent => self.is_crashing,
+            Counted::Unexcused => self.is_crashing && !self.has_crashed_once(),
+            Counted::None => false,
+        };
         let standing = self.by_crashes.filter(|_| counts).unwrap_or(self.without_crashes);
         if standing == Standing::Silent && silence == Counted::None { Standing::Missing } else { standing }
     }

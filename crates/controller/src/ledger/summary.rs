@@ -11,7 +11,7 @@ use crate::adaptive::{Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
-use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX};
+use crate::limits::{MODEL_ATTRIBUTE, SITE_FAILURES_MAX, UPDATED_PER_CONTROL_MAX};
 use crate::sequential::fraction;
 use crate::{proven, silence};
 
@@ -58,7 +58,10 @@ pub(super) fn of(
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
-                let standing = sums.standing_of(catalog, state);
+                let crashes = sums.counted_crashes_of(catalog, state);
+                let standing = state.standing(crashes, counted_silence);
+                let may_recur = crashes == Counted::Unexcused && state.is_crashing && state.has_crashed_once();
+                sums.summary.unsettled.crashed += devices * u64::from(may_recur && scope != Scope::Outside);
                 let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
                 let tried = devices * u64::from(!standing.is_uncounted());
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
@@ -70,7 +73,7 @@ pub(super) fn of(
                 sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InSlice { slice, state } => {
-                let standing = sums.standing_of(catalog, state);
+                let standing = state.standing(sums.counted_crashes_of(catalog, state), counted_silence);
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
@@ -148,17 +151,24 @@ impl Sums<'_> {
         release.is_some_and(|id| !*self.summary.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
     }
 
-    fn standing_of(&mut self, catalog: &Catalog, state: State) -> Standing {
-        let crashes = if self.is_usual(catalog, state.excused_by) { Counted::None } else { self.summary.counted_crashes };
-        state.standing(crashes, self.summary.counted_silence)
+    /// Which of a device's crashes count.
+    fn counted_crashes_of(&mut self, catalog: &Catalog, state: State) -> Counted {
+        let counted = self.summary.counted_crashes;
+        let is_excusable = state.are_crashes_late || counted == Counted::Unexcused;
+        if is_excusable && self.is_usual(catalog, state.excused_by) { Counted::None } else { counted }
     }
 
     fn compare_crashes(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
         for (entry, devices) in entries {
-            if let Entry::NotUpdated { crashed_on } = entry {
+            if let Entry::NotUpdated { slice, crashed_on } = entry {
                 let is_usual = self.is_usual(catalog, crashed_on);
-                self.summary.crashes.not_updated.add(devices, is_usual);
-            } else if let Entry::Updated { slice, crashed_on, is_crashing } = entry {
+                match slice {
+                    Some(slice) => {
+                        self.summary.crashes.slice(self.labels.text(slice)).not_updated += devices * u64::from(is_usual)
+                    }
+                    None => self.summary.crashes.not_updated.add(devices, is_usual),
+                }
+            } else if let Entry::Updated { slice, crashed_on, is_crashing, is_once } = entry {
                 let is_usual = self.is_usual(catalog, crashed_on);
                 let counts = match slice {
                     Some(slice) => self.summary.crashes.slice(self.labels.text(slice)),
@@ -166,9 +176,16 @@ impl Sums<'_> {
                 };
                 counts.before.add(devices, is_usual);
                 counts.now.add(devices, is_crashing);
+                counts.once += devices * u64::from(is_once);
             }
         }
-        self.summary.crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late)
+        let crashes = &mut self.summary.crashes;
+        crashes.lacks_control =
+            self.rules.learned().is_some() && crashes.not_updated.devices * UPDATED_PER_CONTROL_MAX < crashes.updated.now.devices;
+        match crashes.counted(tolerated(self.rules), self.rules.is_completed() && !self.rules.has_failed_late) {
+            Counted::None if self.rules.learned().is_some() && crashes.is_anecdotal() => Counted::Unexcused,
+            counted => counted,
+        }
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
@@ -212,7 +229,7 @@ impl Sums<'_> {
             }
         }
         *lost_proven = overdue.worst(tolerated(self.rules)).map(|(slice, arms)| (slice.map(str::to_owned), arms));
-        contact.loses_proven = lost_proven.is_some();
+        (contact.loses_proven, contact.overdue) = (lost_proven.is_some(), overdue.control());
         silence.counted(tolerated(self.rules), false)
     }
 

@@ -57,7 +57,7 @@ impl Rules {
         let judged = row.trial.filter(|_| !has_moved_on);
         let late = judged.and_then(|trial| timing.late_crashes(trial));
         let late_strike = late.filter(|late| late.is_strike);
-        let by_crashes = late_strike.map(|_| Standing::Crashed).or_else(|| timing.after_crashes(judged?));
+        let by_crashes = late_strike.map(|_| Standing::Crashed { is_once: false }).or_else(|| timing.after_crashes(judged?));
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
@@ -68,7 +68,7 @@ impl Rules {
         }
         let slices = self.slices_of(row, labels);
         let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };
-        let excused_by = late.and_then(|_| self.excuse(timing, row, labels));
+        let excused_by = (late.is_some() || by_crashes.is_some()).then(|| self.excuse(timing, row, labels)).flatten();
         let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed;
         match (judged.filter(|_| is_watched).and_then(Trial::healthy_since), late) {
             (Some(_), Some(late)) => emit(Entry::LateCrash { excused_by }, Period::until(Some(late.until))),
@@ -85,7 +85,7 @@ impl Rules {
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
             for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
-                let state = State { without_crashes, by_crashes, is_crashing, excused_by: late_strike.and(excused_by) };
+                let state = State { without_crashes, by_crashes, is_crashing, excused_by, are_crashes_late: late.is_some() };
                 emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
                 traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
             }

@@ -82,7 +82,7 @@ impl Rules {
         row.trial?.crashes.last().map(|crash| end_of(crash.at, timing.crash_window()))
     }
 
-    /// The device's previous release, if its last crash on that one would explain late crashes on this one.
+    /// The device's previous release, if its last crash on that one may explain crashes on this one.
     pub(super) fn excuse(&self, timing: &Timing, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
         let seen = row.known.seen.filter(|seen| seen.runs.as_ref() == Some(&self.release))?;
         seen.history.crashed_before.filter(|before| timing.excuses(*before))?;
@@ -102,16 +102,19 @@ impl Rules {
         if seen.runs.as_ref() == Some(&self.release) || crashing_until.is_some() {
             let had_crashed = seen.history.crashed_before.is_some_and(|before| before <= window);
             let crashed_on = (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| previous(labels)).flatten();
+            let is_once = row.trial.is_some_and(|trial| trial.crashes.len() == 1);
             for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
                 for (period, is_crashing) in Period::ALWAYS.split(crashing_until) {
-                    emit(Entry::Updated { slice, crashed_on, is_crashing }, period);
+                    emit(Entry::Updated { slice, crashed_on, is_crashing, is_once: is_crashing && is_once }, period);
                 }
             }
         } else if row.trial.is_none_or(|trial| trial.outcomes.is_empty()) {
             let bucket = Span::from_millis(SILENT_AFTER_MAX.as_millis() / SILENCE_BUCKETS);
             let while_seen = Period::until(Some(round_up(seen.at.plus(SILENT_AFTER_MAX.max(self.period())), bucket)));
             for (period, has_crashed) in while_seen.split(seen.history.last_crash_at.map(|at| end_of(at, window))) {
-                emit(Entry::NotUpdated { crashed_on: has_crashed.then(|| previous(labels)).flatten() }, period);
+                let crashed_on = has_crashed.then(|| previous(labels)).flatten();
+                let slices = crashed_on.map(|_| self.compared_slices(row, labels)).into_iter().flatten();
+                slices.map(Some).chain([None]).for_each(|slice| emit(Entry::NotUpdated { slice, crashed_on }, period));
             }
         }
     }

@@ -91,7 +91,8 @@ async fn read(
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
     let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
     let targets = Targets {
-        running,
+        // Their crashes on the release count, so they must too.
+        running: running + overtaken,
         failed,
         blocked: count(Absence::Blocked),
         stranded: stranded.len() as u64,

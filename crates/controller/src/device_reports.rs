@@ -3,7 +3,7 @@
 use tidegate_machine::ReasonCode;
 use tidegate_model::{Catalog, DeviceKey, Exposure, Ppm, RolloutState, StepAction, Timestamp};
 
-use crate::adaptive::{self, Census, Offer, Slots, Standing, Tests};
+use crate::adaptive::{self, Census, Offer, Slots, Standing};
 use crate::contact::Contact;
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
@@ -53,7 +53,7 @@ impl DeviceReports<'_> {
         if unread.attempts > 0 {
             (counted.stage.fails_with_age, counted.by_age) = Default::default();
         }
-        if let Some(tests) = Tests::of(stage, ledger.rules().timing, summary) {
+        if let Some(tests) = ledger.tests(stage) {
             let admits_all = matches!(stage.exposure, Exposure::Percent { share: Ppm::EVERYBODY, .. });
             let waiting_max = if admits_all { u32::MAX.into() } else { rollout.rollout().admitted.len() as u64 };
             let failure = |population| tests.certain_failure(population, unread.attempts + unread.offers, waiting_max);
@@ -112,7 +112,8 @@ impl DeviceReports<'_> {
     pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
-        let mut lines = Tests::of(stage, rules.timing, summary)
+        let mut lines = ledger
+            .tests(stage)
             .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));

@@ -11,7 +11,7 @@ mod summary;
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, DeviceKey, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, Stage, Timestamp};
 
 use self::candidates::Candidates;
 use self::entry::{Entry, Labels, Period, TRAITS_MAX};
@@ -19,8 +19,8 @@ use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
-use crate::adaptive::Population;
 use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted};
+use crate::adaptive::{Population, Tests, Unsettled};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
@@ -66,7 +66,7 @@ pub(crate) struct Summary {
     /// Which of its own count as failures.
     pub(crate) counted_crashes: Counted,
     /// The devices whose next crash would tell more.
-    pub(crate) unsettled: crate::adaptive::Unsettled,
+    pub(crate) unsettled: Unsettled,
     /// Its silent devices, and the overdue ones of its control group.
     pub(crate) silence: Comparison,
     /// Whether its own count as failures.
@@ -230,6 +230,12 @@ impl Ledger {
 
     pub(crate) fn summary(&self) -> &Summary {
         self.summary.as_ref().expect("every update ends with `advance`")
+    }
+
+    /// `None` unless the stage has an adaptive gate.
+    pub(crate) fn tests(&self, stage: &Stage) -> Option<Tests> {
+        let Summary { contact, population, crashes, unsettled, .. } = self.summary();
+        Tests::of(stage, self.rules.timing, *contact, &population.admitted, crashes, *unsettled)
     }
 
     pub(crate) fn ages(&self) -> &Ages {

@@ -155,8 +155,8 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
         ...
         $ tidegate bundle recall app-4.0.0
         ...
-        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'reverted to.*'
-        reverted to 2.0.0, 3.0.0
+        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
+        downgrade to 2.0.0, 3.0.0
         $ rm keys/targets-*.key; tidegate trust renew --product app --keys keys --signer 'echo 00'
         error: UNSIGNED: [..]
         ...

@@ -5,11 +5,10 @@
 
 use tidegate_model::{Exposure, Stage};
 
-use super::control::ContactBaseline;
-use super::{Census, Population, Timing};
+use super::control::{Comparison, ContactBaseline};
+use super::{Census, Population, Timing, Unsettled};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
-use crate::ledger::Summary;
 use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::{Weights, fraction};
 
@@ -60,7 +59,7 @@ pub(crate) struct Tests {
     contact: ContactBaseline,
     /// Whether the stage must neither grow nor pass until it is clear whether crashes recur.
     pub(super) awaits_crashes: bool,
-    /// See [`Comparison::lacks_control`](super::control::Comparison::lacks_control).
+    /// See [`Comparison::lacks_control`].
     lacks_control: bool,
     /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
     has_roster: bool,
@@ -72,8 +71,14 @@ pub(crate) struct Tests {
 
 impl Tests {
     /// `None` unless the stage has an adaptive gate.
-    pub(crate) fn of(stage: &Stage, timing: Option<Timing>, summary: &Summary) -> Option<Self> {
-        let contact = summary.contact;
+    pub(crate) fn of(
+        stage: &Stage,
+        timing: Option<Timing>,
+        contact: ContactBaseline,
+        admitted: &Census,
+        crashes: &Comparison,
+        unsettled: Unsettled,
+    ) -> Option<Self> {
         let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
         let (test, limits, timing) = (gate.sequential_test?, FixedLimits::of(gate), timing?);
         let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
@@ -83,8 +88,8 @@ impl Tests {
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
         let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
         let is_step = !matches!(stage.exposure, Exposure::Proven(_));
-        let awaits_crashes = summary.unsettled.is_in_doubt(&summary.population.admitted, failures);
-        let lacks_control = summary.crashes.lacks_control;
+        let awaits_crashes = unsettled.is_in_doubt(admitted, failures);
+        let lacks_control = crashes.lacks_control;
         Some(Self {
             failures,
             strikes,

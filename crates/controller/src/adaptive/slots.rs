@@ -33,15 +33,7 @@ impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
     pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
         let stage = view.stage()?;
-        Some(Self {
-            catalog,
-            view,
-            stage,
-            ledger,
-            population: &ledger.summary().population,
-            tests: Tests::of(stage, ledger.rules().timing, ledger.summary())?,
-            now,
-        })
+        Some(Self { catalog, view, stage, ledger, population: &ledger.summary().population, tests: ledger.tests(stage)?, now })
     }
 
     /// The change of the roster that is due, if any.

@@ -108,13 +108,15 @@ pub fn latest_offered<'r>(releases: &'r [Release], cohort: &CohortId) -> Option<
     None
 }
 
-/// For each cohort, the version of the newest completed release that is on offer.
+/// For each cohort, the versions of the newest completed release and of the newest active one that are on offer. A release without a
+/// gate stays active.
 pub fn stable_versions(releases: &[Release], bundles: &[Bundle]) -> BTreeSet<String> {
     let bundles: BTreeMap<_, _> = bundles.iter().filter(|it| it.state == BundleState::Ready).map(|it| (&it.id, it)).collect();
-    let mut stable: Vec<_> = releases.iter().filter(|it| it.rollout.state == RolloutState::Completed).collect();
+    let is_completed = |release: &Release| release.rollout.state == RolloutState::Completed;
+    let mut stable: Vec<_> = releases.iter().filter(|it| is_completed(it) || it.rollout.state == RolloutState::Active).collect();
     stable.retain(|release| !release.disabled && !release.dead_end && bundles.contains_key(&release.bundle));
     stable.sort_by_key(|release| release.rollout.activated_at);
-    let newest: BTreeMap<_, _> = stable.into_iter().map(|release| (&release.cohort, bundles[&release.bundle])).collect();
+    let newest: BTreeMap<_, _> = stable.into_iter().map(|it| ((&it.cohort, is_completed(it)), bundles[&it.bundle])).collect();
     newest.into_values().filter_map(|bundle| Some(bundle.version.as_ref()?.to_string())).collect()
 }
 

@@ -166,6 +166,20 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_release_without_a_gate_stays_a_way_back_after_many_bad_ones() {
+    let steps = "
+        $ echo 1 > f && tidegate trust init --product new --keys keys
+        ...
+        $ tidegate release create 1.0.0 --product new --new-product --file f --sign keys --publish -y
+        ...
+        $ for n in 2 3 4; do echo $n > f; tidegate deploy f --product new --version $n.0.0 --sign keys --no-wait && tidegate rollback new --no-wait || exit; done
+        ...
+        $ tidegate release create 5.0.0 --product new --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
+        downgrade to 1.0.0, 2.0.0, 3.0.0, 4.0.0";
+    run(&start_signed().await, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_signed_deploy_creates_its_product() {
     let steps = "
         $ echo 1 > f && tidegate trust init --product new --keys keys

@@ -73,7 +73,7 @@ use crate::limits;
 /// All attempts at one release.
 #[derive(Clone, Debug)]
 pub(crate) struct Trials {
-    product: ProductId,
+    pub(crate) product: ProductId,
     bundle: BundleId,
     pub(crate) table: TableId,
     /// The size of `table`.

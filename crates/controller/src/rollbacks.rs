@@ -6,6 +6,7 @@ use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Wit
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::silence_limit;
+use crate::event::Ending;
 use crate::fleet::Loaded;
 use crate::health::Health;
 use crate::health::index::{Term, min_key};
@@ -96,7 +97,15 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
         [.., one, two] => last.is_some_and(|last| last.ingested.at <= one.at) && two.at <= one.at.plus(ROLLBACK_CRASH_GAP_MAX),
         _ => false,
     };
-    is_looping || last.is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
+    let failure = last.filter(|last| last.ending.is_failure() && !last.is_download_error);
+    is_looping || failure.is_some_and(|failure| fell_back_at(health, target, device).is_none_or(|at| at <= failure.ingested.at))
+}
+
+/// When the device fell back to `target` by itself, if that is how it came to run it.
+fn fell_back_at(health: &Health, target: &ReleaseId, device: &DeviceKey) -> Option<Timestamp> {
+    let seen = health.device(&health.trials(target)?.product, device).filter(|seen| seen.runs.as_ref() == Some(target))?;
+    let left = health.trial(seen.history.previous.as_ref()?, device)?;
+    left.outcomes.last().filter(|last| last.ending == Ending::RolledBack).map(|last| last.ingested.at)
 }
 
 /// Whether devices that may be active still have a release that is rolled back. It reads counters, and a few failed devices.

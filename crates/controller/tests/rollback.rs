@@ -511,6 +511,16 @@ fn refusals_for_lack_of_a_signature_do_not_halt_it_and_outlast_a_restart_of_it()
 }
 
 #[test]
+fn a_device_that_has_refused_and_then_falls_back_by_itself_is_back() {
+    let mut runner = completed();
+    roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();
+    runner.at(60).reports(0, "r1", Failed, "DOWNGRADE_REFUSED");
+    runner.at(120).reported(0..1, "r2", RolledBackLocally);
+    checks(runner.at(130), 0, "r1", None);
+    assert_eq!(progress(&runner, "r2"), "BACK 1");
+}
+
+#[test]
 fn a_device_that_has_refused_is_awaited_while_it_queues_for_a_slot() {
     let mut runner = completed();
     roll_back(runner.reported(0..1, "r2", Succeeded), "r2", None, false).unwrap();

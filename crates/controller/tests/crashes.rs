@@ -131,7 +131,7 @@ fn status_says_that_the_stage_waits_after_late_crashes() {
     assert_eq!(fleet.deploy().play(18, every(11)), RolloutState::Active);
     let progress = fleet.runner.explain("r1");
     let status = progress.waits.join("\n");
-    assert!(status.contains("whether that recurs") && status.contains("restarted within 2h"), "{status}");
+    assert!(status.contains("whether that recurs") && status.contains("restarted within the last 2h"), "{status}");
     assert!(!status.contains("5 healthy") && progress.held.is_none(), "{status}");
 }
 

@@ -101,10 +101,15 @@ fn is_bystander(slice: &Census, population: &Population) -> bool {
 pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -> Option<String> {
     let (own, before, others) = (comparison.updated.now, comparison.updated.before, comparison.not_updated);
     let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
+    let others = if others.devices > 0 {
+        format!(", and {} of {} on earlier releases", others.affected, others.devices)
+    } else {
+        String::new()
+    };
     (own.affected > 0).then(|| {
         format!(
-            "crashed or restarted within {window}: {} of {} updated devices ({} did before their update), and {} of {} on earlier releases{verdict}",
-            own.affected, own.devices, before.affected, others.affected, others.devices
+            "crashed or restarted within the last {window}: {} of {} updated devices ({} did before their update){others}{verdict}",
+            own.affected, own.devices, before.affected
         )
     })
 }

@@ -125,6 +125,8 @@ async fn a_dry_run_and_a_review_warn_about_a_downgrade_until_it_is_signed() {
     let steps = "
         $ for n in 2 3 4 5 6; do tidegate release create $n.0.0 --product app --file f --sign keys || exit; done
         ...
+        $ for n in 5 6; do tidegate bundle sign $n.0.0 --product app --keys keys --revert-to 4.0.0 || exit; done
+        ...
         $ echo '{kind: override, id: o, product: app, devices: [d1], bundle: app-1.0.0, allow_downgrade: true}' > o.yaml
         $ tidegate apply -f o.yaml --dry-run 2>&1 | grep -o 'that have run .* refuse'
         that have run 5.0.0, 6.0.0 refuse";
@@ -156,7 +158,7 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
         $ tidegate bundle recall app-4.0.0
         ...
         $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
-        downgrade to 2.0.0, 3.0.0
+        downgrade to 1.0.0, 2.0.0, 3.0.0
         $ rm keys/targets-*.key; tidegate trust renew --product app --keys keys --signer 'echo 00'
         error: UNSIGNED: [..]
         ...
@@ -168,13 +170,9 @@ async fn signing_ignores_no_flag_wrong_signature_or_recall() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_release_without_a_gate_stays_a_way_back_after_many_bad_ones() {
     let steps = "
-        $ echo 1 > f && tidegate trust init --product new --keys keys
+        $ for n in 2 3 4; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --sign keys --no-wait && tidegate rollback app --no-wait || exit; done
         ...
-        $ tidegate release create 1.0.0 --product new --new-product --file f --sign keys --publish -y
-        ...
-        $ for n in 2 3 4; do echo $n > f; tidegate deploy f --product new --version $n.0.0 --sign keys --no-wait && tidegate rollback new --no-wait || exit; done
-        ...
-        $ tidegate release create 5.0.0 --product new --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
+        $ tidegate release create 5.0.0 --product app --file f --sign keys 2>&1 | grep -o 'downgrade to.*'
         downgrade to 1.0.0, 2.0.0, 3.0.0, 4.0.0";
     run(&start_signed().await, steps).await;
 }

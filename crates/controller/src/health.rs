@@ -403,7 +403,7 @@ impl Health {
         let Some(runs) = about.map(|about| &about.release).or(seen.runs.as_ref()) else { return };
         self.crashes.add_totals(runs, event.kind, event.run_minutes);
         if event.kind.is_crash_or_restart() && seen.runs.as_ref() == Some(runs) {
-            seen.history.last_crash_at = Some(at);
+            seen.history.record_crash(at);
         }
         let is_repeated = seen.crashed_at.is_some_and(|last| at < last.plus(limits::CRASH_INTERVAL_MIN));
         if event.kind.is_crash_or_restart() && !is_repeated {

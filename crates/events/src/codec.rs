@@ -163,6 +163,9 @@ pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
     let mut stored = storage::DeviceHistory::default();
     stored.last_crash_at_ms = history.last_crash_at.map(Timestamp::as_millis);
     stored.crashed_before_ms = history.crashed_before.map(Span::as_millis);
+    stored.earlier_crash_at_ms = history.earlier_crash_at.map(Timestamp::as_millis);
+    stored.crashed_twice_before_ms = history.crashed_twice_before.map(Span::as_millis);
+    stored.updated_at_ms = history.updated_at.map(Timestamp::as_millis);
     (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
     (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
     stored.metrics_since_ms = history.metrics.since.map(Timestamp::as_millis);
@@ -175,6 +178,9 @@ pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
     History {
         last_crash_at: stored.last_crash_at_ms.map(Timestamp::from_millis),
         crashed_before: stored.crashed_before_ms.map(Span::from_millis),
+        earlier_crash_at: stored.earlier_crash_at_ms.map(Timestamp::from_millis),
+        crashed_twice_before: stored.crashed_twice_before_ms.map(Span::from_millis),
+        updated_at: stored.updated_at_ms.map(Timestamp::from_millis),
         has_skipped_offer: stored.has_skipped_offer,
         previous: ReleaseId::new(&stored.previous).ok(),
         has_refused: stored.has_refused,

@@ -405,8 +405,10 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
         has_refused: true,
         previous: ReleaseId::new("r1").ok(),
         replaced: [("kernel".to_owned(), "5".to_owned())].into(),
-        metrics: Metrics::default(),
+        ..History::default()
     };
+    let (earlier_crash_at, crashed_twice_before) = (Some(at(2)), Some(Span::from_secs(5)));
+    let with_two_crashes = History { earlier_crash_at, crashed_twice_before, updated_at: Some(at(1)), ..history.clone() };
     let [earlier, latest] = [2, 3].map(|value| Some(Sample { at: at(2), value }));
     let series = vec![MetricSeries { name: "load".to_owned(), before: Some(-1), earlier, next_earlier: None, latest }];
     let with_metrics = History { metrics: Metrics { since: Some(at(1)), series }, ..History::default() };
@@ -414,6 +416,7 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
     with_three_samples.metrics.series[0].next_earlier = Some(Sample { at: at(2), value: 4 });
     for (name, history) in [
         ("event-state-history-v1.bin", history),
+        ("event-state-history-repeats-v1.bin", with_two_crashes),
         ("event-state-metrics-v1.bin", with_metrics),
         ("event-state-metric-trend-v1.bin", with_three_samples),
     ] {

@@ -11,10 +11,16 @@ use super::facts::SeenFacts;
 pub struct History {
     /// The release that it ran before its current one.
     pub previous: Option<ReleaseId>,
+    /// When it left that one.
+    pub updated_at: Option<Timestamp>,
     /// Its last crash on the release that it runs.
     pub last_crash_at: Option<Timestamp>,
+    /// The one before that.
+    pub earlier_crash_at: Option<Timestamp>,
     /// How long before it got that release it last crashed on the previous one.
     pub crashed_before: Option<Span>,
+    /// The same for the crash before that.
+    pub crashed_twice_before: Option<Span>,
     /// Whether it had not installed its previous offer when it got its last one.
     pub has_skipped_offer: bool,
     /// Whether its last outcome was to refuse a downgrade that no signature allows. It retries that at each check.
@@ -28,9 +34,16 @@ pub struct History {
 impl History {
     /// The device runs another release from `at` on.
     pub(super) fn record_update(&mut self, previous: Option<ReleaseId>, at: Timestamp) {
+        self.updated_at = previous.as_ref().map(|_| at);
         self.previous = previous;
         self.metrics.record_update(at);
         self.crashed_before = self.last_crash_at.take().map(|crashed_at| at.since(crashed_at));
+        self.crashed_twice_before = self.earlier_crash_at.take().map(|crashed_at| at.since(crashed_at));
+    }
+
+    /// Crashes that are reported together count as one.
+    pub(super) fn record_crash(&mut self, at: Timestamp) {
+        self.earlier_crash_at = self.last_crash_at.replace(at).filter(|last| *last < at).or(self.earlier_crash_at);
     }
 
     pub(super) fn record_facts(&mut self, old: &SeenFacts, new: &SeenFacts) {

@@ -1022,6 +1022,14 @@ pub struct DeviceHistory {
     pub metrics_since_ms: ::core::option::Option<i64>,
     #[prost(message, repeated, tag = "8")]
     pub metrics: ::prost::alloc::vec::Vec<DeviceMetric>,
+    /// The same as the first two fields, for the crash before the last one.
+    #[prost(int64, optional, tag = "9")]
+    pub earlier_crash_at_ms: ::core::option::Option<i64>,
+    #[prost(uint64, optional, tag = "10")]
+    pub crashed_twice_before_ms: ::core::option::Option<u64>,
+    /// When it left the previous release.
+    #[prost(int64, optional, tag = "11")]
+    pub updated_at_ms: ::core::option::Option<i64>,
 }
 /// A number that a device reports. Values are in millionths.
 #[non_exhaustive]

@@ -10,6 +10,7 @@ mod slots;
 mod standing;
 mod summary;
 mod waitlist;
+mod weak_proof;
 
 pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Membership, Population, Scope};
@@ -20,3 +21,4 @@ pub(crate) use self::standing::{End, Offer, Standing, Timing};
 pub(crate) use self::summary::{
     crashes as crash_finding, findings, lost_proven as lost_proven_finding, outage as outage_finding, summary,
 };
+pub(crate) use self::weak_proof::WeakProof;

@@ -144,7 +144,7 @@ impl DeviceReports<'_> {
             let (seen, trial) = (self.health.device(&release.product, key), self.health.trial(&release.id, key));
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
             let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
-            matches!(standing, Standing::Missing | Standing::Silent)
+            matches!(ledger.summary().weak_proof.apply(standing), Standing::Missing | Standing::Silent)
                 || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, &seen, self.now))
         };
         let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);

@@ -1,7 +1,7 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
-use tidegate_model::{Held, HeldCause, Lack, Timestamp, pacing};
+use tidegate_model::{Held, HeldCause, Lack, Timestamp, continuous, pacing};
 
 use crate::adaptive;
 use crate::adaptive::control::Share;
@@ -42,6 +42,8 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         match target.verdict(view, &counts, now) {
             _ if counts.adaptive.loses_proven => true,
             _ if counts.awaits_blocked => false,
+            // A newer release has all its devices, and will supersede it.
+            _ if counts.adaptive.census.total() == 0 && continuous::is_overtaken(view.release(), &view.policy) => false,
             _ if counts.adaptive.awaits_crashes && !counts.adaptive.is_stalled => false,
             // A device that checks rarely may take many bakes to prove its success.
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,

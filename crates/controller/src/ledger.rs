@@ -20,7 +20,7 @@ pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
 use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted};
-use crate::adaptive::{Population, Tests, Unsettled};
+use crate::adaptive::{Population, Tests, Unsettled, WeakProof};
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
@@ -73,6 +73,8 @@ pub(crate) struct Summary {
     pub(crate) counted_silence: Counted,
     /// What its silent and missing devices are measured against.
     pub(crate) contact: ContactBaseline,
+    /// Whether time alone proves its devices.
+    pub(crate) weak_proof: WeakProof,
     /// The slice, if any, and the numbers behind [`ContactBaseline::loses_proven`].
     pub(crate) lost_proven: Option<(Option<String>, Arms)>,
     /// The comparisons of device metrics.

@@ -128,8 +128,10 @@ impl Ledgers {
                 let id = &view.release().id;
                 let learned = before.get(id).and_then(|tracked| tracked.ledger.rules().learned());
                 let rules = || Rules::of(&new, &view, cluster_version, learned);
-                let mut later = continuous::successors(catalog, view.release()).take_while(|_| view.rollout().was_completed);
-                let is_stale = stale.contains(id) || later.any(|later| stale.contains(&later.id));
+                let mut later = continuous::successors(catalog, view.release());
+                let learns_interval = learned.is_some_and(|learned| learned.check_interval.is_none())
+                    && health.check_intervals(product).is_some_and(|intervals| intervals.percentile(50).is_some());
+                let is_stale = stale.contains(id) || learns_interval || later.any(|later| stale.contains(&later.id));
                 let has_same_rules = |tracked: &Tracked| !is_stale || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));

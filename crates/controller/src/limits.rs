@@ -161,6 +161,12 @@ pub const SPARE_KNOWN_PART: u64 = 5;
 pub const UPDATED_PER_CONTROL_MAX: u64 = 3;
 /// Crashes on this many devices of a control group excuse only those devices.
 pub const ANECDOTAL_CRASHES_MAX: u64 = 2;
+/// A device's third crash is frequent if it follows the second within this many crash windows.
+pub const FREQUENT_WINDOWS: u64 = 4;
+/// If at most one in this many crashes of a control group is a repeat although most devices had one, an outage caused them.
+pub const OUTAGE_REPEATS_PART: u64 = 10;
+/// So many devices that are not updated show whether a fleet checks regularly.
+pub const REGULAR_DEVICES_MIN: u64 = 3;
 /// Crashes recur if they begin within this many crash windows of the update, and follow each other as closely.
 pub const RECURRENCE_WINDOWS: u64 = 48;
 /// The limit of that time.

@@ -32,8 +32,8 @@ struct Fleet {
     runner: Runner,
     size: usize,
     interval: u64,
-    /// Whether the nodes have measured the interval.
-    is_regular: bool,
+    /// Whether the nodes have measured the device's interval at this time.
+    is_regular: fn(usize, u64) -> bool,
     secs: u64,
     /// The script of each device that was offered the release, and when.
     offered: BTreeMap<usize, (Script, u64)>,
@@ -55,7 +55,7 @@ impl Fleet {
 
     fn with(policy: Policy, size: usize) -> Self {
         let (runner, offered, is_cut) = (Runner::with(policy), BTreeMap::new(), |_, _| false);
-        Self { runner, size, interval: 2 * STEP, is_regular: true, secs: 0, offered, logged_checks: 0, is_cut }
+        Self { runner, size, interval: 2 * STEP, is_regular: |_, _| true, secs: 0, offered, logged_checks: 0, is_cut }
     }
 
     /// `script` gets the number of earlier offers.
@@ -110,7 +110,10 @@ impl Fleet {
             tags: [].into(),
             runs: Some(release_id(if self.is_updated(device) { "r1" } else { "r0" })),
             offered: is_offered.then(|| release_id("r1")),
-            timing: Some(CheckTiming { at: now, interval: self.is_regular.then_some(Span::from_secs(self.interval)) }),
+            timing: Some(CheckTiming {
+                at: now,
+                interval: Some(Span::from_secs(if (self.is_regular)(device, self.secs) { self.interval } else { 0 })),
+            }),
         };
         let catalog = self.runner.state.catalog();
         let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release("r1")), Span::from_days(7), now);
@@ -150,6 +153,30 @@ fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries()
         let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
         assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
     }
+}
+
+#[test]
+fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() {
+    for (size, canaries) in [(5, 1), (300, 10)] {
+        let fresh = || Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::learning(size) };
+        let mut fleet = fresh();
+        fleet.play(12, |_| IS_CUT_OFF);
+        assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)), "{}", fleet.status());
+        assert!(fleet.status().contains(&format!("{canaries} missing")) && fleet.status().contains("missing or silent devices"));
+        let mut fleet = fresh();
+        (0..20).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
+        fleet.runner.expect("r1", COMPLETED);
+    }
+}
+
+#[test]
+fn scripts_that_never_check_again_do_not_hold_a_release_among_regular_devices() {
+    let mut fleet = Fleet { is_regular: |device, _| device % 3 > 0, ..Fleet::learning(300) };
+    for _ in 0..24 {
+        fleet.play(1, |_| SUCCEEDS);
+        fleet.offered.iter_mut().filter(|(device, _)| *device % 3 == 0).for_each(|(_, (script, _))| *script = IS_CUT_OFF);
+    }
+    fleet.runner.expect("r1", COMPLETED);
 }
 
 #[test]
@@ -200,18 +227,18 @@ fn proof_costs_one_logged_check_for_each_device() {
 
 #[test]
 fn the_first_measured_interval_of_a_device_is_logged_once() {
-    let mut fleet = Fleet { is_regular: false, ..Fleet::new(1) };
+    let mut fleet = Fleet { is_regular: |_, _| false, ..Fleet::new(1) };
     fleet.check(0, false);
-    fleet.is_regular = true;
+    fleet.is_regular = |_, _| true;
     (0..3).for_each(|_| fleet.check(0, false));
     assert_eq!(fleet.logged_checks, 2);
-    fleet.is_regular = false;
+    fleet.is_regular = |_, _| false;
     assert_eq!(fleet.play(12, |_| IS_CUT_OFF).held(), Some(HeldCause::NoReports), "a node that has restarted measures nothing");
 }
 
 #[test]
 fn the_report_of_a_device_that_does_not_check_regularly_is_weaker_proof() {
-    let mut fleet = Fleet { is_regular: false, ..Fleet::new(60) };
+    let mut fleet = Fleet { is_regular: |_, _| false, ..Fleet::new(60) };
     fleet.play(2, |_| IS_CUT_OFF);
     assert!(fleet.status().contains("weaker evidence: 10 of"), "{}", fleet.status());
     fleet.play(10, |_| IS_CUT_OFF).runner.expect("r1", COMPLETED);

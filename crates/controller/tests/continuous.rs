@@ -130,6 +130,36 @@ fn an_overtaken_rollout_keeps_its_pace_and_its_gate() {
 }
 
 #[test]
+fn a_device_that_goes_on_to_a_newer_release_within_its_soak_proves_nothing() {
+    for (stays, slots) in [(HOUR / 2, 10), (HOUR + 60, 40)] {
+        let mut runner = with_fleet(continuous("r1", |_| {}), 300);
+        let canaries = runner.offered(300, "r1");
+        canaries.iter().for_each(|device| _ = runner.notes(*device, "r1", Succeeded, ""));
+        deploy(&mut runner, 2, PUBLISH).unwrap();
+        wait(&mut runner, stays);
+        canaries.iter().for_each(|device| _ = runner.notes(*device, "r2", Succeeded, ""));
+        runner.settle();
+        wait(&mut runner, 3 * HOUR / 4);
+        let rollout = &runner.release("r1").rollout;
+        let others = rollout.admitted.len() - canaries.len();
+        assert_eq!(others + if stays > HOUR { canaries.len() } else { 0 }, slots, "after {stays} s");
+    }
+}
+
+#[test]
+fn an_overtaken_release_that_no_device_has_soaked_is_no_rollback_target() {
+    let mut runner = with_fleet(continuous("r1", |_| {}), 5);
+    deploy(&mut runner, 2, PUBLISH).unwrap();
+    runner.reported(0..5, "r1", Succeeded).reported(0..5, "r2", Succeeded);
+    wait(&mut runner, 60).act("r2", Verb::Pause);
+    (0..12).for_each(|_| _ = wait(&mut runner, HOUR));
+    let overtaken = &runner.release("r1").rollout;
+    assert_eq!((overtaken.state, overtaken.stage_index, overtaken.held()), (RolloutState::Active, 0, None));
+    let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();
+    assert_eq!(plan.target, release_id("r0"));
+}
+
+#[test]
 fn it_is_superseded_when_the_newer_release_completes_or_an_operator_says_so() {
     let (mut runner, mut done) = (with_fleet(continuous("r1", |_| {}), 100), BTreeSet::new());
     deploy(&mut runner, 2, PUBLISH).unwrap();

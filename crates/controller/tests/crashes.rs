@@ -115,6 +115,36 @@ fn one_crash_on_the_previous_release_excuses_only_its_own_device() {
 }
 
 #[test]
+fn an_earlier_outage_of_the_whole_fleet_does_not_excuse_frequent_crashes() {
+    let cases = [5, 60].into_iter().flat_map(|devices| [1, 30, 3 * DAY].map(|ago| (devices, ago)));
+    for ((devices, ago), interval) in cases.flat_map(|case| [1, 5, 10, 30].map(|interval| (case, interval))) {
+        let mut fleet = Fleet::new(devices);
+        fleet.play(ago, |_, step, _| step == 0);
+        let state = fleet.deploy().play(2 * DAY, every(interval));
+        assert_eq!(state, RolloutState::Paused, "{devices} devices, outage {ago} steps ago, {interval} steps");
+    }
+}
+
+#[test]
+fn outages_before_and_during_a_rollout_do_not_stop_a_good_release() {
+    for (devices, again) in [5, 60].into_iter().flat_map(|devices| [2, 3, 4, 1_000].map(|again| (devices, again))) {
+        let mut fleet = Fleet::new(devices);
+        fleet.play(1, |_, _, _| true);
+        assert_eq!(fleet.deploy().play(DAY, |_, step, _| step == again), RolloutState::Completed, "{devices} devices, {again}");
+    }
+}
+
+#[test]
+fn a_release_that_crashes_as_frequently_as_the_previous_one_completes() {
+    for (devices, interval) in [5, 60].into_iter().flat_map(|devices| [2, 7, 20].map(|interval| (devices, interval))) {
+        let crashes = |device: usize, step: u64, _| (step + 3 * device as u64).is_multiple_of(interval);
+        let mut fleet = Fleet::new(devices);
+        fleet.play(DAY, crashes);
+        assert_eq!(fleet.deploy().play(DAY, crashes), RolloutState::Completed, "{devices} devices, {interval} steps");
+    }
+}
+
+#[test]
 fn a_single_crash_only_delays_a_good_release() {
     for crashed_at in 6..24 {
         let mut fleet = Fleet::new(5);

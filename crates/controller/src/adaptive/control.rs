@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::limits::{ANECDOTAL_CRASHES_MAX, CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN};
+use crate::limits::{ANECDOTAL_CRASHES_MAX, CANARY_GROUPS, FALSE_ALARMS, LOST_PROVEN_MIN, OUTAGE_REPEATS_PART};
 
 /// The affected devices that count as failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) enum Counted {
     All,
     /// Those of the last window. Older ones would add up to any limit in time.
     Recent,
-    /// Recent crashes that repeat, on devices that had none before. The control group has too few to explain those of others.
+    /// Recent crashes that repeat, on devices whose own history does not excuse them. The control group shows no usual rate.
     Unexcused,
     /// The control group explains them.
     None,
@@ -46,6 +46,8 @@ pub(crate) struct Comparison {
     pub(crate) not_updated: Share,
     pub(crate) updated: Updated,
     pub(crate) slices: BTreeMap<String, Updated>,
+    /// The affected devices of the control group that had crashed before too.
+    pub(crate) repeats: u64,
     /// Whether too few devices are left on earlier releases to show an outage of one slice. Single crashes then fail no slice.
     pub(crate) lacks_control: bool,
 }
@@ -160,7 +162,7 @@ impl Share {
         at_twice_the_rate(((affected + 2.0 * affected.sqrt()) / self.devices.max(1) as f64).min(1.0))
     }
 
-    fn rate(self) -> f64 {
+    pub(super) fn rate(self) -> f64 {
         self.affected as f64 / self.devices.max(1) as f64
     }
 
@@ -195,10 +197,13 @@ impl Comparison {
         Share { devices: devices.max(slice.not_updated), affected: slice.not_updated }
     }
 
-    /// Whether the control group has so few affected devices that they show neither a usual rate nor an outage.
+    /// Whether the control group shows neither a usual rate nor a current outage: it has few affected devices, or one outage before
+    /// their update has caused its crashes.
     pub(crate) fn is_anecdotal(&self) -> bool {
-        let others = self.not_updated;
-        self.control().affected <= ANECDOTAL_CRASHES_MAX && (others.affected == 0 || 2 * others.affected < others.devices)
+        let (control, others, before) = (self.control(), self.not_updated, self.updated.before);
+        let is_most = |share: Share| share.affected > 0 && 2 * share.affected >= share.devices;
+        control.affected <= ANECDOTAL_CRASHES_MAX && !is_most(others)
+            || is_most(before) && self.repeats * OUTAGE_REPEATS_PART <= control.affected
     }
 
     /// `tolerated` is the share of failures that the gate accepts anyway.

@@ -7,8 +7,9 @@ use tidegate_model::{Span, Timestamp};
 
 use super::{Census, Standing, Timing};
 use crate::bucket::end_of;
+use crate::health::History;
 use crate::health::trial::{Moment, Trial};
-use crate::limits::{RECURRENCE_LOOKBACKS, RECURRENCE_MAX, RECURRENCE_WINDOWS};
+use crate::limits::{FREQUENT_WINDOWS, RECURRENCE_LOOKBACKS, RECURRENCE_MAX, RECURRENCE_WINDOWS};
 use crate::sequential::Weights;
 
 /// A device's crashes that began after the [window](Timing::crash_window).
@@ -49,13 +50,18 @@ impl Timing {
     }
 
     /// The longest time from the update to the first crash, and between two crashes, at which they recur.
-    fn recurrence(&self) -> Span {
+    pub(crate) fn recurrence(&self) -> Span {
         self.crash_window().times(RECURRENCE_WINDOWS).min(RECURRENCE_MAX).max(self.crash_window())
     }
 
-    /// Whether a crash this long before the update shows that crashes are usual for the device.
-    pub(crate) fn excuses(&self, crashed_before: Span) -> bool {
-        crashed_before <= self.recurrence().times(RECURRENCE_LOOKBACKS)
+    /// Whether a device's crashes on its previous release show that those on this one are usual. One does not explain frequent ones.
+    pub(crate) fn excuses(&self, history: &History, trial: &Trial) -> bool {
+        let gap_max = self.crash_window().times(FREQUENT_WINDOWS);
+        if matches!(self.new_crashes(trial), [_, previous, last] if last.at <= previous.at.plus(gap_max)) {
+            history.crashed_twice_before.is_some_and(|before| before <= self.recurrence())
+        } else {
+            history.crashed_before.is_some_and(|before| before <= self.recurrence().times(RECURRENCE_LOOKBACKS))
+        }
     }
 
     /// The standing that early crashes, or a crash loop, give a device. A gate that learns allows as much time for the first as it

@@ -211,6 +211,11 @@ impl Timing {
         self.silence.map(|_| (Some(self.missing_at(soaked_at.max(self.opened_at), overdue_after)), Standing::Missing))
     }
 
+    /// For how long a device with the fleet's check interval may stay away.
+    pub(crate) fn usual_overdue_after(&self) -> Option<Span> {
+        Some(self.learned?.check_interval?.times(OVERDUE_INTERVALS))
+    }
+
     /// When a device is missing whose check is awaited from `soaked_at` on.
     pub(crate) fn missing_at(&self, soaked_at: Timestamp, overdue_after: Span) -> Timestamp {
         end_of(soaked_at, overdue_after.plus(cadence::repeat_interval(self.soak)).plus(PRESENCE_LAG))
@@ -285,8 +290,7 @@ impl Timing {
 
     /// After how long a silent device that installs is missing, and after how long it has failed.
     fn silence_limits(&self, silence: Span, contact: Contact) -> (Span, Span) {
-        let usual = self.learned.and_then(|learned| learned.check_interval).map(|interval| interval.times(OVERDUE_INTERVALS));
-        let overdue = contact.overdue_after.or(usual).unwrap_or_default().max(silence);
+        let overdue = contact.overdue_after.or(self.usual_overdue_after()).unwrap_or_default().max(silence);
         let longest = overdue.max(silence.times(SILENT_DEADLINES_MAX));
         match self.learned.map(|learned| learned.install) {
             None => (overdue, overdue),

@@ -33,12 +33,14 @@ pub(super) enum Entry {
     InSlice { slice: Label, state: State },
     /// It is a recently seen target that runs another release, on which it may have crashed within the window.
     /// It counts in its slices only if it has.
-    NotUpdated { slice: Option<Label>, crashed_on: Option<Label> },
+    NotUpdated { slice: Option<Label>, crash: Option<EarlierCrash> },
     /// It runs the release: overall, or in a slice. It may have crashed on the previous one within the window before its update.
-    Updated { slice: Option<Label>, crashed_on: Option<Label>, is_crashing: bool, is_once: bool },
+    Updated { slice: Option<Label>, crash: Option<EarlierCrash>, is_crashing: bool, is_once: bool },
     /// It is sampled and not updating, overall or in a slice, and runs this release. Targets of an earlier stage are not compared with
     /// the others, because test machines may be switched off together.
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
+    /// It is sampled, and not updated.
+    Sampled { is_regular: bool },
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
     /// It is admitted, has not crashed, and has run the release for less than the crash window.
@@ -57,6 +59,13 @@ pub(super) enum Entry {
     MissedSlot,
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
+}
+
+/// A device's last crash on an earlier release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EarlierCrash {
+    pub(super) release: Label,
+    pub(super) is_repeat: bool,
 }
 
 /// Whether a sampled device keeps checking.
@@ -172,6 +181,7 @@ impl Entry {
             | Self::Earlier { .. }
             | Self::Proven
             | Self::MissedSlot
+            | Self::Sampled { .. }
             | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }

@@ -85,8 +85,9 @@ pub(crate) struct Rules {
     open_selectors: Vec<Selector>,
     /// Of these, the ones whose waitlist has become part of the last stage's.
     carried_selectors: Vec<Selector>,
-    /// After completion, the later releases.
+    /// The later releases, under an adaptive gate.
     later: BTreeSet<ReleaseId>,
+    was_completed: bool,
     /// Whether the gate has failed after completion.
     pub(super) has_failed_late: bool,
     /// Whether the release is withdrawn, so that the counts only explain.
@@ -128,9 +129,10 @@ impl Rules {
         let ended = ended.map(|_| stage.selector.clone());
         let is_completed = timing.is_some_and(|timing| timing.is_completed);
         let is_withdrawn = rollout.state == RolloutState::RolledBack;
-        let later = continuous::successors(catalog, release).take_while(|_| timing.is_some() && rollout.was_completed);
+        let later = continuous::successors(catalog, release).take_while(|_| timing.is_some());
         Some(Self {
             later: later.map(|later| later.id.clone()).collect(),
+            was_completed: rollout.was_completed && timing.is_some(),
             is_withdrawn,
             has_failed_late: is_completed && rollout.gate_failed,
             targets: fleet.targets(release),
@@ -380,9 +382,10 @@ impl Rules {
             && (!(self.is_inherited(row) || row.has_bundle) || self.has_started(row))
     }
 
-    /// Whether it was offered a later release. Its failures then do not count, because that release may have caused them.
+    /// Whether it was offered a later release, and this one has completed. Its failures then do not count, because the later
+    /// release may have caused them.
     fn has_moved_on(&self, row: &DeviceRow<'_>) -> bool {
-        let Some(seen) = row.known.seen.filter(|_| !self.later.is_empty()) else { return false };
+        let Some(seen) = row.known.seen.filter(|_| self.was_completed && !self.later.is_empty()) else { return false };
         let releases = [&seen.offered, &seen.runs, &seen.history.previous].into_iter().flatten().map(ReleaseId::as_str);
         releases.chain(seen.facts.attribute(UNHEALTHY_ATTRIBUTE)).any(|id| self.later.contains(id))
     }

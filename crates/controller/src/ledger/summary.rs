@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
 
-use super::entry::{Attempt, Entry, Group, Label, Labels, Presence, State};
+use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, State};
 use super::{Rules, Summary};
 use crate::adaptive::control::{Arms, Counted, Overdue};
-use crate::adaptive::{Membership, Scope, Standing};
+use crate::adaptive::{Membership, Scope, Standing, WeakProof};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
@@ -29,6 +29,8 @@ pub(super) fn of(
         (Counted::None, Counted::None)
     };
     (sums.summary.counted_crashes, sums.summary.counted_silence) = (counted_crashes, counted_silence);
+    let weak_proof = if is_complete { weak_proof(entries.clone()) } else { WeakProof::default() };
+    sums.summary.weak_proof = weak_proof;
     let mut site_failures = BTreeMap::new();
     let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
         site_hour.map_or(devices, |site_hour| {
@@ -59,7 +61,7 @@ pub(super) fn of(
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
             Entry::Standing { group, slices, scope, began_in, state, site_hour } => {
                 let crashes = sums.counted_crashes_of(catalog, state);
-                let standing = state.standing(crashes, counted_silence);
+                let standing = weak_proof.apply(state.standing(crashes, counted_silence));
                 let may_recur = crashes == Counted::Unexcused && state.is_crashing && state.has_crashed_once();
                 sums.summary.unsettled.crashed += devices * u64::from(may_recur && scope != Scope::Outside);
                 let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
@@ -73,11 +75,11 @@ pub(super) fn of(
                 sums.standing(group, slices.resolve(labels), scope, standing, within_site_limit(site_hour, devices));
             }
             Entry::InSlice { slice, state } => {
-                let standing = state.standing(sums.counted_crashes_of(catalog, state), counted_silence);
+                let standing = weak_proof.apply(state.standing(sums.counted_crashes_of(catalog, state), counted_silence));
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
-            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } => {}
+            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } | Entry::Sampled { .. } => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
@@ -125,6 +127,21 @@ impl Summary {
     }
 }
 
+fn weak_proof(entries: impl Iterator<Item = (Entry, u64)>) -> WeakProof {
+    let mut proof = WeakProof::default();
+    for (entry, devices) in entries {
+        match entry {
+            Entry::Standing { state: State { without_crashes: Standing::Proven { is_weak }, .. }, .. } => {
+                proof.proven.add(devices, is_weak);
+            }
+            Entry::Sampled { is_regular } => proof.irregular.add(devices, !is_regular),
+            Entry::JustUpdated => proof.is_early = devices > 0,
+            _ => {} // No other entry is about proof or check intervals.
+        }
+    }
+    proof
+}
+
 /// Whether a release was stopped for a fault, or may have been.
 pub(super) fn is_stopped(catalog: &Catalog, release: &str) -> bool {
     catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {
@@ -151,6 +168,13 @@ impl Sums<'_> {
         release.is_some_and(|id| !*self.summary.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
     }
 
+    /// Whether the crash belongs to the baseline. If it is also a repeat, counts that for so many devices.
+    fn add_earlier_crash(&mut self, catalog: &Catalog, crash: Option<EarlierCrash>, devices: u64) -> bool {
+        let is_usual = self.is_usual(catalog, crash.map(|crash| crash.release));
+        self.summary.crashes.repeats += devices * u64::from(is_usual && crash.is_some_and(|crash| crash.is_repeat));
+        is_usual
+    }
+
     /// Which of a device's crashes count.
     fn counted_crashes_of(&mut self, catalog: &Catalog, state: State) -> Counted {
         let counted = self.summary.counted_crashes;
@@ -160,16 +184,16 @@ impl Sums<'_> {
 
     fn compare_crashes(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
         for (entry, devices) in entries {
-            if let Entry::NotUpdated { slice, crashed_on } = entry {
-                let is_usual = self.is_usual(catalog, crashed_on);
+            if let Entry::NotUpdated { slice, crash } = entry {
+                let is_usual = self.add_earlier_crash(catalog, crash, devices * u64::from(slice.is_none()));
                 match slice {
                     Some(slice) => {
                         self.summary.crashes.slice(self.labels.text(slice)).not_updated += devices * u64::from(is_usual)
                     }
                     None => self.summary.crashes.not_updated.add(devices, is_usual),
                 }
-            } else if let Entry::Updated { slice, crashed_on, is_crashing, is_once } = entry {
-                let is_usual = self.is_usual(catalog, crashed_on);
+            } else if let Entry::Updated { slice, crash, is_crashing, is_once } = entry {
+                let is_usual = self.add_earlier_crash(catalog, crash, devices * u64::from(slice.is_none()));
                 let counts = match slice {
                     Some(slice) => self.summary.crashes.slice(self.labels.text(slice)),
                     None => &mut self.summary.crashes.updated,

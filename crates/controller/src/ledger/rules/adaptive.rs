@@ -45,7 +45,7 @@ impl Rules {
         }
         let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
         let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
-        let scope = if !is_admitted && !self.keeps_slot(row) {
+        let scope = if !is_admitted && !self.keeps_slot(row) || self.has_left_early(timing, row) {
             Scope::Outside
         } else if self.is_inherited(row) {
             Scope::Inherited
@@ -61,8 +61,8 @@ impl Rules {
         if scope == Scope::Outside && slot.is_none() && by_crashes.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
             return;
         }
-        let overdue_after =
-            row.known.seen.and_then(Contact::overdue_after).filter(|_| self.control.is_some() && scope != Scope::Outside);
+        let overdue_after = row.known.seen.and_then(Contact::overdue_after).or(timing.usual_overdue_after());
+        let overdue_after = overdue_after.filter(|_| self.control.is_some() && scope != Scope::Outside);
         if let Some((since, overdue_after)) = row.trial.and_then(Trial::healthy_since).zip(overdue_after) {
             emit(Entry::JustUpdated, Period::until(Some(timing.missing_at(end_of(since, timing.soak), overdue_after))));
         }
@@ -90,6 +90,21 @@ impl Rules {
                 traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
             }
         }
+    }
+
+    /// Whether it went on to a later release within its soak, and without trouble. It then proves nothing, and another takes its slot.
+    fn has_left_early(&self, timing: &Timing, row: &DeviceRow<'_>) -> bool {
+        let Some((seen, trial)) = row.known.seen.zip(row.trial).filter(|_| !self.was_completed && !self.is_withdrawn) else {
+            return false;
+        };
+        seen.runs.as_ref().is_some_and(|runs| self.later.contains(runs))
+            && seen.history.previous.as_ref() == Some(&self.release)
+            && trial.crashes.is_empty()
+            && seen
+                .history
+                .updated_at
+                .zip(trial.healthy_since())
+                .is_some_and(|(left_at, since)| left_at < since.plus(timing.soak))
     }
 
     /// A device keeps its slot when it stops being a target. Otherwise moving broken canaries away would admit new ones.

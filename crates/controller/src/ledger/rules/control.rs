@@ -8,7 +8,7 @@ use crate::bucket::{end_of, round_up};
 use crate::contact::absent_at;
 use crate::health::index::Name;
 use crate::health::trial::Trial;
-use crate::ledger::entry::{Entry, Label, Labels, Period, Presence, Traits};
+use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
 use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
 use crate::metrics::Contribution;
 
@@ -48,13 +48,16 @@ impl Rules {
     /// The contact of a device that is not updating, if it is sampled and has checked since the stage opened.
     pub(super) fn idle_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
         let Some(((samples, log_interval), seen)) = self.control.zip(row.known.seen) else { return };
-        let Some((checks, runs)) = seen.checks.zip(seen.runs.as_ref()) else { return };
-        let Some(usual) = checks.cadence.usual() else { return };
-        let is_updated = *runs == self.release;
-        let salt = self.salt.filter(|_| is_updated);
-        if checks.last_at < self.lease_terms.0 || seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
+        let is_updated = seen.runs.as_ref() == Some(&self.release);
+        let (salt, usual) = (self.salt.filter(|_| is_updated), seen.checks.and_then(|checks| checks.cadence.usual()));
+        if seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
             return;
         }
+        if row.trial.is_none() {
+            emit(Entry::Sampled { is_regular: usual.is_some() }, Period::ALWAYS);
+        }
+        let checks = seen.checks.filter(|checks| checks.last_at >= self.lease_terms.0);
+        let (Some(checks), Some(runs), Some(usual)) = (checks, &seen.runs, usual) else { return };
         let after = |since, intervals| absent_at(since, usual, intervals, log_interval);
         let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));
         // A device whose proof is so recent that it cannot be overdue yet must not outvote those that are.
@@ -85,7 +88,7 @@ impl Rules {
     /// The device's previous release, if its last crash on that one may explain crashes on this one.
     pub(super) fn excuse(&self, timing: &Timing, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
         let seen = row.known.seen.filter(|seen| seen.runs.as_ref() == Some(&self.release))?;
-        seen.history.crashed_before.filter(|before| timing.excuses(*before))?;
+        timing.excuses(&seen.history, row.trial?).then_some(())?;
         Some(labels.intern(self.previous(row)?.as_str()))
     }
 
@@ -98,23 +101,29 @@ impl Rules {
     ) {
         let Some(seen) = row.known.seen else { return };
         let (window, crashing_until) = (timing.crash_window(), Self::crashing_until(timing, row));
-        let previous = |labels: &mut Labels| self.previous(row).map(|release| labels.intern(release.as_str()));
+        let crash = |labels: &mut Labels, gap: Option<Span>| {
+            let is_repeat = gap.is_some_and(|gap| gap <= timing.recurrence());
+            self.previous(row).map(|release| EarlierCrash { release: labels.intern(release.as_str()), is_repeat })
+        };
+        let history = &seen.history;
         if seen.runs.as_ref() == Some(&self.release) || crashing_until.is_some() {
-            let had_crashed = seen.history.crashed_before.is_some_and(|before| before <= window);
-            let crashed_on = (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| previous(labels)).flatten();
+            let had_crashed = history.crashed_before.is_some_and(|before| before <= window);
+            let crash =
+                (had_crashed && seen.runs.as_ref() == Some(&self.release)).then(|| crash(labels, history.crashed_twice_before));
             let is_once = row.trial.is_some_and(|trial| trial.crashes.len() == 1);
             for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
                 for (period, is_crashing) in Period::ALWAYS.split(crashing_until) {
-                    emit(Entry::Updated { slice, crashed_on, is_crashing, is_once: is_crashing && is_once }, period);
+                    emit(Entry::Updated { slice, crash: crash.flatten(), is_crashing, is_once: is_crashing && is_once }, period);
                 }
             }
         } else if row.trial.is_none_or(|trial| trial.outcomes.is_empty()) {
             let bucket = Span::from_millis(SILENT_AFTER_MAX.as_millis() / SILENCE_BUCKETS);
             let while_seen = Period::until(Some(round_up(seen.at.plus(SILENT_AFTER_MAX.max(self.period())), bucket)));
-            for (period, has_crashed) in while_seen.split(seen.history.last_crash_at.map(|at| end_of(at, window))) {
-                let crashed_on = has_crashed.then(|| previous(labels)).flatten();
-                let slices = crashed_on.map(|_| self.compared_slices(row, labels)).into_iter().flatten();
-                slices.map(Some).chain([None]).for_each(|slice| emit(Entry::NotUpdated { slice, crashed_on }, period));
+            let gap = history.last_crash_at.zip(history.earlier_crash_at).map(|(last, earlier)| last.since(earlier));
+            for (period, has_crashed) in while_seen.split(history.last_crash_at.map(|at| end_of(at, window))) {
+                let crash = has_crashed.then(|| crash(labels, gap)).flatten();
+                let slices = crash.map(|_| self.compared_slices(row, labels)).into_iter().flatten();
+                slices.map(Some).chain([None]).for_each(|slice| emit(Entry::NotUpdated { slice, crash }, period));
             }
         }
     }

@@ -1,0 +1,37 @@
+//! Whether time alone may prove the devices that have no known check interval.
+//!
+//! It may, because a script can install a release and never check again. But the first canaries of a fleet that has only just
+//! connected have no interval either. If the other devices turn out to check regularly, these must check too.
+
+use super::Standing;
+use super::control::Share;
+use crate::limits::{FALSE_ALARMS, REGULAR_DEVICES_MIN};
+
+/// The proof of a stage's devices, and the habits of the others.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct WeakProof {
+    /// The proven devices, and those of them that have not checked since their soak.
+    pub(crate) proven: Share,
+    /// The sampled devices that are not updated, and those of them that have no known interval.
+    pub(crate) irregular: Share,
+    /// Whether an updated device would not be overdue yet at the fleet's interval.
+    pub(crate) is_early: bool,
+}
+
+impl WeakProof {
+    /// The standing that counts.
+    pub(crate) fn apply(self, standing: Standing) -> Standing {
+        match standing {
+            Standing::Proven { is_weak: true } if self.is_implausible() && self.is_early => Standing::Soaking,
+            Standing::Proven { is_weak: true } if self.is_implausible() => Standing::Missing,
+            _ => standing,
+        }
+    }
+
+    /// Whether no device has checked after its soak, and chance would hardly have picked so many that never check regularly.
+    fn is_implausible(self) -> bool {
+        self.proven.affected == self.proven.devices
+            && self.irregular.devices >= REGULAR_DEVICES_MIN
+            && libm::pow(self.irregular.rate(), self.proven.affected as f64) <= FALSE_ALARMS
+    }
+}

@@ -75,19 +75,24 @@ impl Backends {
         })
     }
 
-    /// The state that a transition led to, at revision `version`. Once the rollout has moved on, it is derived from the action, so
-    /// that a retry gets the same response. Actions that keep the state report the current one; a discarded release has none.
+    /// The state that a transition led to, at revision `version`. It is unspecified if the release is discarded, or if this node
+    /// cannot find it out.
     async fn state_after(&self, release: &ReleaseId, version: u64, action: lifecycle::Action) -> types::RolloutState {
-        let stored = self.replica.snapshots.load().state.catalog().releases().get(release).cloned();
-        // Only its history tells whether it had completed before this resume.
-        if action == lifecycle::Action::Resume
-            && stored.as_ref().is_some_and(|it| it.version != version && it.body.rollout.was_completed)
-        {
-            return self.state_at(release, version).await.unwrap_or(RolloutState::Completed).into();
+        let source = |published: &Published| {
+            let stored = published.state.catalog().releases().get(release);
+            let local = stored.map(|it| (it.version, it.body.rollout.state, it.body.rollout.was_completed));
+            StateSource::of(local, version, action)
+        };
+        let mut found = source(&self.replica.snapshots.load());
+        if found == StateSource::Leader {
+            found = self.replica.read_linearizable().await.map_or(found, |published| source(&published));
         }
-        let stored = stored.as_ref().filter(|_| action != lifecycle::Action::Discard);
-        let derived = lifecycle::state_after(action).filter(|_| stored.is_none_or(|stored| stored.version != version));
-        derived.or(stored.map(|stored| stored.body.rollout.state)).map_or(types::RolloutState::Unspecified, Into::into)
+        let state = match found {
+            StateSource::Known(state) => state,
+            StateSource::Journal => self.state_at(release, version).await,
+            StateSource::Leader => None,
+        };
+        state.map_or(types::RolloutState::Unspecified, Into::into)
     }
 
     /// `None` if the journal does not have that revision.
@@ -100,6 +105,32 @@ impl Backends {
         match CatalogChange::try_from(rows.into_iter().find(|row| row.version == version)?.change?).ok()? {
             CatalogChange::Put(Object::Release(release)) => Some(release.body.rollout.state),
             CatalogChange::Put(_) | CatalogChange::Remove(_) => None,
+        }
+    }
+}
+
+/// Where a node finds the state that a transition led to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum StateSource {
+    Known(Option<RolloutState>),
+    /// The rollout has moved on, and only its history tells whether it had completed before a resume.
+    Journal,
+    /// The node has not applied the transition yet.
+    Leader,
+}
+
+impl StateSource {
+    /// `local` is the node's revision of the rollout, its state, and whether it has ever completed. At any other revision the state
+    /// follows from the action, so that a retry gets the same response. Actions that keep the state report the current one.
+    fn of(local: Option<(u64, RolloutState, bool)>, version: u64, action: lifecycle::Action) -> Self {
+        let (derived, is_resume) = (lifecycle::state_after(action), action == lifecycle::Action::Resume);
+        match local {
+            _ if action == lifecycle::Action::Discard => Self::Known(None),
+            Some((own, state, _)) if own == version => Self::Known(Some(state)),
+            Some((own, _, true)) if own > version && is_resume => Self::Journal,
+            Some((own, state, _)) if own > version => Self::Known(derived.or(Some(state))),
+            _ if is_resume || derived.is_none() => Self::Leader,
+            _ => Self::Known(derived),
         }
     }
 }
@@ -128,4 +159,29 @@ pub(crate) fn detail(published: &Published, release: &ReleaseId, now: Timestamp)
         as_of_ms: now.as_millis(),
         progress: None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use lifecycle::Action::{Disable, Pause, Resume};
+
+    use super::*;
+
+    #[test]
+    fn a_node_that_is_behind_does_not_guess_whether_a_resumed_rollout_had_completed() {
+        let active = |version| Some((version, RolloutState::Active, false));
+        let completed = |version| Some((version, RolloutState::Completed, true));
+        let known = |state| StateSource::Known(Some(state));
+        for (local, action, expected) in [
+            (active(6), Resume, StateSource::Leader),
+            (None, Resume, StateSource::Leader),
+            (active(6), Disable, StateSource::Leader),
+            (active(6), Pause, known(RolloutState::Paused)),
+            (completed(9), Resume, known(RolloutState::Completed)),
+            (active(10), Resume, known(RolloutState::Active)),
+            (completed(10), Resume, StateSource::Journal),
+        ] {
+            assert_eq!(StateSource::of(local, 9, action), expected, "{action:?} at {local:?}");
+        }
+    }
 }

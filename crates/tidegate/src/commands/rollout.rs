@@ -319,9 +319,10 @@ fn verb(command: &Rollout) -> Outcome<(&TransitionArgs, Verb)> {
 
 /// Prints the result of a transition. `reach` is `Some` if it admits devices, and `Some(None)` if the reach is then unknown.
 fn report(output: Output, release: &ReleaseId, moved: &Moved, reach: Option<Option<Reach>>) {
+    let is_gone = moved.written.objects.iter().any(|outcome| outcome.effect == tidegate_client::Effect::Deleted);
     let mut fields = vec![
         ("release", text(release.as_str())),
-        ("state", text(moved.state.map_or("gone", RolloutState::as_str))),
+        ("state", text(moved.state.map_or(if is_gone { "gone" } else { "unknown" }, RolloutState::as_str))),
         ("version", number(moved.version)),
         ("config_version", number(moved.written.config_version)),
     ];

@@ -27,7 +27,7 @@ fn completed() -> Runner {
     runner
 }
 
-fn roll_back(runner: &mut Runner, bad: &str, to: Option<&str>, acknowledge: bool) -> Result<String, Refusal> {
+pub fn roll_back(runner: &mut Runner, bad: &str, to: Option<&str>, acknowledge: bool) -> Result<String, Refusal> {
     let to = to.map(release_id);
     let plan = rollback::plan(
         runner.state.catalog(),
@@ -67,7 +67,7 @@ fn checks(runner: &mut Runner, device: usize, runs: &str, offered: Option<&str>)
     runner.health.record_sighting(&sighting, runner.now);
 }
 
-fn progress(runner: &Runner, bad: &str) -> String {
+pub fn progress(runner: &Runner, bad: &str) -> String {
     progress_of(runner, &[bad])
 }
 
@@ -140,6 +140,26 @@ fn a_superseded_release_is_the_target_only_if_it_was_healthy_for_the_same_device
         }
         assert_eq!(roll_back(runner.act("r2", SUPERSEDE), "r2", None, false).unwrap(), target);
         assert_eq!(next(&runner, "r2", &[("env", "prod")]), format!("OFFER_REVERT {target}"));
+    }
+}
+
+#[test]
+fn a_release_that_was_superseded_while_paused_is_a_target_only_by_name_and_with_an_acknowledgement() {
+    let mut runner = with_fleet(built_in(), 5);
+    let mut policy = built_in();
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.continuous = true);
+    let mut failed = with_fleet(policy, 5);
+    runner.act_because("r1", Verb::Complete, "test").act("r1", Verb::Pause);
+    failed.act_because("r1", Verb::Complete, "test").reported(0..5, "r1", tidegate_controller::EventKind::RolledBackLocally);
+    for mut runner in [runner, failed] {
+        assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Paused);
+        runner.act("r2", SUPERSEDE);
+        assert_eq!(roll_back(&mut runner.clone(), "r2", None, true).unwrap(), "r0");
+        assert_eq!(roll_back(&mut runner, "r2", Some("r1"), false), Err(Refusal::Suspect(release_id("r1"))));
+        assert_eq!(roll_back(&mut runner, "r2", Some("r1"), true).unwrap(), "r1");
+        assert_eq!(roll_back(&mut runner, "r2", None, false).unwrap(), "r1");
+        let request = Request { product: "os", device: Some("new"), release: Some("r2"), ..Request::default() };
+        assert_eq!(decide(&snapshot(&runner), &request, runner.now).reason.as_str(), "OFFER_REVERT");
     }
 }
 

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{copies, copies_of_paused};
-use tidegate_model::{BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, withdrawal};
+use tidegate_model::withdrawal::{self, Withdrawal};
+use tidegate_model::{BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version};
 
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +46,8 @@ pub enum Refusal {
     Stopped(ReleaseId),
     #[error("{0} cannot be offered: it is withdrawn, recalled or a dead end. Roll back with --to and another version")]
     Unavailable(ReleaseId),
+    #[error("{0} was paused when it was superseded. To go back to it anyway, add --acknowledge")]
+    Suspect(ReleaseId),
     #[error(
         "{0} is still rolling out, so only its own canaries could go back to it. Roll back without --to, or with an earlier version"
     )]
@@ -88,7 +91,11 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     if target.bundle == release.bundle {
         return Err(Refusal::SameBundle(id.clone()));
     }
-    if !history.is_available(target) {
+    let is_suspect = acknowledged(target).is_some_and(|accepted| history.is_available(&accepted));
+    if is_suspect && !acknowledge {
+        return Err(Refusal::Suspect(id.clone()));
+    }
+    if !history.is_available(target) && !is_suspect {
         let is_recalled = catalog.bundles().get(&target.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
         let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
         let is_permanent = is_recalled || is_withdrawn || target.dead_end;
@@ -117,9 +124,7 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
             || !is_repeated && is_on_offer(other)
     });
     let passed_over = passed_over.into_iter().filter(|other| other.rollout.revert_to.is_none() && !is_on_offer(other));
-    let was_good = |other: &Release| {
-        !other.rollout.gate_failed && (other.rollout.was_completed || withdrawal::has_passed_gates(&other.rollout))
-    };
+    let was_good = |other: &Release| !other.rollout.gate_failed && withdrawal::has_passed_gates(&other.rollout);
     let is_default = healthy == Some(id) && !passed_over.clone().any(was_good);
     let passed_over = passed_over.map(|other| other.id.clone()).collect();
     let mut releases: Vec<ReleaseId> = [release].into_iter().chain(skipped).map(|it| it.id.clone()).collect();
@@ -141,6 +146,16 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
     let redirected = redirected.into_iter().map(|other| other.id.clone());
     releases.extend(redirected.filter(|other| !targets.contains(other) && !followers.contains(other)));
     Ok(Plan { target: id.clone(), releases, passed_over, is_default })
+}
+
+/// A release that was superseded while it was paused, as it is once an operator has accepted it as the target of a rollback.
+pub(crate) fn acknowledged(target: &Release) -> Option<Release> {
+    (Withdrawal::of(&target.rollout) == Some(Withdrawal::Suspect)).then(|| {
+        let mut accepted = target.clone();
+        accepted.rollout.gate_failed = false;
+        Withdrawal::Healthy.write(&mut accepted.rollout);
+        accepted
+    })
 }
 
 /// The target of a rollback, or its copy in another cohort.

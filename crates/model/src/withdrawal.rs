@@ -92,10 +92,10 @@ pub fn is_halted(rollout: &Rollout) -> bool {
     matches!(Withdrawal::of(rollout), Some(Withdrawal::Rollback { is_halted: true, .. }))
 }
 
-/// Whether a stage has passed that admits all devices that it selects.
+/// Whether the rollout had completed, or a stage has passed that admits all devices that it selects.
 #[must_use]
 pub fn has_passed_gates(rollout: &Rollout) -> bool {
-    rollout.passed.iter().any(|stage| stage.exposure == Exposure::All)
+    rollout.was_completed || rollout.passed.iter().any(|stage| stage.exposure == Exposure::All)
 }
 
 /// Whether a release was withdrawn only to make way for the next one, so that devices may go back to it.

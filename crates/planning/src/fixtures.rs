@@ -113,7 +113,8 @@ impl Cluster {
 
     pub fn run(&mut self, command: Command) -> Result<(), String> {
         let index = self.0.applied_index() + 1;
-        let (principal, request_id) = (Principal::new("ops").unwrap(), RequestId::new(&format!("r{index}")).unwrap());
+        let caller = if matches!(command, Command::ControllerStep(_)) { tidegate_machine::settings::CONTROLLER } else { "ops" };
+        let (principal, request_id) = (Principal::new(caller).unwrap(), RequestId::new(&format!("r{index}")).unwrap());
         let entry = Entry { proposed_at: NOW, principal, auth_epoch: 0, request_id, seed: Seed([1; 32]), command };
         let applied = tidegate_machine::apply(&mut self.0, index, &entry);
         let stamp = Stamp { config_version: self.0.config_version(), epoch: 1, applied_index: index };

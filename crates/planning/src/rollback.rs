@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_machine::ReasonCode;
 use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
+use tidegate_model::continuous::successors;
 use tidegate_model::{
     Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Stage, Transition,
     Verb, Version, environment,
@@ -159,6 +160,14 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
                 Some(_) | None => "",
             };
             format!("{id} is skipped, and any devices that run it keep it{instead}; to send those back too: tidegate rollback {product} --version {id}")
+        }));
+        let target = catalog.releases().get(&plan.target).map(|stored| &stored.body);
+        let between = target.into_iter().flat_map(|target| successors(catalog, target)).take_while(|it| it.id != release.id);
+        let finished = between.filter(|it| it.rollout.state == RolloutState::Completed && !plan.releases.contains(&it.id));
+        notices.extend(finished.filter(|it| !plan.passed_over.contains(&it.id)).map(|Release { id, .. }| {
+            format!(
+                "{id} stays on offer, so devices update to it; to take it back too: tidegate rollback {product} --version {id}"
+            )
         }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
         let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));

@@ -1,6 +1,7 @@
 //! The rollback of a release.
 
-use tidegate_model::{Release, withdrawal};
+use tidegate_model::Release;
+use tidegate_model::withdrawal::{self, Withdrawal};
 use tidegate_planning::rollback::{self, Options};
 use tidegate_replica::{RequestError, Result};
 
@@ -15,7 +16,10 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
         dialog.form.text("to", "To version", "", "Optional; the default is the last version that was healthy for these devices.");
     let catalog = &cx.view.catalog;
     let is_halted = |id: &_| catalog.releases().get(id).is_some_and(|copy| withdrawal::is_halted(&copy.body.rollout));
-    let acknowledge = (withdrawal::is_halted(rollout) || tidegate_eligibility::copies(catalog, id).iter().any(is_halted))
+    let is_suspect = |other: &Release| other.product == *product && Withdrawal::of(&other.rollout) == Some(Withdrawal::Suspect);
+    let acknowledge = (withdrawal::is_halted(rollout)
+        || tidegate_eligibility::copies(catalog, id).iter().any(is_halted)
+        || catalog.releases().values().any(|other| is_suspect(&other.body)))
         && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
     let options = Options { to: Some(to.clone()).filter(|to| !to.is_empty()), acknowledge, ..Options::default() };
     let plan = rollback::plan(&cx.view.catalog, release, &options, cx.admin.write_version(cx.caller)?);

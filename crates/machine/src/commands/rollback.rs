@@ -88,6 +88,9 @@ pub(super) fn change_settings(
 }
 
 fn apply(edit: &mut Edit, plan: &Plan, reason: Option<&String>, acknowledge: bool) -> Result<(), Cause> {
+    if let Some(target) = edit.release(&plan.target).and_then(|target| rollback::acknowledged(&target.body)) {
+        edit.put(target, BumpRevision::Yes);
+    }
     for id in &plan.releases {
         let family = |edit: &Edit| -> Vec<Release> {
             let own = edit.release(id).map(|stored| stored.body.clone());

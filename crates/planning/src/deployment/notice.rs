@@ -23,6 +23,10 @@ pub enum Notice {
     DefaultPolicyReplaced { cohort: CohortId, flag: &'static str },
     #[error("{0} is still rolling out, and continues behind this release; to withdraw it instead, add --supersede")]
     ContinuesBehind(ReleaseId),
+    #[error(
+        "{0} is held, and this release gets its own canaries; if it may have the same fault, see `tidegate rollout status {0}`"
+    )]
+    OvertakesHeld(ReleaseId),
     #[error("{0} has passed its stages, and stays on offer to its targets until they get this release")]
     StaysBehind(ReleaseId),
     #[error("{0} is superseded: it is withdrawn permanently, and its devices keep it until they get a higher version")]
@@ -83,6 +87,7 @@ impl Notice {
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::ContinuesBehind(_) | Self::StaysBehind(_) => "CONTINUES_BEHIND",
+            Self::OvertakesHeld(_) => "OVERTAKES_HELD",
             Self::Supersedes(_) => "SUPERSEDES",
             Self::LimitKept(..) => "LIMIT_KEPT",
             Self::LimitEnded(..) => "LIMIT_ENDED",

@@ -38,8 +38,9 @@ pub enum Refusal {
     BelowHigher { version: VersionText, higher: ReleaseId, cohort: CohortId },
     #[error(
         "{latest}, the latest release of cohort {cohort}, {}. Nothing was changed\n  \
-         to replace it, add --supersede: it is withdrawn, and devices that run it keep it until they get a higher version",
-        if *.is_paused { "is paused" } else { "is not offered to all devices yet" }
+         to replace it, add --supersede: it is withdrawn, and devices that run it keep it until they get a higher version{}",
+        if *.is_paused { "is paused" } else { "is not offered to all devices yet" },
+        if *.is_paused { "\n  if it is healthy, resume it instead, so that it stays the default target of a rollback" } else { "" }
     )]
     LatestConstrained { latest: ReleaseId, cohort: CohortId, is_paused: bool },
 }

@@ -162,6 +162,35 @@ fn a_release_that_has_passed_its_stages_is_not_said_to_be_rolling_out() {
 }
 
 #[test]
+fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
+    use tidegate_model::{ControllerStep, Held, HeldCause, StepAction};
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let release = cluster.deploy(new("2.0.0")).release;
+    cluster.deploy(new("3.0.0"));
+    let warnings =
+        |cluster: &Cluster| Vec::from_iter(cluster.plan(new("4.0.0")).unwrap().notices.into_iter().filter(Notice::is_warning));
+    assert_eq!(warnings(&cluster), []);
+    let step = StepAction::SetHeld(Some(Held { cause: HeldCause::NoReports, message: "silent".to_owned() }));
+    let expected_version = cluster.catalog().releases()[&release].version;
+    cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
+    assert_eq!(warnings(&cluster), [Notice::OvertakesHeld(release)]);
+}
+
+#[test]
+fn a_repeated_rollback_names_an_overtaken_release_that_has_completed_since() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let [_, newest] = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);
+    let plan = |cluster: &Cluster| {
+        let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
+        crate::rollback::plan(catalog, &catalog.releases()[&newest].body, &options, cluster.version())
+    };
+    cluster.run(plan(&cluster).command.unwrap()).unwrap();
+    cluster.transition("web-2.0.0", Verb::Complete);
+    let notices = plan(&cluster).notices;
+    assert!(notices.iter().any(|it| it.ends_with("tidegate rollback web --version web-2.0.0")), "{notices:?}");
+}
+
+#[test]
 fn a_rollout_that_continues_behind_a_new_release_stays_limited() {
     let limited = |version, limit: &str| NewRelease { max_unavailable: MaxUnavailable::parse(limit).ok(), ..new(version) };
     let limit_after = |next: NewRelease| {

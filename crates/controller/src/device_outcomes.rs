@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, DeviceKey, HeldCause, Product, Release, ReleaseId, Timestamp};
 
 use crate::adaptive::{Habits, Offer, Standing, Timing};
 use crate::contact::Contact;
@@ -65,7 +65,8 @@ pub fn count_outcomes(
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
     let (timing, held) = (timing(catalog, &view, health, product), view.rollout().held().map(|_| &view));
-    let mut table = Table { catalog, health, product, release, timing, held, now, counts: BTreeMap::new() };
+    let lacks_contact = held.zip(timing).is_some_and(|(view, timing)| lacks_contact(health, view, &timing, now));
+    let mut table = Table { catalog, health, product, release, timing, held, lacks_contact, now, counts: BTreeMap::new() };
     if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
     } else {
@@ -98,6 +99,7 @@ pub(crate) fn estimate_outcomes(
         release,
         timing: timing(catalog, &view, health, product),
         held: None,
+        lacks_contact: false,
         now,
         counts: BTreeMap::new(),
     };
@@ -109,6 +111,20 @@ fn timing(catalog: &Catalog, view: &RolloutView<'_>, health: &Health, product: &
     Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(&view.release().id))
 }
 
+/// Whether the rollout is held, and no device has checked after its soak although others check regularly. Its gate then counts
+/// [weak proof](crate::adaptive::WeakProof) as missing.
+fn lacks_contact(health: &Health, view: &RolloutView<'_>, timing: &Timing, now: Timestamp) -> bool {
+    let Release { id, product, rollout, .. } = view.release();
+    let has_checked = |key: &DeviceKey, trial: &Trial| {
+        let contact = Contact::of(health.device(product, key).as_deref(), id);
+        timing.standing(Some(trial), Offer { at: None, has_slot: true }, contact, now) == Standing::Proven { is_weak: false }
+    };
+    rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports)
+        && timing.learned.is_some()
+        && health.check_intervals(product).is_some_and(|intervals| intervals.percentile(50).is_some())
+        && !health.attempts(id).any(|(key, trial)| has_checked(&key, &trial))
+}
+
 /// The counts of one query, by stage, value and previous release.
 struct Table<'a> {
     catalog: &'a Catalog,
@@ -118,6 +134,7 @@ struct Table<'a> {
     timing: Option<Timing>,
     /// The rollout, while it is held.
     held: Option<&'a RolloutView<'a>>,
+    lacks_contact: bool,
     now: Timestamp,
     counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts>,
 }
@@ -218,6 +235,7 @@ impl Table<'_> {
                 Column::Ended(Ending::Failed)
             }
             Some(_) if standing == Some(Standing::Missing) => Column::Silent,
+            Some(_) if self.lacks_contact && standing == Some(Standing::Proven { is_weak: true }) => Column::Silent,
             Some(ending) => Column::Ended(ending),
             // Counters know no checks, so they cannot tell that a device is missing.
             None if standing == Some(Standing::Missing) && contact.last_at.is_some() => Column::Silent,

@@ -378,6 +378,9 @@ fn describe(verdict: Verdict, counts: &GateCounts) -> String {
         Verdict::Unsettled | Verdict::Baking if counts.adaptive.awaits_crashes => {
             "devices have crashed, so it neither grows nor passes until it is clear whether that recurs".to_owned()
         }
+        Verdict::Unsettled if counts.is_growing && counts.adaptive.is_braked => {
+            "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
+        }
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
         Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),
         Verdict::Unsettled => format!("waits for the outcome of {} of {} known devices", counts.awaited, counts.known),

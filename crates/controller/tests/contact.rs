@@ -163,10 +163,22 @@ fn the_canaries_of_a_fleet_that_has_just_connected_must_check_like_the_others() 
         fleet.play(12, |_| IS_CUT_OFF);
         assert_eq!((fleet.offered.len(), fleet.held()), (canaries, Some(HeldCause::NoReports)), "{}", fleet.status());
         assert!(fleet.status().contains(&format!("{canaries} missing")) && fleet.status().contains("missing or silent devices"));
+        let Runner { state, health, now, .. } = &fleet.runner;
+        let outcomes = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap();
+        assert_eq!(outcomes.counts.iter().map(|counts| counts.silent).sum::<u64>(), canaries as u64);
         let mut fleet = fresh();
         (0..20).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
         fleet.runner.expect("r1", COMPLETED);
     }
+}
+
+#[test]
+fn the_first_canary_earns_no_slots_by_time_while_the_others_soak() {
+    const IS_CUT_OFF_LATER: Script = &[(2 * STEP, Act::Report(Succeeded)), (2 * STEP, Act::GoOffline)];
+    let is_regular = |device: usize, secs| secs >= 4 * STEP && !device.is_multiple_of(4);
+    let mut fleet = Fleet { is_regular, ..Fleet::learning(300) };
+    fleet.play(12, |turn| if turn == 0 { IS_CUT_OFF } else { IS_CUT_OFF_LATER });
+    assert_eq!(fleet.offered.len(), 10, "{}", fleet.status());
 }
 
 #[test]
@@ -177,6 +189,23 @@ fn scripts_that_never_check_again_do_not_hold_a_release_among_regular_devices() 
         fleet.offered.iter_mut().filter(|(device, _)| *device % 3 == 0).for_each(|(_, (script, _))| *script = IS_CUT_OFF);
     }
     fleet.runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn status_says_that_a_failure_has_stopped_the_growth() {
+    let mut fleet = Fleet::new(300);
+    fleet.play(1, |turn| if turn == 0 { &[(0, Act::Report(RolledBackLocally))] } else { SUCCEEDS });
+    assert!(fleet.status().contains("admits no more devices until more outcomes are known"), "{}", fleet.status());
+}
+
+#[test]
+fn a_rollback_does_not_wait_for_devices_that_were_missing_already() {
+    for (hours, expected) in [(1, "PENDING 10"), (6, "OFFLINE 10")] {
+        let mut fleet = Fleet::new(300);
+        fleet.play(hours, |_| IS_CUT_OFF);
+        crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
+        assert_eq!(crate::rollback::progress(&fleet.runner, "r1"), expected);
+    }
 }
 
 #[test]

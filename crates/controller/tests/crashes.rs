@@ -176,6 +176,17 @@ fn outages_do_not_stop_a_completed_release() {
 }
 
 #[test]
+fn an_outage_just_after_an_operator_has_completed_a_release_does_not_stop_it() {
+    for (devices, last, state) in
+        [5, 60].into_iter().flat_map(|n| [(n, 1, RolloutState::Completed), (n, 2, RolloutState::Paused)])
+    {
+        let mut fleet = Fleet::new(devices);
+        fleet.deploy().runner.act_because("r1", tidegate_model::Verb::Complete, "test");
+        assert_eq!(fleet.play(DAY, |_, step, _| (1..=last).contains(&step)), state, "{devices} devices, {last} crashes");
+    }
+}
+
+#[test]
 fn an_outage_of_one_region_stops_nothing_at_any_point_of_a_rollout() {
     for (cut_at, has_noise) in (1..22).step_by(2).flat_map(|step| [(step, false), (step, true)]) {
         let crashes = |device: usize, step: u64, _| {

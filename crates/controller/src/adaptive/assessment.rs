@@ -26,6 +26,8 @@ pub(crate) struct Assessment {
     pub(crate) loses_proven: bool,
     /// Whether it waits to see if crashes recur, which ends by itself.
     pub(crate) awaits_crashes: bool,
+    /// Whether proof earns no slots for now, because the outcomes so far look bad.
+    pub(crate) is_braked: bool,
     /// The admitted devices.
     pub(crate) census: Census,
 }
@@ -116,7 +118,11 @@ impl Tests {
         let is_exhausted =
             (outlook.is_stuck || is_sampled && !outlook.expects_offers) && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
-        let failure = if self.is_completed {
+        let failure = if self.is_completed && self.lacks_control && admitted.crashed_once > 0 {
+            // No device is left that would show an outage.
+            let [admitted, current, outside] = [admitted, current, outside].map(Census::without_single_crashes);
+            self.failure_after_completion(&Population { admitted, current, outside, ..population.clone() })
+        } else if self.is_completed {
             self.failure_after_completion(population)
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
@@ -147,7 +153,8 @@ impl Tests {
             || self.misses_many(admitted, 1)
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
-        Assessment { failure, has_success, is_sufficient, is_stalled, loses_proven, awaits_crashes, census: *admitted }
+        let is_braked = !self.is_step && self.brakes(admitted);
+        Assessment { failure, has_success, is_sufficient, is_stalled, loses_proven, awaits_crashes, is_braked, census: *admitted }
     }
 
     /// The failure that remains even if devices are still to be added: at most `offered_max` with an offer or an attempt, and

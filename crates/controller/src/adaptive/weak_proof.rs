@@ -10,8 +10,8 @@ use crate::limits::{FALSE_ALARMS, REGULAR_DEVICES_MIN};
 /// The proof of a stage's devices, and the habits of the others.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WeakProof {
-    /// The proven devices, and those of them that have not checked since their soak.
-    pub(crate) proven: Share,
+    /// The devices that have reported success, and those of them that have not checked since their soak.
+    pub(crate) updated: Share,
     /// The sampled devices that are not updated, and those of them that have no known interval.
     pub(crate) irregular: Share,
     /// Whether an updated device would not be overdue yet at the fleet's interval.
@@ -30,8 +30,8 @@ impl WeakProof {
 
     /// Whether no device has checked after its soak, and chance would hardly have picked so many that never check regularly.
     fn is_implausible(self) -> bool {
-        self.proven.affected == self.proven.devices
+        self.updated.affected == self.updated.devices
             && self.irregular.devices >= REGULAR_DEVICES_MIN
-            && libm::pow(self.irregular.rate(), self.proven.affected as f64) <= FALSE_ALARMS
+            && libm::pow(self.irregular.rate(), self.updated.affected as f64) <= FALSE_ALARMS
     }
 }

@@ -131,9 +131,11 @@ fn weak_proof(entries: impl Iterator<Item = (Entry, u64)>) -> WeakProof {
     let mut proof = WeakProof::default();
     for (entry, devices) in entries {
         match entry {
-            Entry::Standing { state: State { without_crashes: Standing::Proven { is_weak }, .. }, .. } => {
-                proof.proven.add(devices, is_weak);
-            }
+            Entry::Standing { state: State { without_crashes: standing, .. }, .. } => match standing {
+                Standing::Proven { is_weak } => proof.updated.add(devices, is_weak),
+                Standing::Soaking | Standing::Missing => proof.updated.add(devices, true),
+                _ => {} // It does not run the release.
+            },
             Entry::Sampled { is_regular } => proof.irregular.add(devices, !is_regular),
             Entry::JustUpdated => proof.is_early = devices > 0,
             _ => {} // No other entry is about proof or check intervals.

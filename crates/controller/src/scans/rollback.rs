@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::{Reason, Request, Snapshot, copies, decide};
 use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
-use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, named_enum};
+use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
 
 use super::{Cursor, Inputs, Scan};
 use crate::contact::silence_limit;
@@ -221,6 +221,7 @@ impl Subject {
                     _ if seen.queued_in().is_some() && !self.is_overdue(seen.at, now) => Return::Queued,
                     Some(at) if self.is_overdue(at, now) && began_at.is_none() && !was_cleared => Return::NotStarted,
                     at if self.is_overdue(at.unwrap_or(seen.at).max(seen.at), now) => Return::Offline,
+                    None if self.was_missing(health, bad, known) => Return::Offline,
                     Some(_) | None => Return::Pending,
                 }
             }
@@ -251,6 +252,19 @@ impl Subject {
                 && (installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at))
         };
         reports.filter(is_open).max()
+    }
+
+    /// Whether the gate had waited that long for its check after the soak. Other unchanged checks are not logged before a rollback.
+    fn was_missing(&self, health: &Health, bad: &ReleaseId, known: &Known<'_>) -> bool {
+        let catalog = self.snapshot.catalog();
+        let is_missing = || {
+            let (release, policy) = (&catalog.releases().get(bad)?.body, &catalog.policies().get(bad)?.body);
+            let soaked_at = health.trial(bad, known.key)?.healthy_since()?.plus(cadence::soak(release, policy)?);
+            let awaited_from = soaked_at.max(release.rollout.stage_opened_at?);
+            let last_at = known.seen?.checks?.last_at.max(known.seen?.at);
+            Some(!release.rollout.was_completed && last_at < soaked_at && awaited_from.plus(self.patience) < self.since?)
+        };
+        is_missing().unwrap_or(false)
     }
 
     fn is_overdue(&self, last: Timestamp, now: Timestamp) -> bool {

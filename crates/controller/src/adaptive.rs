@@ -21,4 +21,4 @@ pub(crate) use self::standing::{End, Offer, Standing, Timing};
 pub(crate) use self::summary::{
     crashes as crash_finding, findings, lost_proven as lost_proven_finding, outage as outage_finding, summary,
 };
-pub(crate) use self::weak_proof::WeakProof;
+pub(crate) use self::weak_proof::{Habit, WeakProof};

@@ -167,6 +167,12 @@ pub const FREQUENT_WINDOWS: u64 = 4;
 pub const OUTAGE_REPEATS_PART: u64 = 10;
 /// So many devices that are not updated show whether a fleet checks regularly.
 pub const REGULAR_DEVICES_MIN: u64 = 3;
+/// Behind a load balancer, it takes this many poll intervals until one node has measured a device's interval.
+pub const MEASURING_POLLS: u64 = 12;
+/// A gate waits for that for at most this many soaks.
+pub const MEASURING_SOAKS_MAX: u64 = 4;
+/// It waits only if the soak is at least this many poll intervals.
+pub const SOAK_POLLS_MIN: u64 = 2;
 /// Crashes recur if they begin within this many crash windows of the update, and follow each other as closely.
 pub const RECURRENCE_WINDOWS: u64 = 48;
 /// The limit of that time.

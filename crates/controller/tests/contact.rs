@@ -182,6 +182,24 @@ fn the_first_canary_earns_no_slots_by_time_while_the_others_soak() {
 }
 
 #[test]
+fn time_proves_nothing_while_the_nodes_may_still_be_measuring_the_intervals() {
+    let fleet = |is_regular| {
+        let mut fleet = Fleet { is_regular, ..Fleet::learning(300) };
+        let product = fleet.runner.state.catalog().products()[&os()].body.clone();
+        let product = tidegate_model::Product { poll_interval: Some(Span::from_secs(fleet.interval)), ..product };
+        fleet.runner.apply(vec![tidegate_model::Spec::Product(product)]);
+        fleet
+    };
+    let mut balanced = fleet(|_, secs| secs >= 3 * HOUR);
+    balanced.play(12, |_| IS_CUT_OFF);
+    assert_eq!((balanced.offered.len(), balanced.held()), (10, Some(HeldCause::NoReports)), "{}", balanced.status());
+
+    let mut scripts = fleet(|_, _| false);
+    (0..20).for_each(|_| assert_eq!(scripts.play(1, |_| IS_CUT_OFF).held(), None));
+    scripts.runner.expect("r1", COMPLETED);
+}
+
+#[test]
 fn scripts_that_never_check_again_do_not_hold_a_release_among_regular_devices() {
     let mut fleet = Fleet { is_regular: |device, _| device % 3 > 0, ..Fleet::learning(300) };
     for _ in 0..24 {

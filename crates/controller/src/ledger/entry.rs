@@ -6,7 +6,7 @@ use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
 use crate::adaptive::control::Counted;
-use crate::adaptive::{Membership, Scope, Standing};
+use crate::adaptive::{Habit, Membership, Scope, Standing};
 use crate::event::Ending;
 use crate::limits::{COMPARISON_ATTRIBUTES, SLICED_ATTRIBUTES_MAX};
 
@@ -40,7 +40,7 @@ pub(super) enum Entry {
     /// the others, because test machines may be switched off together.
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
     /// It is sampled, and not updated.
-    Sampled { is_regular: bool },
+    Sampled(Habit),
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
     /// It is admitted, has not crashed, and has run the release for less than the crash window.
@@ -181,7 +181,7 @@ impl Entry {
             | Self::Earlier { .. }
             | Self::Proven
             | Self::MissedSlot
-            | Self::Sampled { .. }
+            | Self::Sampled(_)
             | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }

@@ -9,6 +9,7 @@ mod control;
 use std::collections::BTreeSet;
 
 use tidegate_eligibility::Reason;
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::missing_files::required;
@@ -20,7 +21,7 @@ use tidegate_model::{
 
 use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
-use crate::adaptive::{End, Learned, Timing};
+use crate::adaptive::{End, Habit, Learned, Timing};
 use crate::bucket::end_of;
 use crate::contact::ContactSamples;
 use crate::event::Ending;
@@ -56,6 +57,8 @@ pub(crate) struct Rules {
     pub(crate) timing: Option<Timing>,
     /// The devices whose checks are logged to compare how many are overdue, and how often.
     pub(super) control: Option<(ContactSamples, Span)>,
+    /// When the rollout began, and for how long the [habits](Habit) of new devices may be unknown.
+    measuring: Option<(Timestamp, Span)>,
     /// Its limits on device metrics.
     pub(super) metrics: Vec<crate::metrics::Limit>,
     index: u32,
@@ -155,6 +158,9 @@ impl Rules {
                 // Otherwise its checks are not logged, and all would seem to be overdue.
                 .filter(|_| timing.is_some() && !is_completed && !is_withdrawn)
                 .map(|interval| (health.contact_samples(&release.product), interval)),
+            measuring: rollout.activated_at.zip(timing.and_then(|timing| {
+                Habit::measuring_time(product.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT), timing.soak)
+            })),
             metrics: stage.gate.iter().filter(|_| timing.is_some()).flat_map(crate::metrics::Limit::all).collect(),
             product: release.product.clone(),
             cohort: release.cohort.clone(),

@@ -7,7 +7,7 @@ use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
 use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, State};
 use super::{Rules, Summary};
 use crate::adaptive::control::{Arms, Counted, Overdue};
-use crate::adaptive::{Membership, Scope, Standing, WeakProof};
+use crate::adaptive::{Habit, Membership, Scope, Standing, WeakProof};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
@@ -79,7 +79,7 @@ pub(super) fn of(
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
-            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } | Entry::Sampled { .. } => {}
+            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } | Entry::Sampled(_) => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
@@ -136,8 +136,11 @@ fn weak_proof(entries: impl Iterator<Item = (Entry, u64)>) -> WeakProof {
                 Standing::Soaking | Standing::Missing => proof.updated.add(devices, true),
                 _ => {} // It does not run the release.
             },
-            Entry::Sampled { is_regular } => proof.irregular.add(devices, !is_regular),
-            Entry::JustUpdated => proof.is_early = devices > 0,
+            Entry::Sampled(habit) => {
+                proof.irregular.add(devices, habit == Habit::Irregular);
+                proof.is_early |= habit == Habit::Unknown && devices > 0;
+            }
+            Entry::JustUpdated => proof.is_early |= devices > 0,
             _ => {} // No other entry is about proof or check intervals.
         }
     }

@@ -3,7 +3,7 @@
 use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules};
-use crate::adaptive::Timing;
+use crate::adaptive::{Habit, Timing};
 use crate::bucket::{end_of, round_up};
 use crate::contact::absent_at;
 use crate::health::index::Name;
@@ -54,7 +54,12 @@ impl Rules {
             return;
         }
         if row.trial.is_none() {
-            emit(Entry::Sampled { is_regular: usual.is_some() }, Period::ALWAYS);
+            let measuring = self.measuring.filter(|_| usual.is_none() && seen.checks.is_some());
+            let known_at = measuring.map(|(since, time)| end_of(seen.history.updated_at.map_or(since, |at| at.min(since)), time));
+            let habit = if usual.is_some() { Habit::Regular } else { Habit::Irregular };
+            for (period, is_unknown) in Period::ALWAYS.split(known_at) {
+                emit(Entry::Sampled(if is_unknown { Habit::Unknown } else { habit }), period);
+            }
         }
         let checks = seen.checks.filter(|checks| checks.last_at >= self.lease_terms.0);
         let (Some(checks), Some(runs), Some(usual)) = (checks, &seen.runs, usual) else { return };

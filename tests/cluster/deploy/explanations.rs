@@ -3,7 +3,7 @@
 use serde_json::json;
 use tidegate_harness::{fleet, wait};
 
-use super::{DEPLOY, Site, TIMEOUT, assert_has};
+use super::{ACTIVE, DEPLOY, Site, TIMEOUT, assert_has};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn withdrawn_releases_show_their_cause_and_a_rollback_names_all_that_it_counts() {
@@ -52,4 +52,25 @@ async fn status_and_outcomes_say_why_devices_crash_and_how_far_the_rollback_is()
     let causes = "2 recent crashes, such as on d1: SEGV\n1 recent crash, such as on d3: OOM\nrollback: ";
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &[causes]);
     assert_has(&site.run("rollout outcomes app-2.0.0", 0).await.0, &["INSTALLED", causes]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_rollback_fails_if_an_overtaken_release_has_failed_since() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    for version in ["2.0.0", "3.0.0"] {
+        site.run(&format!("{} --no-wait", DEPLOY.replace("2.0.0", version)), 0).await;
+    }
+    site.run("rollback app --no-wait", 0).await;
+    site.run("rollback app --no-wait", 0).await;
+    for device in ACTIVE {
+        site.report(device, "rolled_back_locally").await;
+    }
+    wait::until("the gate fails", TIMEOUT, || async {
+        site.run("rollout status app-2.0.0", 0).await.0.contains("PAUSED").then_some(())
+    })
+    .await;
+    assert_has(&site.run("rollback app --no-wait", 1).await.1, &["to send them back: tidegate rollback app --version app-2.0.0"]);
+    site.run("rollback app --version app-2.0.0 --no-wait", 0).await;
+    site.run("rollback app --no-wait", 0).await;
 }

@@ -6,9 +6,10 @@ pub mod review;
 use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
-use tidegate_client::{Client, Error, Written};
+use tidegate_client::{Client, Consistency, Error, Written};
 use tidegate_manifest::print::Value;
-use tidegate_model::Span;
+use tidegate_model::continuous::successors;
+use tidegate_model::{ObjectRef, Release, ReleaseId, RolloutState, Span};
 
 use self::progress::Progress;
 use super::rollout::wait;
@@ -19,7 +20,7 @@ use crate::confirm;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, print, text};
-use crate::time;
+use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -33,6 +34,9 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
     describe(&plan);
     let target = plan.target.clone().unwrap_or_default();
+    if plan.is_in_effect && request.version.is_none() {
+        require_no_failing(client, &plan.release, &target).await?;
+    }
     if arguments.dry_run {
         let progress = Progress::of(&plan);
         if let Some(progress) = &progress {
@@ -108,6 +112,22 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
             "{why}, but the rollback of {} continues; repeat the command to follow it",
             plan.release
         ))),
+    }
+}
+
+/// Fails if the gate of a release between the two has failed. An operator who names no version probably means that one.
+async fn require_no_failing(client: &Client, release: &str, target: &str) -> Outcome {
+    let Ok(target) = ReleaseId::new(target) else { return Ok(()) };
+    let read = client.get(&ObjectRef::Release(target), Consistency::Linearizable).await?;
+    let target = &lookup::downcast::<Release>(&read.value)?.body;
+    let (catalog, _) = lookup::catalog(client, &target.product).await?;
+    let mut between = successors(&catalog, target).take_while(|it| it.id.as_str() != release);
+    match between.find(|it| it.rollout.gate_failed && it.rollout.state == RolloutState::Paused) {
+        Some(Release { id, product, .. }) => Err(Failure::Refused(format!(
+            "the gate of {id} has failed, and its devices keep it\n  to send them back: tidegate rollback {product} --version {id}\n  \
+             to follow the earlier rollback: tidegate rollback {product} --version {release}"
+        ))),
+        None => Ok(()),
     }
 }
 

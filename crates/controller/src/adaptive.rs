@@ -6,6 +6,7 @@ mod census;
 pub(crate) mod control;
 mod crashes;
 mod learned;
+mod overtaken;
 mod slots;
 mod standing;
 mod summary;
@@ -16,6 +17,7 @@ pub(crate) use self::assessment::{Assessment, Tests};
 pub(crate) use self::census::{Census, Membership, Population, Scope};
 pub(crate) use self::crashes::Unsettled;
 pub(crate) use self::learned::{Habits, Learned};
+pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Standing, Timing};
 pub(crate) use self::summary::{

@@ -11,7 +11,7 @@ use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
+use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX, STACKED_CANARIES_MAX};
 use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -31,7 +31,7 @@ impl DeviceReports<'_> {
     pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
-        if let Some(slots) = Slots::of(self.catalog, rollout, ledger, self.now) {
+        if let Some(slots) = Slots::of(self.catalog, rollout, self.ledgers, self.now) {
             let is_stuck = summary.population.admitted.failed > 0
                 && update_slots::is_stuck(self.catalog, self.health, rollout.release(), self.now);
             slots.assess(None, &summary.population, is_stuck, &mut counted.stage);
@@ -79,11 +79,11 @@ impl DeviceReports<'_> {
     pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
         if ledger.rules().has_passed {
-            Slots::of(self.catalog, rollout, ledger, self.now)?.waitlist_step()
+            Slots::of(self.catalog, rollout, self.ledgers, self.now)?.waitlist_step()
         } else if !rollout.is_stage_open() || !rollout.has_stages() {
             None
         } else if stage.reassigns_slots() {
-            Slots::of(self.catalog, rollout, ledger, self.now)?.step()
+            Slots::of(self.catalog, rollout, self.ledgers, self.now)?.step()
         } else {
             roster::growth(rollout, ledger)
         }
@@ -92,7 +92,7 @@ impl DeviceReports<'_> {
     /// When counts or roster next change without a new report.
     pub(crate) fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
         let ledger = self.ledgers.get(rollout.release())?;
-        let slots = Slots::of(self.catalog, rollout, ledger, self.now);
+        let slots = Slots::of(self.catalog, rollout, self.ledgers, self.now);
         let has_failures = ledger.summary().population.admitted.failed > 0;
         let down_at = has_failures.then(|| update_slots::next_down_at(self.catalog, self.health, rollout.release(), self.now));
         slots.iter().flat_map(Slots::edges).chain(down_at.flatten()).filter(|at| *at > self.now).chain(ledger.next_at()).min()
@@ -116,6 +116,13 @@ impl DeviceReports<'_> {
             .tests(stage)
             .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
+        let slots = Slots::of(self.catalog, rollout, self.ledgers, self.now).filter(|_| rollout.is_running(self.now));
+        lines.extend(slots.and_then(|slots| slots.limited_by()).map(|earlier| {
+            format!(
+                "only {STACKED_CANARIES_MAX} devices try it at a time until it or {earlier} has a proven device, \
+                 because both may have the same fault"
+            )
+        }));
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
         lines

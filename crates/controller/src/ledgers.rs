@@ -11,10 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::targets::Installed;
 use tidegate_machine::State;
-use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous};
+use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous, pacing};
 
 use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
+use crate::adaptive::Overtaken;
 use crate::diff::{changed_keys, changed_members};
 use crate::fleet::Fleet;
 use crate::grace::{Grace, Outage};
@@ -34,6 +35,8 @@ pub(crate) struct Ledgers {
     pub(crate) restrictions: Restrictions,
     pub(crate) outage: Option<Outage>,
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
+    /// For each paced rollout, the paced ones that continue behind it, with their distance.
+    overtaken: BTreeMap<ReleaseId, BTreeSet<(usize, ReleaseId)>>,
     /// Device rows read so far.
     pub(crate) rows_read: u64,
 }
@@ -61,6 +64,13 @@ impl Ledgers {
     /// The ledger of a release, which may be incomplete.
     pub(crate) fn get(&self, release: &Release) -> Option<&Ledger> {
         Some(&self.tracked(release)?.ledger)
+    }
+
+    /// The rollouts whose proof decides how many canaries a release gets.
+    pub(crate) fn overtaken_by(&self, release: &Release) -> Overtaken<'_> {
+        let population = |id| Some(&self.by_product.get(&release.product)?.get(id)?.ledger.summary().population);
+        let earlier = self.overtaken.get(&release.id).into_iter().flatten();
+        Overtaken(earlier.filter_map(|(_, id)| Some((id, population(id)?))).collect())
     }
 
     /// `None` if the release has no ledger.
@@ -108,6 +118,7 @@ impl Ledgers {
         let previous = std::mem::take(self);
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
         let (catalog, cluster_version) = (state.catalog(), state.settings().cluster_version);
+        self.overtaken = overtaken(catalog, wanted.values().flatten());
         let restrictions = previous.restrictions.at(catalog, now);
         // An upgrade enables steps that were not due before.
         let concerns_all = cluster_version != previous.cluster_version || !restrictions.has_same_groups(&previous.restrictions);
@@ -165,6 +176,11 @@ impl Ledgers {
                 stale.insert(id);
             }
         }
+        for (later, earlier) in self.overtaken.iter().chain(&previous.overtaken) {
+            if earlier.iter().any(|(_, id)| stale.contains(id)) {
+                stale.insert(later);
+            }
+        }
         if outage == previous.outage { stale } else { Stale::All }
     }
 
@@ -177,6 +193,23 @@ impl Ledgers {
             self.rows_read += budget.share(takers, |budget| scan::proceed(ledgers, &fleet, budget));
         }
     }
+}
+
+/// Indexes the overtaken ones of `rollouts` by the releases that are ahead of them.
+fn overtaken<'a>(
+    catalog: &Catalog,
+    rollouts: impl Iterator<Item = &'a RolloutView<'a>>,
+) -> BTreeMap<ReleaseId, BTreeSet<(usize, ReleaseId)>> {
+    let is_paced = |view: &RolloutView<'_>| view.stage().is_some_and(pacing::is_paced);
+    let mut by_later: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for view in rollouts.filter(|view| continuous::is_overtaken(view.release(), &view.policy) && is_paced(view)) {
+        for (distance, later) in continuous::successors(catalog, view.release()).enumerate() {
+            if catalog.releases().get(&later.id).is_some_and(|stored| is_paced(&RolloutView::of(catalog, stored))) {
+                by_later.entry(later.id.clone()).or_default().insert((distance, view.release().id.clone()));
+            }
+        }
+    }
+    by_later
 }
 
 /// The products in which a release that devices run has changed in a way that decides what they can update to.

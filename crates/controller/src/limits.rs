@@ -157,6 +157,9 @@ pub const ROUND_PART: u64 = 2;
 pub const ESTIMATE_MIN: Span = Span::from_secs(30 * 60);
 /// While all its canaries wait like that, it may admit one in this many known devices.
 pub const SPARE_KNOWN_PART: u64 = 5;
+/// The devices that try a release at a time, while neither it nor the rollout behind it has a proven one. With one, a device that
+/// vanishes by chance would hold a fix.
+pub const STACKED_CANARIES_MAX: u64 = 2;
 /// With more updated devices than this for each other one, those may not show an outage of one slice.
 pub const UPDATED_PER_CONTROL_MAX: u64 = 3;
 /// Crashes on this many devices of a control group excuse only those devices.

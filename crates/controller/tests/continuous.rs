@@ -118,7 +118,7 @@ fn an_overtaken_rollout_keeps_its_pace_and_its_gate() {
     for (kind, state) in [(Succeeded, RolloutState::Completed), (RolledBackLocally, RolloutState::Paused)] {
         let (mut runner, mut done) = (with_fleet(continuous("r1", |_| {}), 100), BTreeSet::new());
         deploy(&mut runner, 2, PUBLISH).unwrap();
-        assert!((1..=10).contains(&runner.offered(100, "r1").len()) && runner.offered(100, "r2").len() == 10);
+        assert!((1..=10).contains(&runner.offered(100, "r1").len()) && runner.offered(100, "r2").len() == 2);
         for _ in 0..16 {
             let allowed = 10 + 3 * done.len();
             install(&mut runner, "r1", &mut done, kind);
@@ -280,4 +280,77 @@ fn late_failures_of_a_release_without_a_continuous_gate_only_alert() {
     runner.reported(1..10, "r1", RolledBackLocally).expect("r1", "Completed all -");
     assert_eq!(command(&runner).as_deref(), Some("tidegate rollback os --version r1"));
     assert_eq!(command(runner.act("r2", PUBLISH).act_because("r2", Verb::Complete, "test")), None);
+}
+
+/// The size of each roster, from `r1` on.
+fn rosters<const N: usize>(runner: &Runner) -> [usize; N] {
+    std::array::from_fn(|index| runner.release(&format!("r{}", index + 1)).rollout.admitted.len())
+}
+
+fn stacked(releases: u8) -> Runner {
+    let mut runner = with_fleet(continuous("r1", |_| {}), 100);
+    (2..=releases).for_each(|number| deploy(&mut runner, number, PUBLISH).unwrap());
+    runner
+}
+
+#[test]
+fn stacked_releases_that_all_brick_devices_take_two_more_each() {
+    let (mut runner, mut bricked) = (stacked(4), BTreeSet::new());
+    assert_eq!(rosters(&runner), [10, 2, 2, 2]);
+    let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r4"), runner.now).unwrap();
+    assert!(progress.waits.iter().any(|line| line.contains("until it or r3 has a proven device")), "{progress:?}");
+    for id in ["r1", "r2", "r3", "r4"].repeat(4) {
+        install(&mut runner, id, &mut bricked, Rebooting);
+    }
+    assert!((10..=16).contains(&bricked.len()), "{bricked:?}");
+    assert!(runner.release("r4").rollout.held().is_some());
+}
+
+#[test]
+fn a_stacked_release_gets_all_its_canaries_once_the_one_behind_it_is_proven_or_withdrawn() {
+    let mut runner = stacked(3);
+    install(&mut runner, "r1", &mut BTreeSet::new(), Succeeded);
+    assert_eq!(rosters::<3>(wait(&mut runner, 60))[1..], [10, 2]);
+
+    let mut runner = stacked(2);
+    crate::rollback::roll_back(&mut runner, "r1", None, false).unwrap();
+    runner.settle();
+    assert_eq!(rosters(&runner), [0, 10]);
+}
+
+#[test]
+fn a_release_over_a_failed_one_reaches_its_own_verdict() {
+    for (kind, state, devices) in
+        [(Succeeded, RolloutState::Completed, 100..=100), (RolledBackLocally, RolloutState::Paused, 3..=4)]
+    {
+        let (mut runner, mut done) = (stacked(2), BTreeSet::new());
+        install(&mut runner, "r1", &mut BTreeSet::new(), RolledBackLocally);
+        runner.expect("r1", "Paused canary - GATE_FAILED");
+        (0..16).for_each(|_| install(&mut runner, "r2", &mut done, kind));
+        assert_eq!(runner.release("r2").rollout.state, state);
+        assert!(devices.contains(&done.len()), "{done:?}");
+    }
+}
+
+#[test]
+fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
+    let mut runner = Runner::with(continuous("r1", |_| {}));
+    runner.sees(0..50, &[("model", "akita")]).sees(50..100, &[("model", "boxer")]);
+    let boxers_after_two_rounds = |runner: &mut Runner, id| {
+        let mut done = BTreeSet::new();
+        for _ in 0..2 {
+            for device in runner.offered(100, id).into_iter().filter(|device| done.insert(*device)) {
+                runner.notes(device, id, if device < 50 { Succeeded } else { Rebooting }, "");
+            }
+            runner.settle();
+            wait(runner, HOUR + 60);
+        }
+        done.split_off(&50).len()
+    };
+    let mut before = runner.clone();
+    assert!(boxers_after_two_rounds(&mut runner, "r1") > 2);
+    install(&mut before, "r1", &mut BTreeSet::new(), Succeeded);
+    deploy(wait(&mut before, 60), 2, PUBLISH).unwrap();
+    assert_eq!(rosters::<2>(&before)[1], 10);
+    assert_eq!(boxers_after_two_rounds(&mut before, "r2"), 2);
 }

@@ -5,13 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
+use tidegate_model::{
+    Basis, Catalog, DeviceKey, Exposure, ReleaseId, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots,
+};
 
 use super::assessment::Outlook;
-use super::{Census, Membership, Population, Tests};
+use super::{Census, Membership, Overtaken, Population, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
 use crate::ledger::{Candidate, Ledger, Slot};
+use crate::ledgers::Ledgers;
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
     PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG, SPARE_KNOWN_PART,
@@ -26,14 +29,16 @@ pub(crate) struct Slots<'a> {
     pub(super) ledger: &'a Ledger,
     pub(super) population: &'a Population,
     pub(super) tests: Tests,
+    overtaken: Overtaken<'a>,
     now: Timestamp,
 }
 
 impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
-    pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
-        let stage = view.stage()?;
-        Some(Self { catalog, view, stage, ledger, population: &ledger.summary().population, tests: ledger.tests(stage)?, now })
+    pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledgers: &'a Ledgers, now: Timestamp) -> Option<Self> {
+        let (stage, ledger) = (view.stage()?, ledgers.get(view.release())?);
+        let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
+        Some(Self { catalog, view, stage, ledger, population, tests: ledger.tests(stage)?, overtaken, now })
     }
 
     /// The change of the roster that is due, if any.
@@ -90,6 +95,13 @@ impl<'a> Slots<'a> {
         // The stage bakes while it grows.
         let remaining = bakes.fold(growth.since(self.now).max(serial.unwrap_or_default()).max(own_bake), Span::plus);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
+    }
+
+    /// The unproven rollout behind this one, if that keeps its first slots from being used.
+    pub(crate) fn limited_by(&self) -> Option<&'a ReleaseId> {
+        self.overtaken
+            .unproven(&self.population.admitted, |it| Some(&it.admitted))
+            .filter(|_| self.free() > 0 && self.is_growing())
     }
 
     /// Whether the stage must still give devices their first slot.
@@ -250,9 +262,10 @@ impl<'a> Slots<'a> {
         if self.tests.is_suspect(slice) { 0 } else { earned(proven.first.into(), proven.factor, slice.proven) }
     }
 
-    fn free_in(&self, slice: Option<&Census>) -> u64 {
-        let slice = slice.copied().unwrap_or_default();
-        self.slice_allowance(&slice).saturating_sub(slice.total())
+    fn free_in(&self, slice: impl Fn(&Population) -> Option<&Census>) -> u64 {
+        let own = slice(self.population).copied().unwrap_or_default();
+        let stacked = self.overtaken.free(&own, |earlier| slice(earlier).filter(|census| census.total() > 0));
+        self.slice_allowance(&own).saturating_sub(own.total()).min(stacked)
     }
 
     /// Devices that have never had a slot, as many as the roster can still take.
@@ -303,7 +316,8 @@ impl<'a> Slots<'a> {
 
     fn joining(&self) -> BTreeSet<DeviceKey> {
         let admitted = &self.population.admitted;
-        let mut free = usize::try_from(self.free()).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
+        let free = self.free().min(self.overtaken.free(admitted, |it| Some(&it.admitted)));
+        let mut free = usize::try_from(free).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
         free = self.slow_failure_limit().map_or(free, |limit| free.min(limit as usize));
         let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
@@ -318,13 +332,12 @@ impl<'a> Slots<'a> {
             return BTreeSet::new();
         }
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
-        let mut free_windowed = self.free_in(Some(&self.population.windowed));
-        let mut free_carried = self.free_in(Some(&self.population.carried));
+        let mut free_windowed = self.free_in(|it| Some(&it.windowed));
+        let mut free_carried = self.free_in(|it| Some(&it.carried));
         let mut free_by_trait: BTreeMap<&str, u64> = BTreeMap::new();
         for Candidate { key, slices: Membership { model, is_windowed, is_carried }, traits, is_new, .. } in self.candidates() {
-            let left = free_by_model.entry(model).or_insert_with(|| self.free_in(self.population.models.get(model)));
-            let is_full =
-                |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in(self.population.traits.get(name))) == 0;
+            let left = free_by_model.entry(model).or_insert_with(|| self.free_in(|it| it.models.get(model)));
+            let is_full = |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in(|it| it.traits.get(name))) == 0;
             if *left == 0
                 || (is_windowed && free_windowed == 0)
                 || (is_carried && free_carried == 0)

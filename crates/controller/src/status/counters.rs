@@ -67,7 +67,7 @@ impl Counters {
             targets: stage.known,
             blocked: stage.blocked,
             online: ledger.map_or(0, |ledger| ledger.summary().present),
-            remaining: ledger.and_then(|ledger| Slots::of(round.catalog, view, ledger, round.now)?.remaining()),
+            remaining: Slots::of(round.catalog, view, round.reports.ledgers, round.now).and_then(|slots| slots.remaining()),
             held: held::held(round.reports, view, counted, round.is_suspended(view)),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
             waits: Waits {

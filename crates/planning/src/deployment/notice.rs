@@ -24,7 +24,7 @@ pub enum Notice {
     #[error("{0} is still rolling out, and continues behind this release; to withdraw it instead, add --supersede")]
     ContinuesBehind(ReleaseId),
     #[error(
-        "{0} is held, and this release gets its own canaries; if it may have the same fault, see `tidegate rollout status {0}`"
+        "{0} is held, and this release is tried on further devices; if it may have the same fault, see `tidegate rollout status {0}`"
     )]
     OvertakesHeld(ReleaseId),
     #[error("{0} has passed its stages, and stays on offer to its targets until they get this release")]

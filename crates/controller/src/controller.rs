@@ -195,7 +195,8 @@ impl Controller {
         let catalog = state.catalog();
         let under_way = catalog.releases().values().filter(|stored| continuous::is_monitored(catalog, &stored.body));
         let rollouts = under_way.map(|stored| RolloutView::of(catalog, stored)).filter(needs_ledger);
-        let stale = self.ledgers.update(state, health, rollouts, self.outage, now, scan_rows_max);
+        let stale =
+            self.ledgers.update((catalog, state.settings().cluster_version), health, rollouts, self.outage, now, scan_rows_max);
         self.idle.retain(&stale, now);
         (DeviceReports { catalog, health, ledgers: &self.ledgers, queries: &self.queries, now }, &mut self.idle)
     }

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, DeviceKey, HeldCause, Product, Release, ReleaseId, Timestamp};
+use tidegate_machine::settings::EXPOSURE_RULES;
+use tidegate_model::{Catalog, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::adaptive::{Habits, Offer, Standing, Timing};
+use crate::adaptive::{Habits, Offer, Standing, Timing, WeakProof};
 use crate::contact::Contact;
 use crate::event::Ending;
 use crate::fleet::Loaded;
@@ -14,6 +15,7 @@ use crate::health::tally::{Group, State, Tally};
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::known_devices::value_of;
+use crate::ledgers::Ledgers;
 use crate::limits::TALLY_EXACT_DEVICES_MAX;
 use crate::rollout_view::RolloutView;
 use crate::silence::silent_after;
@@ -65,11 +67,11 @@ pub fn count_outcomes(
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let product = &catalog.products().get(&view.release().product)?.body;
     let (timing, held) = (timing(catalog, &view, health, product), view.rollout().held().map(|_| &view));
-    let lacks_contact = held.zip(timing).is_some_and(|(view, timing)| lacks_contact(health, view, &timing, now));
-    let mut table = Table { catalog, health, product, release, timing, held, lacks_contact, now, counts: BTreeMap::new() };
+    let mut table = Table { catalog, health, product, release, timing, held, weak_proof: None, now, counts: BTreeMap::new() };
     if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
     } else {
+        table.weak_proof = held.and(timing).and_then(|_| weak_proof(catalog, health, release, now));
         table.add_devices(attribute);
     }
     table.add_evicted();
@@ -99,7 +101,7 @@ pub(crate) fn estimate_outcomes(
         release,
         timing: timing(catalog, &view, health, product),
         held: None,
-        lacks_contact: false,
+        weak_proof: None,
         now,
         counts: BTreeMap::new(),
     };
@@ -111,18 +113,12 @@ fn timing(catalog: &Catalog, view: &RolloutView<'_>, health: &Health, product: &
     Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(&view.release().id))
 }
 
-/// Whether the rollout is held, and no device has checked after its soak although others check regularly. Its gate then counts
-/// [weak proof](crate::adaptive::WeakProof) as missing.
-fn lacks_contact(health: &Health, view: &RolloutView<'_>, timing: &Timing, now: Timestamp) -> bool {
-    let Release { id, product, rollout, .. } = view.release();
-    let has_checked = |key: &DeviceKey, trial: &Trial| {
-        let contact = Contact::of(health.device(product, key).as_deref(), id);
-        timing.standing(Some(trial), Offer { at: None, has_slot: true }, contact, now) == Standing::Proven { is_weak: false }
-    };
-    rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports)
-        && timing.learned.is_some()
-        && health.check_intervals(product).is_some_and(|intervals| intervals.percentile(50).is_some())
-        && !health.attempts(id).any(|(key, trial)| has_checked(&key, &trial))
+/// What the rollout's gate makes of devices that only time has proven. Reads all devices.
+fn weak_proof(catalog: &Catalog, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<WeakProof> {
+    let stored = catalog.releases().get(release)?;
+    // Only gates that learn doubt such proof, and they require this cluster version.
+    let ledgers = Ledgers::of_one(catalog, EXPOSURE_RULES, health, RolloutView::of(catalog, stored), now);
+    Some(ledgers.get(&stored.body)?.summary().weak_proof)
 }
 
 /// The counts of one query, by stage, value and previous release.
@@ -134,7 +130,7 @@ struct Table<'a> {
     timing: Option<Timing>,
     /// The rollout, while it is held.
     held: Option<&'a RolloutView<'a>>,
-    lacks_contact: bool,
+    weak_proof: Option<WeakProof>,
     now: Timestamp,
     counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts>,
 }
@@ -226,6 +222,7 @@ impl Table<'_> {
     ) -> Column {
         let standing =
             self.timing.map(|timing| timing.standing(trial, Offer { at: offered_at, has_slot: false }, contact, self.now));
+        let standing = standing.map(|standing| self.weak_proof.unwrap_or_default().apply(standing));
         let has_gate_failed = || self.catalog.releases().get(self.release).is_some_and(|it| it.body.rollout.gate_failed);
         let is_silent = seen_at.is_some_and(|at| at.plus(silent_after(self.product)) <= self.now);
         match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
@@ -235,7 +232,6 @@ impl Table<'_> {
                 Column::Ended(Ending::Failed)
             }
             Some(_) if standing == Some(Standing::Missing) => Column::Silent,
-            Some(_) if self.lacks_contact && standing == Some(Standing::Proven { is_weak: true }) => Column::Silent,
             Some(ending) => Column::Ended(ending),
             // Counters know no checks, so they cannot tell that a device is missing.
             None if standing == Some(Standing::Missing) && contact.last_at.is_some() => Column::Silent,

@@ -10,7 +10,6 @@ mod tracked;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::targets::Installed;
-use tidegate_machine::State;
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous, pacing};
 
 use self::scan::Budget;
@@ -61,6 +60,19 @@ pub(crate) struct Unread {
 }
 
 impl Ledgers {
+    /// The complete ledger of one rollout. Reads all devices of its product.
+    pub(crate) fn of_one(
+        catalog: &Catalog,
+        cluster_version: u32,
+        health: &Health,
+        view: RolloutView<'_>,
+        now: Timestamp,
+    ) -> Self {
+        let mut ledgers = Self::default();
+        ledgers.update((catalog, cluster_version), health, std::iter::once(view), None, now, u64::MAX);
+        ledgers
+    }
+
     /// The ledger of a release, which may be incomplete.
     pub(crate) fn get(&self, release: &Release) -> Option<&Ledger> {
         Some(&self.tracked(release)?.ledger)
@@ -104,7 +116,7 @@ impl Ledgers {
     /// incomplete. Returns the rollouts whose inputs have changed.
     pub(crate) fn update<'a>(
         &mut self,
-        state: &State,
+        (catalog, cluster_version): (&Catalog, u32),
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         outage: Option<Outage>,
@@ -117,7 +129,6 @@ impl Ledgers {
         }
         let previous = std::mem::take(self);
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
-        let (catalog, cluster_version) = (state.catalog(), state.settings().cluster_version);
         self.overtaken = overtaken(catalog, wanted.values().flatten());
         let restrictions = previous.restrictions.at(catalog, now);
         // An upgrade enables steps that were not due before.

@@ -78,7 +78,9 @@ impl<'a> Slots<'a> {
     pub(crate) fn remaining(&self) -> Option<Span> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let targets = self.ledger.summary().roster_members.min(ROSTER_KEYS_MAX as u64);
-        let slots = std::iter::successors(self.allowance(), |slots| Some(slots.saturating_mul(u64::from(proven.factor).max(2))));
+        let (allowance, counted) = (self.allowance()?, self.population.admitted.proven);
+        let once_proven = |slots: &u64| Some(earned(allowance, proven.factor, slots.saturating_sub(counted)).max(slots + 1));
+        let slots = std::iter::successors(Some(allowance), once_proven);
         let generations = 1 + slots.take_while(|slots| *slots < targets).count() as u64;
         let mut bakes = self.view.policy.stages.iter().map(|stage| stage.gate.as_ref().map_or(Span::ZERO, |gate| gate.bake));
         let own_bake = bakes.nth(self.view.rollout().stage_index as usize)?;

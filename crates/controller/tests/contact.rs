@@ -40,6 +40,8 @@ struct Fleet {
     logged_checks: usize,
     /// Whether a device has no power at this time.
     is_cut: fn(usize, u64) -> bool,
+    /// The devices of a rare model, which the release cuts off.
+    rare: usize,
 }
 
 impl Fleet {
@@ -55,7 +57,7 @@ impl Fleet {
 
     fn with(policy: Policy, size: usize) -> Self {
         let (runner, offered, is_cut) = (Runner::with(policy), BTreeMap::new(), |_, _| false);
-        Self { runner, size, interval: 2 * STEP, is_regular: |_, _| true, secs: 0, offered, logged_checks: 0, is_cut }
+        Self { runner, size, interval: 2 * STEP, is_regular: |_, _| true, secs: 0, offered, logged_checks: 0, is_cut, rare: 0 }
     }
 
     /// `script` gets the number of earlier offers.
@@ -73,7 +75,8 @@ impl Fleet {
                         self.check(device, is_offered);
                         let turn = self.offered.len();
                         if is_offered {
-                            self.offered.entry(device).or_insert((script(turn), self.secs));
+                            let script = if device < self.rare { IS_CUT_OFF } else { script(turn) };
+                            self.offered.entry(device).or_insert((script, self.secs));
                         }
                     }
                 }
@@ -106,7 +109,7 @@ impl Fleet {
         let sighting = Sighting {
             product: os(),
             device: key(&format!("d{device}")),
-            attributes: [].into(),
+            attributes: (device < self.rare).then(|| ("model".to_owned(), "corgi".to_owned())).into_iter().collect(),
             tags: [].into(),
             runs: Some(release_id(if self.is_updated(device) { "r1" } else { "r0" })),
             offered: is_offered.then(|| release_id("r1")),
@@ -247,6 +250,16 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
     let Runner { state, health, now, .. } = &fleet.runner;
     let counts = &count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts[0];
     assert_eq!((counts.installing, counts.silent), (0, 10));
+}
+
+#[test]
+fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
+    let mut fleet = Fleet { rare: 20, ..Fleet::learning(2_000) };
+    assert!((0..20).any(|_| fleet.play(1, |_| SUCCEEDS).status().contains("model corgi: 10 missing") || fleet.held().is_some()));
+    assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
+    assert!(fleet.status().contains("model corgi"), "{}", fleet.status());
+    let admitted = fleet.runner.release("r1").rollout.admitted.len();
+    assert_eq!(fleet.play(3, |_| SUCCEEDS).runner.release("r1").rollout.admitted.len(), admitted);
 }
 
 #[test]

@@ -151,9 +151,10 @@ impl Tests {
         let is_stalled = loses_proven
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || self.misses_many(admitted, 1)
+            || self.loses_slice(population)
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
-        let is_braked = !self.is_step && self.brakes(admitted);
+        let is_braked = !self.is_step && self.brakes(population);
         Assessment { failure, has_success, is_sufficient, is_stalled, loses_proven, awaits_crashes, is_braked, census: *admitted }
     }
 
@@ -239,6 +240,12 @@ impl Tests {
             || self.lost_contact.is_some_and(|test| test.stop(census.silent + census.missing, others, false_alarms))
     }
 
+    /// Whether most updated devices of a slice are missing. The healthy ones of other slices must not hide that.
+    fn loses_slice(&self, population: &Population) -> bool {
+        let is_most = |census: &Census| census.missing + census.silent > census.healthy();
+        population.slices().any(|(census, _)| is_most(census) && self.misses_many(census, population.slice_count()))
+    }
+
     /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
     fn may_lose_contact(&self, census: &Census) -> bool {
         census.pending() + self.contact.just_updated > 0
@@ -257,10 +264,11 @@ impl Tests {
     }
 
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
-    pub(super) fn brakes(&self, census: &Census) -> bool {
+    pub(super) fn brakes(&self, population: &Population) -> bool {
+        let census = &population.admitted;
         let awaits_stalled = self.is_doubtful(census, census.stalled)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
-        let loses_contact = self.contact.loses_proven || self.may_lose_contact(census);
+        let loses_contact = self.contact.loses_proven || self.may_lose_contact(census) || self.loses_slice(population);
         self.is_suspect(census)
             || self.awaits_crashes
             || self.may_exceed_limit(census)

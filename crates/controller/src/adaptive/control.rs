@@ -104,7 +104,7 @@ impl Arms {
 
     /// Whether the updated devices are affected at more than twice the control group's rate, and chance does not explain the difference
     /// (a likelihood-ratio test). Unlike [`Self::evidence`], this stays sharp if many devices of the control group are affected too.
-    fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
+    pub(super) fn is_worse(self, tolerated: f64, false_alarms: f64) -> bool {
         let Self { updated, control } = self;
         let pooled = Share { devices: updated.devices + control.devices, affected: updated.affected + control.affected }.rate();
         updated.affected >= LOST_PROVEN_MIN

@@ -323,7 +323,7 @@ impl<'a> Slots<'a> {
         free = self.slow_failure_limit().map_or(free, |limit| free.min(limit as usize));
         let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
-        let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(admitted);
+        let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(self.population);
         if free == 0 || is_braked || (free < batch && self.candidates().nth(free).is_some()) {
             return BTreeSet::new();
         }

@@ -2,12 +2,14 @@
 
 use tidegate_model::Span;
 
-use super::control::{Arms, Comparison, Counted};
+use super::control::{Arms, Comparison, Counted, Share};
 use super::{Census, Population, Tests};
 use crate::limits::MODEL_ATTRIBUTE;
 
 /// Failing models that are named; the others are counted. As many other slices are named.
 const MODELS_NAMED_MAX: usize = 3;
+/// If devices outside a slice are harmed too, chance must explain the difference with less than this probability.
+const NAMING_FALSE_ALARMS: f64 = 0.03;
 
 /// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy if that `is_in_doubt`.
 pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
@@ -81,20 +83,21 @@ fn harmed(census: &Census) -> u64 {
     census.strikes() + census.missing + census.unfinished()
 }
 
-/// Whether a slice is not the cause: the other devices do nearly as badly, or a slice that does at least as badly has all the harm.
+/// Whether a slice is not the cause: the other devices do not clearly do better, or a slice that does worse has all the harm.
 fn is_bystander(slice: &Census, population: &Population) -> bool {
     let outcomes = |census: &Census| (harmed(census), harmed(census) + census.healthy());
     let ((own, own_total), (all, total)) = (outcomes(slice), outcomes(&population.admitted));
     let (rest, rest_total) = (all.saturating_sub(own), total.saturating_sub(own_total));
-    let is_cause = |other: &Census| harmed(other) == all && all * own_total >= own * outcomes(other).1;
+    // Of two slices with all the harm, the smaller one may have it by chance.
+    let margin = if rest == 0 { 2 } else { 1 };
+    let is_cause = |other: &Census| harmed(other) == all && all * own_total >= margin * own * outcomes(other).1;
+    let arms =
+        Arms { updated: Share { devices: own_total, affected: own }, control: Share { devices: rest_total, affected: rest } };
     let mut others = population.models.values().chain(population.distinct_traits().map(|(_, census)| census));
     let has_no_contrast = population.admitted.started().saturating_sub(slice.started()) <= rest;
     // The few others would hardly have failed either, at the same rate.
     let is_nearly_all = own_total > 4 * rest_total && rest_total * own < 3 * own_total;
-    has_no_contrast
-        || is_nearly_all
-        || rest > 1 && 4 * rest * own_total >= 3 * own * rest_total
-        || rest > 0 && others.any(is_cause)
+    has_no_contrast || is_nearly_all || rest > 0 && !arms.is_worse(0.0, NAMING_FALSE_ALARMS) || others.any(is_cause)
 }
 
 /// Compares the crashes with those of the control group, if updated devices have any.
@@ -157,5 +160,7 @@ mod tests {
         assert_eq!(suspects((7, 9), &[("corgi", 6, 0)]), ["corgi"]);
         assert_eq!(suspects((12, 20), &[("boxer", 6, 0), ("corgi", 6, 0)]), ["boxer", "corgi"]);
         assert_eq!(suspects((5, 20), &[("corgi", 3, 1), ("from 2.0", 5, 0)]), ["from 2.0"]);
+        assert_eq!(suspects((5, 13), &[("corgi", 4, 4)]), [""; 0], "a fault of all devices");
+        assert_eq!(suspects((6, 60), &[("corgi", 6, 0), ("north", 6, 20)]), ["corgi"], "all corgis are in the north");
     }
 }

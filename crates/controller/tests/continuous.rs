@@ -334,23 +334,29 @@ fn a_release_over_a_failed_one_reaches_its_own_verdict() {
 
 #[test]
 fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
-    let mut runner = Runner::with(continuous("r1", |_| {}));
+    let mut runner = Runner::new();
     runner.sees(0..50, &[("model", "akita")]).sees(50..100, &[("model", "boxer")]);
-    let boxers_after_two_rounds = |runner: &mut Runner, id| {
-        let mut done = BTreeSet::new();
-        for _ in 0..2 {
-            for device in runner.offered(100, id).into_iter().filter(|device| done.insert(*device)) {
-                runner.notes(device, id, if device < 50 { Succeeded } else { Rebooting }, "");
-            }
-            runner.settle();
-            wait(runner, HOUR + 60);
-        }
-        done.split_off(&50).len()
+    let mut boxers_on = |number, id| {
+        deploy(&mut runner, number, PUBLISH).unwrap();
+        runner.offered(50, id).into_iter().for_each(|akita| _ = runner.notes(akita, id, Succeeded, ""));
+        runner.settle();
+        let offered = wait(&mut runner, HOUR + 60).offered(100, id);
+        assert!(offered.len() > 10, "{offered:?}");
+        offered.range(50..).count()
     };
-    let mut before = runner.clone();
-    assert!(boxers_after_two_rounds(&mut runner, "r1") > 2);
-    install(&mut before, "r1", &mut BTreeSet::new(), Succeeded);
-    deploy(wait(&mut before, 60), 2, PUBLISH).unwrap();
-    assert_eq!(rosters::<2>(&before)[1], 10);
-    assert_eq!(boxers_after_two_rounds(&mut before, "r2"), 2);
+    assert!(boxers_on(1, "r1") > 2);
+    assert_eq!(boxers_on(2, "r2"), 2);
+}
+
+#[test]
+fn status_suggests_no_rollback_that_would_be_refused() {
+    let mut runner = stacked(1);
+    install(&mut runner, "r1", &mut BTreeSet::new(), RolledBackLocally);
+    let advice = |runner: &Runner| {
+        let statuses = Statuses::new(&runner.state, runner.now);
+        let status = statuses.of(runner.release("r1"), None);
+        (status.command().unwrap(), status.to_string().contains("no earlier release is healthy"))
+    };
+    assert_eq!(advice(&runner), ("tidegate rollback os --version r1".to_owned(), false));
+    assert_eq!(advice(runner.act("r0", Verb::Pause)), ("tidegate rollout undo r1".to_owned(), true));
 }

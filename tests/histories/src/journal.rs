@@ -34,6 +34,8 @@ pub struct Released {
     pub is_widened: bool,
     /// A newer release was published while it was rolling out, without superseding it.
     pub is_overtaken: bool,
+    /// The rollout that was in progress when it was published, and continues behind it.
+    pub stacked_on: Option<String>,
     pub is_paused: bool,
     pub is_disabled: bool,
     pub is_undone: bool,

@@ -9,6 +9,8 @@ use crate::journal::{Journal, Released};
 /// The promise of the built-in policy: this many devices at first, and this many more for each proven one.
 const FIRST: usize = 10;
 const PER_PROVEN: usize = 3;
+/// The first devices of a release over an unproven rollout.
+const STACKED_FIRST: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Property {
@@ -171,6 +173,7 @@ impl Oracle {
 
     fn judge_pace(&mut self, device: &Device, id: &str, version: Version) -> Verdict {
         let (ring, finished_at) = (self.journal.ring_of(device), self.finished_at(id, device));
+        let first = if self.shares_canaries(id) { STACKED_FIRST } else { FIRST };
         let exposure = self.rollouts.entry(id.to_owned()).or_default();
         let proofs = self.proven.get(&version).into_iter().flatten();
         let proven = proofs.filter(|(of, index)| *of == ring.name() || exposure.offered.contains(index));
@@ -191,13 +194,28 @@ impl Oracle {
         }
         // Each further deployment of a release starts with canaries of its own, once the first has proven it.
         let is_widened = proven > 0 && self.journal.release(id).is_some_and(|release| release.is_widened);
-        let allowed = |proven| FIRST * (1 + usize::from(is_widened)) + PER_PROVEN * proven;
+        let allowed = |proven| first * (1 + usize::from(is_widened)) + PER_PROVEN * proven;
         Property::Pacing
             .require(offered <= allowed(proven), || format!("{id} is offered to {offered} devices, with {proven} proven"))?;
         let (offered, proven) = (exposure.windowed.len(), self.proven_windowed.get(&version).map_or(0, BTreeSet::len));
         Property::Pacing.require(offered <= allowed(proven), || {
             format!("{id} is offered to {offered} devices with a window, with {proven} of them proven")
         })
+    }
+
+    /// Whether neither the release nor the rollout behind it is proven. Reported failures make way for further devices, so this
+    /// is only about good releases.
+    fn shares_canaries(&self, id: &str) -> bool {
+        let journal = &self.journal;
+        let is_unproven = |it: &Released| {
+            !(self.proven.contains_key(&it.version)
+                || journal.bypassed.contains(&it.version)
+                || it.is_undone
+                || self.rollbacks.contains_key(&it.id))
+        };
+        let release = journal.release(id).filter(|it| it.build.quality == Quality::Good && is_unproven(it));
+        let earlier = release.and_then(|it| journal.release(it.stacked_on.as_ref()?));
+        earlier.is_some_and(|it| it.build.quality == Quality::Good && is_unproven(it))
     }
 
     fn finished_at(&self, id: &str, device: &Device) -> Option<Tick> {

@@ -91,6 +91,11 @@ impl World<'_> {
         for release in &mut self.oracle.journal.releases {
             let notices = [Notice::ContinuesBehind, Notice::StaysBehind].map(|notice| notice(release_id(&release.id)));
             release.is_overtaken |= notices.iter().any(|notice| plan.notices.contains(notice));
+            for notice in plan.notices.iter().filter(|_| release.id == plan.release.as_str()) {
+                if let Notice::ContinuesBehind(earlier) = notice {
+                    release.stacked_on = Some(earlier.to_string());
+                }
+            }
         }
         if let Some(release) = self.oracle.journal.releases.iter_mut().find(|release| release.id == plan.release.as_str())
             && plan.notices.iter().any(|notice| matches!(notice, Notice::StageSkipped { .. }))
@@ -120,6 +125,7 @@ impl World<'_> {
                 build,
                 is_widened: false,
                 is_overtaken: false,
+                stacked_on: None,
                 is_paused: false,
                 is_disabled: false,
                 is_undone: false,

@@ -165,3 +165,14 @@ fn one_failure_does_not_stop_a_good_release_while_devices_wait_for_their_window(
     // With this seed, a device fails once after a day's wait.
     assert_eq!(typical_with(Release::Good, Kind::Gateways, 5, true, 1_000_025).ending, Ending::Everybody);
 }
+
+#[test]
+fn a_rollout_to_phones_grows_beyond_a_hundred_as_soon_as_the_usual_share_has_succeeded() {
+    let day_beyond = |release| {
+        let points = typical(release, Kind::Phones, 300, true).points;
+        points.iter().find(|point| point.reached > 120).map(|point| point.after.as_millis() / 86_400_000)
+    };
+    // Four deadlines take at least 16 days.
+    assert!(day_beyond(Release::Good).is_some_and(|day| day < 14));
+    assert_eq!(day_beyond(Release::SlowFailures), None);
+}

@@ -13,6 +13,7 @@ use crate::limits::{
     HISTORY_OUTCOMES_MIN, HISTORY_RELEASES_MAX, INSTALL_PERCENTILE, MODEL_ATTRIBUTE, SLICE_DEVICES_MIN, SLICE_VALUES_MAX,
     SLICED_ATTRIBUTES_MAX, STALL_RATES,
 };
+use crate::sequential::Weights;
 
 /// The habits of a fleet. The default is a fleet about which nothing is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -25,8 +26,8 @@ pub(crate) struct Learned {
     pub(crate) is_install_reliable: bool,
     /// The share of earlier installations that failed for good.
     pub(crate) failure_rate: f64,
-    /// Whether many earlier installations were never finished, as when users decide.
-    pub(crate) leaves_unfinished: bool,
+    /// The share that was never finished, up to the unacceptable one.
+    pub(crate) unfinished_rate: f64,
     /// Whether its devices report that they have begun an update.
     pub(crate) reports_progress: bool,
     /// The attributes by which devices are sliced, besides the model.
@@ -78,13 +79,25 @@ impl Habits {
             install: others().filter_map(|(.., install)| *install).max(),
             is_install_reliable: total.succeeded >= HISTORY_OUTCOMES_MIN,
             failure_rate: share(total.failed, total.failed + total.succeeded),
-            leaves_unfinished: share(total.running, total.attempted) > STALL_RATES.0,
+            unfinished_rate: share(total.running, total.attempted).min(STALL_RATES.1),
             ..self.without_history
         }
     }
 }
 
 impl Learned {
+    /// Whether many earlier installations were never finished, as when users decide.
+    pub(crate) fn leaves_unfinished(&self) -> bool {
+        self.unfinished_rate > STALL_RATES.0
+    }
+
+    /// Whether so many of at most `tried` devices have succeeded that the others cannot hide many slow failures.
+    pub(crate) fn succeeds_as_usual(&self, succeeded: u64, tried: u64) -> bool {
+        let (tolerated, unacceptable) = STALL_RATES;
+        let usual = (self.unfinished_rate + self.failure_rate).clamp(tolerated, unacceptable);
+        Weights::between(usual, usual + (1.0 - usual) * unacceptable).pass(tried.saturating_sub(succeeded), succeeded)
+    }
+
     /// `before`, unless this differs clearly. New values make the controller read all devices again.
     pub(crate) fn or_similar(self, before: Option<Self>) -> Self {
         let is_near = |a: Option<Span>, b: Option<Span>| match a.zip(b) {
@@ -95,7 +108,8 @@ impl Learned {
             is_near(self.check_interval, before.check_interval)
                 && is_near(self.install, before.install)
                 && (self.failure_rate - before.failure_rate).abs() < 0.005
-                && (self.leaves_unfinished, self.reports_progress) == (before.leaves_unfinished, before.reports_progress)
+                && (self.unfinished_rate - before.unfinished_rate).abs() < 0.02
+                && (self.leaves_unfinished(), self.reports_progress) == (before.leaves_unfinished(), before.reports_progress)
                 && (self.is_install_reliable, self.attributes) == (before.is_install_reliable, before.attributes)
         };
         before.filter(is_similar).unwrap_or(self)
@@ -119,4 +133,16 @@ fn sliced_attributes(health: &Health, product: &Product) -> [Option<Name>; SLICE
     names.truncate(SLICED_ATTRIBUTES_MAX);
     names.sort_unstable();
     std::array::from_fn(|index| names.get(index).map(|(name, _)| *name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fewer_successes_rule_out_slow_failures_if_users_often_never_finish() {
+        let needed =
+            |unfinished_rate| (0..=100).find(|it| Learned { unfinished_rate, ..Learned::default() }.succeeds_as_usual(*it, 100));
+        assert_eq!([0.0, 0.15, 0.9].map(needed), [90, 81, 77].map(Some));
+    }
 }

@@ -169,7 +169,7 @@ impl<'a> Slots<'a> {
         .flatten()
     }
 
-    /// Until when the roster stays small. Where installations are slow, prompt successes earn slots long before a slow failure shows.
+    /// Until when the roster stays small at most. Where installations are slow, prompt successes earn slots long before a slow failure shows.
     fn early_until(&self) -> Option<Timestamp> {
         let opened_at = self
             .view
@@ -183,7 +183,9 @@ impl<'a> Slots<'a> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let (admitted, first) = (&self.population.admitted, u64::from(proven.first));
         let own = admitted.total() - self.population.inherited.total();
-        let early = self.early_until().filter(|until| self.now < *until).map(|_| (first * EARLY_FACTOR).saturating_sub(own));
+        let (limit, succeeded) = (first * EARLY_FACTOR, admitted.healthy() - self.population.inherited.healthy());
+        let is_ruled_out = self.ledger.rules().learned().is_some_and(|learned| learned.succeeds_as_usual(succeeded, limit));
+        let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
         let is_undecided = self.ledger.rules().slow_failures().is_some() && self.tests.may_stall_often(admitted);
         let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
         early.into_iter().chain(is_undecided.then_some(round.saturating_sub(admitted.waiting))).min()

@@ -280,7 +280,7 @@ impl Timing {
             Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))),
             Standing::Stalled { is_download_error: false },
         );
-        let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished);
+        let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), Standing::Deferred));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
@@ -306,7 +306,7 @@ impl Timing {
     /// that reports no progress, this is all that a failure would show, so it does only if its user decides.
     fn deferred_at(&self, began_at: Timestamp, checked_at: Option<Timestamp>) -> Option<Timestamp> {
         let learned = self.learned.filter(|learned| learned.reports_progress || self.needs_user)?;
-        let wait = self.deadline.times(if learned.leaves_unfinished { 1 } else { LOST_AFTER_DEADLINES });
+        let wait = self.deadline.times(if learned.leaves_unfinished() { 1 } else { LOST_AFTER_DEADLINES });
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
 

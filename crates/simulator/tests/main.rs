@@ -176,3 +176,9 @@ fn a_rollout_to_phones_grows_beyond_a_hundred_as_soon_as_the_usual_share_has_suc
     assert!(day_beyond(Release::Good).is_some_and(|day| day < 14));
     assert_eq!(day_beyond(Release::SlowFailures), None);
 }
+
+#[test]
+fn successes_do_not_outvote_bricks_that_a_long_installation_still_hides() {
+    let report = typical_with(Release::FewBricks, Kind::Gateways, 30_000, true, 3);
+    assert!(report.ending != Ending::Everybody && report.last().harmed <= 100);
+}

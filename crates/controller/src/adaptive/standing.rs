@@ -217,8 +217,15 @@ impl Timing {
     }
 
     /// When a device is missing whose check is awaited from `soaked_at` on.
-    pub(crate) fn missing_at(&self, soaked_at: Timestamp, overdue_after: Span) -> Timestamp {
+    fn missing_at(&self, soaked_at: Timestamp, overdue_after: Span) -> Timestamp {
         end_of(soaked_at, overdue_after.plus(cadence::repeat_interval(self.soak)).plus(PRESENCE_LAG))
+    }
+
+    /// When a device that succeeded at `since` would be missing, had the release cut it off during or after its installation.
+    pub(crate) fn loss_shows_at(&self, since: Timestamp, overdue_after: Span) -> Timestamp {
+        let (silence, _) =
+            self.silence_limits(self.configured, Contact { overdue_after: Some(overdue_after), ..Contact::default() });
+        self.missing_at(end_of(since, self.soak), overdue_after).max(end_of(since, silence))
     }
 
     pub(super) fn covers(&self, moment: Moment) -> bool {

@@ -64,7 +64,7 @@ impl Rules {
         let overdue_after = row.known.seen.and_then(Contact::overdue_after).or(timing.usual_overdue_after());
         let overdue_after = overdue_after.filter(|_| self.control.is_some() && scope != Scope::Outside);
         if let Some((since, overdue_after)) = row.trial.and_then(Trial::healthy_since).zip(overdue_after) {
-            emit(Entry::JustUpdated, Period::until(Some(timing.missing_at(end_of(since, timing.soak), overdue_after))));
+            emit(Entry::JustUpdated, Period::until(Some(timing.loss_shows_at(since, overdue_after))));
         }
         let slices = self.slices_of(row, labels);
         let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };

@@ -95,6 +95,13 @@ fn a_change_in_one_slice_is_named() {
 }
 
 #[test]
+fn memory_that_grows_in_one_slice_holds_the_rollout_and_is_named() {
+    let leaks =
+        |device: usize, _, age: Option<f64>| 1e8 * (1.0 + age.filter(|_| device.is_multiple_of(10)).map_or(0.0, |age| 0.2 * age));
+    assert_stopped(play(metrics::MEMORY, &[], leaks), 130, "for model rare");
+}
+
+#[test]
 fn a_change_that_the_control_group_shares_stops_nothing() {
     let Ending { state, updated, .. } = play("latency", &["latency=+20%"], |_, hour, _| if hour == 1 { 30.0 } else { 10.0 });
     assert_eq!((state, updated), (RolloutState::Completed, DEVICES));

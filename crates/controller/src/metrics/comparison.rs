@@ -57,7 +57,9 @@ enum Reason {
         slice: String,
         percent: f64,
     },
+    /// Overall, or in a slice beyond that of all devices.
     Growth {
+        slice: Option<String>,
         per_hour: f64,
     },
 }
@@ -69,7 +71,7 @@ struct Evidence<'a> {
     levels: BTreeMap<Option<&'a str>, Moments>,
     confirmed: BTreeMap<(Option<&'a str>, u64), Moments>,
     lasting: BTreeMap<u64, Moments>,
-    trends: BTreeMap<u32, Moments>,
+    trends: BTreeMap<Option<&'a str>, BTreeMap<u32, Moments>>,
     control: BTreeMap<u64, Moments>,
 }
 
@@ -92,7 +94,7 @@ impl Sums {
                 Part::Level { slice, .. } => evidence.levels.entry(slice.as_deref()).or_default(),
                 Part::Confirmed { slice, period, .. } => evidence.confirmed.entry((slice.as_deref(), *period)).or_default(),
                 Part::Lasting { period, .. } => evidence.lasting.entry(*period).or_default(),
-                Part::Trend { age } => evidence.trends.entry(*age).or_default(),
+                Part::Trend { slice, age } => evidence.trends.entry(slice.as_deref()).or_default().entry(*age).or_default(),
                 Part::Control { period, .. } => evidence.control.entry(*period).or_default(),
             };
             sum.add(*moments, 1);
@@ -113,7 +115,7 @@ impl Evidence<'_> {
             let (mean, error) = moments.estimate(METRIC_PRIORS.0);
             mean - drift - errors * error
         };
-        let overall = |errors| self.levels.get(&None).map(|all| excess(all, errors));
+        let level = |slice, errors| self.levels.get(&slice).map(|moments| excess(moments, errors));
         // A burst of load may have ended since an older sample, and the control group no longer shows it.
         let (current, mut confirmed) = (self.control.keys().last().copied().unwrap_or_default(), BTreeMap::new());
         for ((slice, _), moments) in self.confirmed.iter().filter(|((_, period), _)| *period >= current) {
@@ -124,19 +126,24 @@ impl Evidence<'_> {
             let percent = limit.percent_of(excess(moments, 0.0));
             Some(slice.map_or(Reason::Level, |slice| Reason::Slice { slice: slice.to_owned(), percent }))
         };
-        let looks_worse = (overall(0.0) > Some(limit.bound())).then_some(Reason::Level);
+        let looks_worse = (level(None, 0.0) > Some(limit.bound())).then_some(Reason::Level);
         let mut lasting = Moments::default();
         self.lasting.range(current..).for_each(|(_, moments)| lasting.add(*moments, 1));
         let stays_worse = looks_worse.clone().filter(|_| excess(&lasting, 0.0) > limit.bound());
-        let has_risen = overall(METRIC_FAIL_ERRORS).is_some_and(|excess| excess > limit.bound() / 2.0);
-        let growth = |per_soak: f64| Some(Reason::Growth { per_hour: per_soak * 3.6e6 / soak.as_millis().max(1) as f64 });
-        let (verdict, reason) = match (clearly_worse(&confirmed).or(stays_worse), self.growth(limit)) {
+        let growing = self.trends.keys().filter_map(|&slice| {
+            let (age, per_soak) = self.growth(limit, slice)?;
+            let has_risen = age == METRIC_AGES && level(slice, METRIC_FAIL_ERRORS) > Some(limit.bound() / 2.0);
+            let is_open = (age < METRIC_AGES || self.is_awaiting_last_age(slice)).then_some(MetricVerdict::InDoubt);
+            Some((has_risen.then_some(MetricVerdict::Failed).or(is_open)?, per_soak, slice))
+        });
+        let fastest = growing.max_by(|a, b| a.0.cmp(&b.0).then(a.1.total_cmp(&b.1)));
+        let (verdict, reason) = match (clearly_worse(&confirmed).or(stays_worse), fastest) {
             (Some(reason), _) => (MetricVerdict::Failed, Some(reason)),
-            (None, Some((METRIC_AGES, rate))) if has_risen => (MetricVerdict::Failed, growth(rate)),
-            (None, Some((age, rate))) if age < METRIC_AGES || self.is_awaiting_last_age() => {
-                (MetricVerdict::InDoubt, growth(rate))
+            (None, Some((verdict, per_soak, slice))) => {
+                let per_hour = per_soak * 3.6e6 / soak.as_millis().max(1) as f64;
+                (verdict, Some(Reason::Growth { slice: slice.map(str::to_owned), per_hour }))
             }
-            (None, _) => match looks_worse.or_else(|| clearly_worse(&self.levels)) {
+            (None, None) => match looks_worse.or_else(|| clearly_worse(&self.levels)) {
                 Some(reason) => (MetricVerdict::InDoubt, Some(reason)),
                 None => (MetricVerdict::Fine, None),
             },
@@ -147,19 +154,26 @@ impl Evidence<'_> {
     }
 
     /// The greatest age at which the metric clearly grows so fast that it would reach its limit within the horizon, unless older
-    /// devices show that it levels off. With its growth per soak.
-    fn growth(&self, limit: &Limit) -> Option<(u32, f64)> {
+    /// devices show that it levels off. With its growth per soak. A slice must outgrow all devices of that age.
+    fn growth(&self, limit: &Limit, slice: Option<&str>) -> Option<(u32, f64)> {
         let harmless = limit.bound() / METRIC_HORIZON_SOAKS;
         // Samples at a greater age are further apart.
-        let estimates = self.trends.iter().map(|(age, it)| (*age, it.estimate(METRIC_PRIORS.1 / f64::from(1 << age) * 2.0)));
-        let (age, (rate, _)) = estimates.clone().rfind(|(_, (rate, error))| rate - METRIC_DOUBT_ERRORS * error > harmless)?;
+        let estimate = |slice, age: u32| self.trends[&slice][&age].estimate(METRIC_PRIORS.1 / f64::from(1 << age) * 2.0);
+        let estimates = self.trends[&slice].keys().map(|&age| {
+            let (rate, error) = estimate(slice, age);
+            (age, (rate - slice.map_or(0.0, |_| estimate(None, age).0.max(0.0)), error))
+        });
+        // There can be hundreds of slices.
+        let errors = if slice.is_some() { METRIC_FAIL_ERRORS } else { METRIC_DOUBT_ERRORS };
+        let (age, (rate, _)) = estimates.clone().rfind(|(_, (rate, error))| rate - errors * error > harmless)?;
         let mut older = estimates.filter(|(older, _)| *older > age);
         (!older.any(|(_, (later, error))| later + METRIC_DOUBT_ERRORS * error < harmless.max(rate / 2.0))).then_some((age, rate))
     }
 
     /// Whether most devices have yet to report at the last age.
-    fn is_awaiting_last_age(&self) -> bool {
-        self.trends.get(&METRIC_AGES).is_none_or(|last| 2 * last.devices < self.trends.values().map(|it| it.devices).sum())
+    fn is_awaiting_last_age(&self, slice: Option<&str>) -> bool {
+        let ages = &self.trends[&slice];
+        ages.get(&METRIC_AGES).is_none_or(|last| 2 * last.devices < ages.values().map(|it| it.devices).sum())
     }
 }
 
@@ -174,13 +188,19 @@ pub fn format_metric(millionths: i64) -> String {
     format!("{}{prefix}", if places > 0 { digits.trim_end_matches('0').trim_end_matches('.') } else { &digits })
 }
 
+fn for_slice(slice: Option<&str>) -> String {
+    slice.map(|slice| format!(" for {slice}")).unwrap_or_default()
+}
+
 impl Finding {
     /// The metric, its slice and its change, if it fails the gate.
     pub(crate) fn failure(&self) -> Option<String> {
         let MetricComparison { name, verdict, updated, before, .. } = &self.comparison;
         (*verdict == MetricVerdict::Failed).then(|| match (&self.reason, before) {
             (Some(Reason::Slice { slice, percent }), _) => format!("{name} for {slice} ({percent:+.0}%)"),
-            (Some(Reason::Growth { per_hour }), _) => format!("{name} ({:+.0}% an hour)", 100.0 * per_hour),
+            (Some(Reason::Growth { slice, per_hour }), _) => {
+                format!("{name}{} ({:+.0}% an hour)", for_slice(slice.as_deref()), 100.0 * per_hour)
+            }
             (Some(Reason::Level) | None, Some(before)) => {
                 format!("{name} (from {} to {})", format_metric(*before), format_metric(*updated))
             }
@@ -206,7 +226,9 @@ impl fmt::Display for Finding {
             None => write!(f, "; within {limit}")?,
             Some(Reason::Level) => write!(f, "; beyond {limit}")?,
             Some(Reason::Slice { slice, percent }) => write!(f, "; about {percent:+.0}% for {slice}, beyond {limit}")?,
-            Some(Reason::Growth { per_hour }) => write!(f, "; grows by {:.0}% an hour", 100.0 * per_hour)?,
+            Some(Reason::Growth { slice, per_hour }) => {
+                write!(f, "; grows by {:.0}% an hour{}", 100.0 * per_hour, for_slice(slice.as_deref()))?
+            }
         }
         Ok(())
     }

@@ -29,8 +29,8 @@ pub(super) enum Part {
     Confirmed { slice: Option<String>, baseline: String, period: u64 },
     /// The same overall, for the devices that have run the release for several soaks.
     Lasting { baseline: String, period: u64 },
-    /// The growth per soak between two samples. The later one is from an age of at least 2^`age` soaks.
-    Trend { age: u32 },
+    /// The growth per soak between two samples, overall or in a slice. The later one is from an age of at least 2^`age` soaks.
+    Trend { slice: Option<String>, age: u32 },
     /// The values on another release, by the period in which they were logged.
     Control { period: u64, baseline: String },
 }
@@ -113,7 +113,9 @@ impl Sums {
             }
             if let Some(earlier) = earlier.filter(|_| limit.has_trend()) {
                 let growth = limit.change(earlier.value as f64, latest.value as f64) / soaks(latest.at.since(earlier.at));
-                add(Part::Trend { age: (age as u64).ilog2().min(METRIC_AGES) }, growth, latest.value);
+                for slice in slices.iter().cloned().map(Some).chain([None]) {
+                    add(Part::Trend { slice, age: (age as u64).ilog2().min(METRIC_AGES) }, growth, latest.value);
+                }
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::grace::Grace;
 use crate::health::Health;
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX, STACKED_CANARIES_MAX};
+use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -117,12 +117,7 @@ impl DeviceReports<'_> {
             .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
         let slots = Slots::of(self.catalog, rollout, self.ledgers, self.now).filter(|_| rollout.is_running(self.now));
-        lines.extend(slots.and_then(|slots| slots.limited_by()).map(|earlier| {
-            format!(
-                "only {STACKED_CANARIES_MAX} devices try it at a time until it or {earlier} has a proven device, \
-                 because both may have the same fault"
-            )
-        }));
+        lines.extend(slots.and_then(|slots| slots.stacking_finding()));
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;
         lines

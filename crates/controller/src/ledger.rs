@@ -208,7 +208,7 @@ impl Ledger {
     pub(crate) fn advance(&mut self, catalog: &Catalog, now: Timestamp, is_complete: bool) -> bool {
         let is_current = |summary: &Summary| {
             summary.is_complete == is_complete
-                && summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, id) == *was)
+                && summary.baseline.iter().all(|(id, was)| summary::is_stopped(catalog, &self.rules, id) == *was)
         };
         let is_outdated = !self.summary.as_ref().is_some_and(is_current);
         let has_changed = self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | is_outdated;

@@ -346,6 +346,10 @@ fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
     };
     assert!(boxers_on(1, "r1") > 2);
     assert_eq!(boxers_on(2, "r2"), 2);
+    runner.offered(100, "r2").range(50..).for_each(|boxer| _ = runner.reports(*boxer, "r2", Rebooting, ""));
+    wait(&mut runner, HOUR + 60);
+    let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r2"), runner.now).unwrap();
+    assert!(progress.waits.iter().any(|line| line.starts_with("model boxer: only 2 devices")), "{progress:?}");
 }
 
 #[test]
@@ -359,4 +363,28 @@ fn status_suggests_no_rollback_that_would_be_refused() {
     };
     assert_eq!(advice(&runner), ("tidegate rollback os --version r1".to_owned(), false));
     assert_eq!(advice(runner.act("r0", Verb::Pause)), ("tidegate rollout undo r1".to_owned(), true));
+}
+
+#[test]
+fn devices_that_go_on_to_a_newer_release_stay_in_their_slices() {
+    let mut runner = Runner::new();
+    let region = |device: usize| [("region", ["north", "south"][device % 2])];
+    (0..300).for_each(|device| _ = runner.sees(device..device + 1, &region(device)));
+    runner.apply(vec![Spec::Policy(continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    let mut done = BTreeSet::new();
+    for _ in 0..3 {
+        for device in runner.offered(300, "r1").into_iter().filter(|device| done.insert(*device)) {
+            runner.offer(device);
+            runner.notes(device, "r1", Succeeded, "");
+        }
+        runner.settle();
+        wait(&mut runner, HOUR + 60);
+    }
+    deploy(&mut runner, 2, PUBLISH).unwrap();
+    let failed = Vec::from_iter(done.iter().copied().filter(|device| device % 2 == 0).take(4));
+    for device in done.into_iter().filter(|device| !failed.contains(device)) {
+        runner.offers(device..device + 1, &region(device), Some("r2"));
+    }
+    failed.iter().for_each(|device| _ = runner.reports(*device, "r1", RolledBackLocally, ""));
+    assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "{:?}", runner.explain("r1"));
 }

@@ -169,6 +169,10 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
                 "{id} stays on offer, so devices update to it; to take it back too: tidegate rollback {product} --version {id}"
             )
         }));
+        let newer = successors(catalog, release).filter(|it| it.rollout.state == RolloutState::Active);
+        notices.extend(newer.map(|Release { id, .. }| {
+            format!("{id} keeps rolling out, also to these devices; if it has the same fault: tidegate rollback {product} --version {id}")
+        }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
         let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));
         notices.extend(forward_only.map(|it| format!("{} clients may refuse a lower version; those need a fix", it.as_str())));

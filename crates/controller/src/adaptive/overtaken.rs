@@ -6,14 +6,14 @@
 use tidegate_model::ReleaseId;
 
 use super::{Census, Population};
-use crate::limits::STACKED_CANARIES_MAX;
+use crate::limits::{MODEL_ATTRIBUTE, STACKED_CANARIES_MAX};
 
 /// The paced rollouts that continue behind a release, the nearest first.
 pub(crate) struct Overtaken<'a>(pub(crate) Vec<(&'a ReleaseId, &'a Population)>);
 
 impl<'a> Overtaken<'a> {
     /// The nearest rollout that has the slice, unless that or `own` has a proven device in it.
-    pub(crate) fn unproven(&self, own: &Census, slice: impl Fn(&Population) -> Option<&Census>) -> Option<&'a ReleaseId> {
+    fn unproven(&self, own: &Census, slice: impl Fn(&Population) -> Option<&Census>) -> Option<&'a ReleaseId> {
         let (id, earlier) = self.0.iter().find_map(|(id, population)| Some((*id, slice(population)?)))?;
         (own.proven == 0 && earlier.proven == 0).then_some(id)
     }
@@ -22,5 +22,22 @@ impl<'a> Overtaken<'a> {
     pub(crate) fn free(&self, own: &Census, slice: impl Fn(&Population) -> Option<&Census>) -> u64 {
         let trying = own.waiting + own.pending() + own.stalled + own.missing + own.silent;
         self.unproven(own, slice).map_or(u64::MAX, |_| STACKED_CANARIES_MAX.saturating_sub(trying))
+    }
+
+    /// Describes the limit on all devices, or else on a slice that has lost devices.
+    pub(crate) fn finding(&self, own: &Population) -> Option<String> {
+        let is_lost = |(_, census): &(&String, &Census)| census.missing + census.silent > 0;
+        let overall = self.unproven(&own.admitted, |it| Some(&it.admitted)).map(|earlier| (String::new(), earlier));
+        let models = own.models.iter().filter(is_lost).filter_map(|(name, census)| {
+            Some((format!("{MODEL_ATTRIBUTE} {name}: "), self.unproven(census, |it| it.models.get(name))?))
+        });
+        let traits = own.traits.iter().filter(is_lost);
+        let traits =
+            traits.filter_map(|(name, census)| Some((format!("{name}: "), self.unproven(census, |it| it.traits.get(name))?)));
+        let (slice, earlier) = overall.into_iter().chain(models).chain(traits).next()?;
+        Some(format!(
+            "{slice}only {STACKED_CANARIES_MAX} devices try it at a time until it or {earlier} has a proven device, \
+             because both may have the same fault"
+        ))
     }
 }

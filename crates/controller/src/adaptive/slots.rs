@@ -5,9 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{
-    Basis, Catalog, DeviceKey, Exposure, ReleaseId, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots,
-};
+use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
 use super::assessment::Outlook;
 use super::{Census, Membership, Overtaken, Population, Tests};
@@ -99,11 +97,9 @@ impl<'a> Slots<'a> {
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
     }
 
-    /// The unproven rollout behind this one, if that keeps its first slots from being used.
-    pub(crate) fn limited_by(&self) -> Option<&'a ReleaseId> {
-        self.overtaken
-            .unproven(&self.population.admitted, |it| Some(&it.admitted))
-            .filter(|_| self.free() > 0 && self.is_growing())
+    /// Says so if an unproven rollout behind this one keeps slots from being used.
+    pub(crate) fn stacking_finding(&self) -> Option<String> {
+        self.overtaken.finding(self.population).filter(|_| self.free() > 0 && self.is_growing())
     }
 
     /// Whether the stage must still give devices their first slot.

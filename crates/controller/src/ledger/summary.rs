@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, Exposure, RolloutState, withdrawal};
+use tidegate_model::{Catalog, Exposure, HeldCause, Release, RolloutState, withdrawal};
 
 use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, State};
 use super::{Rules, Summary};
@@ -120,7 +120,7 @@ pub(super) fn of(
 
 impl Summary {
     pub(super) fn with_metrics(mut self, catalog: &Catalog, rules: &Rules, sums: &crate::metrics::Sums) -> Self {
-        let is_baseline = |id: &str| !*self.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id));
+        let is_baseline = |id: &str| !*self.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, rules, id));
         self.metrics = sums.findings(&rules.metrics, rules.timing.map(|timing| timing.soak).unwrap_or_default(), is_baseline);
         self.counts.stage.metrics = self.metrics.iter().map(|finding| finding.comparison.verdict).max().unwrap_or_default();
         self
@@ -147,12 +147,16 @@ fn weak_proof(entries: impl Iterator<Item = (Entry, u64)>) -> WeakProof {
     proof
 }
 
-/// Whether a release was stopped for a fault, or may have been.
-pub(super) fn is_stopped(catalog: &Catalog, release: &str) -> bool {
+/// Whether a release was stopped for a fault, or may have been. The rollout's own devices still show an outage while it is held.
+pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> bool {
+    let loses_devices =
+        |it: &Release| it.id != rules.release && it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);
     catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {
         RolloutState::Paused => true,
         RolloutState::RolledBack => !withdrawal::is_superseded_healthy(&stored.body),
-        RolloutState::Draft | RolloutState::Active | RolloutState::Completed => stored.body.disabled,
+        RolloutState::Draft | RolloutState::Active | RolloutState::Completed => {
+            stored.body.disabled || loses_devices(&stored.body)
+        }
     })
 }
 
@@ -170,7 +174,8 @@ impl Sums<'_> {
     /// Whether a device crashed on a release that belongs to the baseline.
     fn is_usual(&mut self, catalog: &Catalog, crashed_on: Option<Label>) -> bool {
         let release = crashed_on.map(|release| self.labels.text(release));
-        release.is_some_and(|id| !*self.summary.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, id)))
+        release
+            .is_some_and(|id| !*self.summary.baseline.entry(id.to_owned()).or_insert_with(|| is_stopped(catalog, self.rules, id)))
     }
 
     /// Whether the crash belongs to the baseline. If it is also a repeat, counts that for so many devices.
@@ -222,7 +227,7 @@ impl Sums<'_> {
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
-                && !*baseline.entry(runs.to_owned()).or_insert_with(|| is_stopped(catalog, runs))
+                && !*baseline.entry(runs.to_owned()).or_insert_with(|| is_stopped(catalog, self.rules, runs))
         };
         let has_started = |state: State| state.without_crashes != Standing::Waiting;
         let is_silent = |state: State| state.without_crashes == Standing::Silent;

@@ -130,7 +130,7 @@ impl Status<'_> {
             ),
             Cause::WaitlistOnline => "Some of them are online.".into(),
             Cause::Failing => "Too many devices have failed since. Its gate has ended, so it is still offered.".into(),
-            Cause::Overtaken => format!("It continues behind {id}, until that has finished."),
+            Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
             Cause::Window => format!("Devices with maintenance window {id} get it while that is open."),

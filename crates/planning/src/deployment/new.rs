@@ -31,10 +31,12 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         }
         let notice = if latest.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
         plan.notices.push(notice(latest.id.clone()));
+        plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
+    }
+    if becomes_latest && !wanted.supersede {
         let are_silent = |it: &&Release| it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);
         let held = graph::published(cx.catalog, target).into_iter().filter(are_silent);
         plan.notices.extend(held.map(|held| Notice::OvertakesHeld(held.id.clone())));
-        plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
     }
     plan.notices.extend((!new_objects.is_empty()).then(|| Notice::CohortCreated(target.cohort.clone())));
 

@@ -166,14 +166,21 @@ fn overtaking_a_rollout_whose_devices_are_silent_is_a_warning() {
     use tidegate_model::{ControllerStep, Held, HeldCause, StepAction};
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let release = cluster.deploy(new("2.0.0")).release;
-    cluster.deploy(new("3.0.0"));
+    let newer = cluster.deploy(new("3.0.0")).release;
     let warnings =
         |cluster: &Cluster| Vec::from_iter(cluster.plan(new("4.0.0")).unwrap().notices.into_iter().filter(Notice::is_warning));
     assert_eq!(warnings(&cluster), []);
     let step = StepAction::SetHeld(Some(Held { cause: HeldCause::NoReports, message: "silent".to_owned() }));
     let expected_version = cluster.catalog().releases()[&release].version;
     cluster.run(Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step })).unwrap();
-    assert_eq!(warnings(&cluster), [Notice::OvertakesHeld(release)]);
+    assert_eq!(warnings(&cluster), [Notice::OvertakesHeld(release.clone())]);
+
+    let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
+    let [of_older, of_newer] =
+        [&release, &newer].map(|id| crate::rollback::plan(catalog, &catalog.releases()[id].body, &options, cluster.version()));
+    assert!(of_older.notices.iter().any(|notice| notice.starts_with(&format!("{newer} keeps rolling out"))));
+    cluster.run(of_newer.command.unwrap()).unwrap();
+    assert!(warnings(&cluster).contains(&Notice::OvertakesHeld(release)), "also over a withdrawn release");
 }
 
 #[test]

@@ -23,7 +23,10 @@ impl Rules {
         let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
         let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
         let was_offered = seen.offered.as_ref() == Some(&self.release);
-        if !was_offered && row.trial.is_some() && !self.is_withdrawn {
+        // Without those that go on to a later release, only the lost devices would remain in a slice.
+        let has_gone_on =
+            |trial: &Trial| trial.healthy_since().is_some() && seen.offered.as_ref().is_some_and(|it| self.later.contains(it));
+        if !was_offered && row.trial.is_some_and(|trial| !has_gone_on(trial)) && !self.is_withdrawn {
             return traits;
         }
         // Devices that fail or ignore every release collect on old ones, and say nothing about them.

@@ -274,7 +274,8 @@ fn waits(
         }
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts);
-            Some(format!("paused, because {cause}: use `rollback`, or `resume --acknowledge`"))
+            let back = if status.no_rollback.is_some() { "rollout undo" } else { "rollback" };
+            Some(format!("paused, because {cause}: use `{back}`, or `resume --acknowledge`"))
         }
         Cause::Paused => Some("paused: it waits for resume".to_owned()),
         Cause::Scheduled => Some(format!("its trigger fires at {}", condition.until?)),

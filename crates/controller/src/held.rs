@@ -1,7 +1,7 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
-use tidegate_model::{Held, HeldCause, Lack, Timestamp, continuous, pacing};
+use tidegate_model::{Held, HeldCause, Lack, RolloutState, StageState, Timestamp, continuous, pacing, waitlist};
 
 use crate::adaptive;
 use crate::adaptive::control::Share;
@@ -20,6 +20,9 @@ use crate::rollout_view::RolloutView;
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
 pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<Held> {
     let now = reports.now;
+    if view.rollout().stage_state == StageState::Passed && !is_frozen {
+        return held_waitlist(reports, view, &counted.stage);
+    }
     if !view.is_running(now) {
         return None;
     }
@@ -58,7 +61,14 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
     let targets = automatic_targets(view);
     let target = targets.iter().find(is_held)?;
     let summary = reports.ledgers.get(view.release()).map(Ledger::summary);
-    Some(describe(view, target, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
+    Some(describe(view, target.domain, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
+}
+
+/// After the last stage, only a waitlist can be held: by the devices that have lost contact.
+fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Held> {
+    waitlist::of(view.release(), &view.policy).filter(|_| view.rollout().state != RolloutState::Paused)?;
+    let summary = reports.ledgers.get(view.release())?.summary();
+    counts.adaptive.loses_contact.then(|| describe(view, None, counts, summary))
 }
 
 /// Whether all devices that began are proven, and others have a slot.
@@ -103,14 +113,15 @@ fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTar
     Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(resumed)
 }
 
-fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts, summary: &Summary) -> Held {
+fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, summary: &Summary) -> Held {
     let (release, product) = (&view.release().id, &view.release().product);
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
     let devices = format!("tidegate device list --known --product {product}");
     let outcomes = format!("tidegate rollout outcomes {release}");
     let lost_proven = summary.lost_proven.as_ref().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms));
-    let are_missing = lost_proven.is_some() || census.missing + census.silent > census.unfinished();
+    let are_missing =
+        counts.adaptive.loses_contact || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
@@ -139,7 +150,7 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     };
     let stage = view.stage().map_or("", |stage| &stage.name);
     let (place, flag) =
-        target.domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
+        domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
     let way_out = if are_missing {
         format!(". If the release has cut them off, run `tidegate rollback {product} --version {release}`")
     } else {

@@ -17,7 +17,8 @@ use std::sync::{Arc, OnceLock};
 
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
-    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, Timestamp, withdrawal,
+    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, StageState,
+    Timestamp, waitlist, withdrawal,
 };
 
 pub use self::action::Action;
@@ -160,6 +161,11 @@ impl Statuses {
         let mut conditions = offer::conditions(self, &status);
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
         conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
+        let held_waitlist = counters.map_or_else(|| self.held_waitlist(release), |counters| counters.held.clone());
+        if let Some(held) = held_waitlist.filter(|_| release.rollout.stage_state == StageState::Passed) {
+            conditions.push(Cause::from(held.cause).into());
+            status.held = Some(held);
+        }
         if is_active {
             let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);
             let waits = counters.map(|counters| counters.waits).or_else(|| recent().map(|(_, waits)| *waits));
@@ -188,6 +194,14 @@ impl Statuses {
     #[must_use]
     pub fn is_failing(&self, release: &Release) -> bool {
         self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
+    }
+
+    /// Why the release's waitlist is held, as the leader last reported it.
+    #[must_use]
+    pub fn held_waitlist(&self, release: &Release) -> Option<Held> {
+        let cause = self.recent_waits.get(&release.id)?.1.held?;
+        waitlist::of(release, &self.catalog.policies().get(&release.id)?.body)?;
+        Some(Held { cause, message: "devices have stopped checking since they began to update".to_owned() })
     }
 
     /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tidegate_controller::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::health::rows::HealthRow;
+use tidegate_controller::status::{Cause, Statuses};
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::presence::Tracking;
@@ -260,6 +261,25 @@ fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
     assert!(fleet.status().contains("model corgi"), "{}", fleet.status());
     let admitted = fleet.runner.release("r1").rollout.admitted.len();
     assert_eq!(fleet.play(3, |_| SUCCEEDS).runner.release("r1").rollout.admitted.len(), admitted);
+}
+
+#[test]
+fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
+    let mut fleet =
+        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(100) };
+    fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
+    let (runner, id) = (&mut fleet.runner, release_id("r1"));
+    let counters =
+        runner.controller.counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now).remove(&id).unwrap();
+    let statuses = Statuses::new(&runner.state, runner.now).with_recent_waits(BTreeMap::from([(id, (1, counters.waits))]).into());
+    for counters in [Some(&counters), None] {
+        let status = statuses.of(runner.release("r1"), counters);
+        assert!(
+            status.cause() == Cause::NoReports && status.held.is_some() && !status.to_string().contains("advance"),
+            "{status}"
+        );
+    }
 }
 
 #[test]

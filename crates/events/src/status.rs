@@ -62,11 +62,11 @@ impl Events {
         response.counters.iter().filter_map(|(id, counters)| Some((ReleaseId::new(id).ok()?, decode(counters)))).collect()
     }
 
-    /// The current stage of each ACTIVE rollout for which the leader keeps counters.
+    /// The current stage of each rollout for which the leader keeps counters, unless it is paused.
     fn counted_stages(&self) -> BTreeMap<ReleaseId, u32> {
         let published = self.replica.snapshots.load();
         let catalog = published.state.catalog();
-        let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
+        let active = catalog.releases().values().filter(|stored| stored.body.rollout.state != RolloutState::Paused);
         let counted = active.filter(|stored| has_counters(&RolloutView::of(catalog, stored)));
         counted.map(|stored| (stored.body.id.clone(), stored.body.rollout.stage_index)).collect()
     }
@@ -119,13 +119,13 @@ fn decode_metric(metric: &wire::MetricComparison) -> Option<MetricComparison> {
 
 fn decode(counters: &wire::RolloutCounters) -> Counters {
     let awaited = if counters.awaits_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held };
+    let held = counters.held.as_ref().and_then(|held| held.to_model());
     Counters {
         stage: counters.stage.unwrap_or_default().into(),
         targets: counters.targets,
         blocked: counters.blocked,
         online: counters.online,
         remaining: counters.remaining_ms.map(tidegate_model::Span::from_millis),
-        held: counters.held.as_ref().and_then(|held| held.to_model()),
         metrics: counters.metrics.iter().filter_map(decode_metric).collect(),
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),
@@ -133,6 +133,8 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
             query: counters.awaits_query,
             metric: counters.awaits_metric,
             waitlist: counters.awaits_waitlist,
+            held: held.as_ref().map(|held| held.cause),
         },
+        held,
     }
 }

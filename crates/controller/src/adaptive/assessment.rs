@@ -22,6 +22,8 @@ pub(crate) struct Assessment {
     pub(crate) is_sufficient: bool,
     /// Whether clearly too many devices do not finish, or are missing.
     pub(crate) is_stalled: bool,
+    /// Whether that is because devices have lost contact, overall or in a slice.
+    pub(crate) loses_contact: bool,
     /// Whether that is because proven devices have stopped checking.
     pub(crate) loses_proven: bool,
     /// Whether it waits to see if crashes recur, which ends by itself.
@@ -148,14 +150,23 @@ impl Tests {
             && population.slices().all(|(census, _)| is_mature(census) && !self.stalls_often(census, slices));
         let others = self.trying(admitted) - admitted.stalled;
         let loses_proven = self.contact.loses_proven;
-        let is_stalled = loses_proven
+        let loses_contact = loses_proven || self.misses_many(admitted, 1) || self.loses_slice(population);
+        let is_stalled = loses_contact
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
-            || self.misses_many(admitted, 1)
-            || self.loses_slice(population)
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
         let is_braked = !self.is_step && self.brakes(population);
-        Assessment { failure, has_success, is_sufficient, is_stalled, loses_proven, awaits_crashes, is_braked, census: *admitted }
+        Assessment {
+            failure,
+            has_success,
+            is_sufficient,
+            is_stalled,
+            loses_contact,
+            loses_proven,
+            awaits_crashes,
+            is_braked,
+            census: *admitted,
+        }
     }
 
     /// The failure that remains even if devices are still to be added: at most `offered_max` with an offer or an attempt, and

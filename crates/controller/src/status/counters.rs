@@ -1,6 +1,6 @@
 //! The part of a status that only the leader's controller knows.
 
-use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
+use tidegate_model::{Held, HeldCause, Outcomes, Span, Stage, Timestamp};
 
 use crate::adaptive::Slots;
 use crate::due::Round;
@@ -43,6 +43,8 @@ pub struct Waits {
     pub metric: bool,
     /// Whether devices on its waitlist have checked since the last stage opened.
     pub waitlist: bool,
+    /// Why it is held. After the last stage, the rollout does not store that.
+    pub held: Option<HeldCause>,
 }
 
 /// What keeps most of a stage's blocked targets from the release.
@@ -62,13 +64,13 @@ impl Counters {
         let is_stranded = stage.stranded > 0 && 2 * stage.stranded >= stage.blocked;
         // The stored evidence ends at the verdict, but the devices that were installing then can still fail.
         let has_failed = view.rollout().gate_failed && view.stage().is_some_and(Stage::is_adaptive);
+        let held = held::held(round.reports, view, counted, round.is_suspended(view));
         Self {
             stage: if has_failed { round.reports.counted(view).stage.against() } else { stage.all },
             targets: stage.known,
             blocked: stage.blocked,
             online: ledger.map_or(0, |ledger| ledger.summary().present),
             remaining: Slots::of(round.catalog, view, round.reports.ledgers, round.now).and_then(|slots| slots.remaining()),
-            held: held::held(round.reports, view, counted, round.is_suspended(view)),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
             waits: Waits {
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
@@ -76,7 +78,9 @@ impl Counters {
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
                 waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),
                 query: view.is_running(round.now) && held::lacks_query(view, counted, round.now),
+                held: held.as_ref().map(|held| held.cause),
             },
+            held,
         }
     }
 }

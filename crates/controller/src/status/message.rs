@@ -123,6 +123,9 @@ impl Status<'_> {
             Cause::Waitlist if rollout.stage_state != StageState::Passed => {
                 "Targets on the waitlist of an earlier stage get it in steps, once the last stage has passed.".into()
             }
+            Cause::Waitlist if self.held.is_some() => {
+                format!("Targets that were offline or blocked at its last gate ({}) do not get it meanwhile.", rollout.dismissed.len())
+            }
             Cause::Waitlist => format!(
                 "Targets that were offline or blocked at its last gate ({}) get it in steps, as the first of them prove it; \
                  `tidegate rollout advance {id}` offers it to them at once.",

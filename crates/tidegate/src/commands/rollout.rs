@@ -146,10 +146,16 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
     match &transition.verb {
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { revert_to: None, .. } => {
-            note(format!(
-                "devices that installed it keep it; to revert them: tidegate rollout undo {} --revert",
-                transition.release
-            ));
+            let target = async { revert_target(client, &current(client, &transition.release).await?.0).await };
+            note(match target.await {
+                Ok(None) => "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned(),
+                Ok(Some(_)) | Err(_) => {
+                    format!(
+                        "devices that installed it keep it; to revert them: tidegate rollout undo {} --revert",
+                        transition.release
+                    )
+                }
+            });
         }
         Verb::Withdraw { revert_to: Some(_), .. } => describe_revert(client, &transition.release).await,
         Verb::Disable => note(format!("disabled: no device is offered {}, not even by a revert", transition.release)),

@@ -45,10 +45,10 @@ pub struct Reached {
 }
 
 impl Reached {
-    /// What to do if its remaining targets get no update slot.
+    /// What to do if its remaining targets get no update slot, or their waitlist is held.
     pub fn slots_advice(&self) -> Option<String> {
-        let is_stuck =
-            tidegate_controller::status::Cause::parse(&self.summary.cause)? == tidegate_controller::status::Cause::NoUpdateSlot;
+        let is_held = self.summary.held.is_some() && tidegate_model::waitlist::of(&self.release, &self.policy).is_some();
+        let is_stuck = is_held || Cause::parse(&self.summary.cause)? == Cause::NoUpdateSlot;
         is_stuck.then(|| render::advice(&self.summary))
     }
 }

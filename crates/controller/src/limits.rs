@@ -151,6 +151,10 @@ pub const SILENT_DEADLINES_MAX: u64 = 6;
 pub const EARLY_DEADLINES: u64 = 4;
 /// It then has at most this multiple of its first slots.
 pub const EARLY_FACTOR: u64 = 10;
+/// Until it is clear that few devices lose contact, a roster has at most this multiple of those whose loss would have shown.
+pub const UNCLEAR_LOSS_FACTOR: u64 = 4;
+/// It may always have this many. A rate of loss that is still unclear then harms only tens of them.
+pub const UNCLEAR_LOSS_DEVICES: u64 = 1_000;
 /// Until it is clear that few of its devices stall, it grows by this fraction, and waits for their outcomes.
 pub const ROUND_PART: u64 = 2;
 /// A shorter time until a rollout finishes is not worth an estimate.

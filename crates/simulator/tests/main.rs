@@ -179,6 +179,8 @@ fn a_rollout_to_phones_grows_beyond_a_hundred_as_soon_as_the_usual_share_has_suc
 
 #[test]
 fn successes_do_not_outvote_bricks_that_a_long_installation_still_hides() {
-    let report = typical_with(Release::FewBricks, Kind::Gateways, 30_000, true, 3);
-    assert!(report.ending != Ending::Everybody && report.last().harmed <= 100);
+    for seed in [3, 4] {
+        let report = typical_with(Release::FewBricks, Kind::Gateways, 30_000, true, seed);
+        assert!(report.ending != Ending::Everybody && report.last().harmed <= 100);
+    }
 }

@@ -9,7 +9,10 @@ use super::control::{Comparison, ContactBaseline};
 use super::{Census, Population, Timing, Unsettled};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
-use crate::limits::{FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
+use crate::limits::{
+    FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES,
+    UNCLEAR_LOSS_DEVICES, UNCLEAR_LOSS_FACTOR,
+};
 use crate::sequential::{Weights, fraction};
 
 /// What the tests say about a stage or cell.
@@ -261,6 +264,14 @@ impl Tests {
     fn may_lose_contact(&self, census: &Census) -> bool {
         census.pending() + self.contact.just_updated > 0
             && self.lost_contact.is_some_and(|test| test.sum(census.silent + census.missing, self.long_healthy(census)) > 0.0)
+    }
+
+    /// The devices that may join while some have lost contact, and too few others rule out that this is common. Proof can come
+    /// several generations sooner than a loss shows.
+    pub(super) fn unclear_loss_limit(&self, census: &Census) -> Option<u64> {
+        let (lost, healthy) = (census.silent + census.missing, self.long_healthy(census));
+        let is_unclear = lost > 0 && self.contact.just_updated > 0 && !self.lost_contact?.pass(lost, healthy);
+        is_unclear.then(|| (healthy * UNCLEAR_LOSS_FACTOR).max(UNCLEAR_LOSS_DEVICES).saturating_sub(census.total()))
     }
 
     /// The healthy devices that have had the release for as long as it takes to miss one. Newer ones must not outvote the missed ones.

@@ -184,7 +184,11 @@ impl<'a> Slots<'a> {
         let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
         let is_undecided = self.ledger.rules().slow_failures().is_some() && self.tests.may_stall_often(admitted);
         let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
-        early.into_iter().chain(is_undecided.then_some(round.saturating_sub(admitted.waiting))).min()
+        early
+            .into_iter()
+            .chain(self.tests.unclear_loss_limit(admitted))
+            .chain(is_undecided.then_some(round.saturating_sub(admitted.waiting)))
+            .min()
     }
 
     fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {

@@ -45,6 +45,7 @@ fn install(runner: &mut Runner, id: &str, done: &mut BTreeSet<usize>, kind: Even
     for device in runner.offered(100, id).into_iter().filter(|device| done.insert(*device)) {
         runner.notes(device, id, kind, "");
     }
+    runner.settle();
     wait(runner, HOUR + 1);
 }
 
@@ -347,7 +348,7 @@ fn stacked_releases_share_the_canaries_of_a_slice_that_neither_has_proven() {
     assert!(boxers_on(1, "r1") > 2);
     assert_eq!(boxers_on(2, "r2"), 2);
     runner.offered(100, "r2").range(50..).for_each(|boxer| _ = runner.reports(*boxer, "r2", Rebooting, ""));
-    wait(&mut runner, HOUR + 60);
+    wait(&mut runner, HOUR + 60).sees(50..100, &[("model", "boxer")]);
     let progress = runner.controller.explain(&runner.state, &runner.health, &release_id("r2"), runner.now).unwrap();
     assert!(progress.waits.iter().any(|line| line.starts_with("model boxer: only 2 devices")), "{progress:?}");
 }
@@ -368,8 +369,8 @@ fn status_suggests_no_rollback_that_would_be_refused() {
 #[test]
 fn devices_that_go_on_to_a_newer_release_stay_in_their_slices() {
     let mut runner = Runner::new();
-    let region = |device: usize| [("region", ["north", "south"][device % 2])];
-    (0..300).for_each(|device| _ = runner.sees(device..device + 1, &region(device)));
+    let region = |device: usize| [("region", ["north", "south"][device / 150])];
+    runner.sees(0..150, &region(0)).sees(150..300, &region(150));
     runner.apply(vec![Spec::Policy(continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
     let mut done = BTreeSet::new();
     for _ in 0..3 {
@@ -381,7 +382,7 @@ fn devices_that_go_on_to_a_newer_release_stay_in_their_slices() {
         wait(&mut runner, HOUR + 60);
     }
     deploy(&mut runner, 2, PUBLISH).unwrap();
-    let failed = Vec::from_iter(done.iter().copied().filter(|device| device % 2 == 0).take(4));
+    let failed = Vec::from_iter(done.iter().copied().take(4));
     for device in done.into_iter().filter(|device| !failed.contains(device)) {
         runner.offers(device..device + 1, &region(device), Some("r2"));
     }

@@ -10,7 +10,7 @@ mod tracked;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::targets::Installed;
-use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous, pacing};
+use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp, continuous, pacing, withdrawal};
 
 use self::scan::Budget;
 use self::tracked::{Cursor, Tracked};
@@ -34,7 +34,7 @@ pub(crate) struct Ledgers {
     pub(crate) restrictions: Restrictions,
     pub(crate) outage: Option<Outage>,
     by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
-    /// For each paced rollout, the paced ones that continue behind it, with their distance.
+    /// For each paced rollout, the paced ones that continue behind it or were rolled back there, with their distance.
     overtaken: BTreeMap<ReleaseId, BTreeSet<(usize, ReleaseId)>>,
     /// Device rows read so far.
     pub(crate) rows_read: u64,
@@ -82,7 +82,12 @@ impl Ledgers {
     pub(crate) fn overtaken_by(&self, release: &Release) -> Overtaken<'_> {
         let population = |id| Some(&self.by_product.get(&release.product)?.get(id)?.ledger.summary().population);
         let earlier = self.overtaken.get(&release.id).into_iter().flatten();
-        Overtaken(earlier.filter_map(|(_, id)| Some((id, population(id)?))).collect())
+        let is_rolled_back = |id: &ReleaseId| {
+            self.catalog.releases().get(id).and_then(|it| withdrawal::rollback_since(&it.body.rollout)).is_some()
+        };
+        Overtaken(
+            earlier.filter_map(|(_, id)| Some((id, if is_rolled_back(id) { None } else { Some(population(id)?) }))).collect(),
+        )
     }
 
     /// `None` if the release has no ledger.
@@ -206,17 +211,21 @@ impl Ledgers {
     }
 }
 
-/// Indexes the overtaken ones of `rollouts` by the releases that are ahead of them.
+/// Indexes the overtaken ones of `rollouts` by the releases that are ahead of them, and likewise those that were rolled back there.
 fn overtaken<'a>(
-    catalog: &Catalog,
+    catalog: &'a Catalog,
     rollouts: impl Iterator<Item = &'a RolloutView<'a>>,
 ) -> BTreeMap<ReleaseId, BTreeSet<(usize, ReleaseId)>> {
     let is_paced = |view: &RolloutView<'_>| view.stage().is_some_and(pacing::is_paced);
     let mut by_later: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for view in rollouts.filter(|view| continuous::is_overtaken(view.release(), &view.policy) && is_paced(view)) {
-        for (distance, later) in continuous::successors(catalog, view.release()).enumerate() {
+    let running = rollouts.filter(|view| continuous::is_overtaken(view.release(), &view.policy) && is_paced(view));
+    let rolled_back = catalog.releases().values().filter(|it| !it.body.rollout.was_completed);
+    let rolled_back = rolled_back.filter_map(|it| Some((&it.body, Some(withdrawal::rollback_since(&it.body.rollout)?))));
+    for (earlier, ended_at) in running.map(|view| (view.release(), None)).chain(rolled_back) {
+        let has_overtaken = |later: &&Release| ended_at.is_none() || later.rollout.activated_at < ended_at;
+        for (distance, later) in continuous::successors(catalog, earlier).take_while(has_overtaken).enumerate() {
             if catalog.releases().get(&later.id).is_some_and(|stored| is_paced(&RolloutView::of(catalog, stored))) {
-                by_later.entry(later.id.clone()).or_default().insert((distance, view.release().id.clone()));
+                by_later.entry(later.id.clone()).or_default().insert((distance, earlier.id.clone()));
             }
         }
     }

@@ -308,15 +308,31 @@ fn stacked_releases_that_all_brick_devices_take_two_more_each() {
 }
 
 #[test]
-fn a_stacked_release_gets_all_its_canaries_once_the_one_behind_it_is_proven_or_withdrawn() {
+fn a_stacked_release_gets_all_its_canaries_once_the_one_behind_it_is_proven() {
     let mut runner = stacked(3);
     install(&mut runner, "r1", &mut BTreeSet::new(), Succeeded);
     assert_eq!(rosters::<3>(wait(&mut runner, 60))[1..], [10, 2]);
+}
 
+#[test]
+fn a_release_that_was_published_before_a_rollback_must_prove_itself_on_two_devices() {
     let mut runner = stacked(2);
+    crate::rollback::roll_back(wait(&mut runner, 60), "r1", None, false).unwrap();
+    assert_eq!(rosters(&runner), [0, 2]);
+    install(&mut runner, "r2", &mut BTreeSet::new(), Succeeded);
+    assert_eq!(rosters(wait(&mut runner, 60)), [0, 16]);
+
+    let mut runner = stacked(1);
     crate::rollback::roll_back(&mut runner, "r1", None, false).unwrap();
-    runner.settle();
-    assert_eq!(rosters(&runner), [0, 10]);
+    deploy(wait(&mut runner, 60), 2, PUBLISH).unwrap();
+    assert_eq!(rosters(&runner), [0, 10], "one that is published afterwards is probably the fix");
+}
+
+#[test]
+fn a_stacked_release_is_held_as_soon_as_both_its_canaries_are_lost() {
+    let mut runner = stacked(2);
+    install(&mut runner, "r2", &mut BTreeSet::new(), Rebooting);
+    assert!(wait(&mut runner, 600).release("r2").rollout.held().is_some(), "{:?}", runner.explain("r2"));
 }
 
 #[test]

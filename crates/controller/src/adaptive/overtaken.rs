@@ -2,20 +2,29 @@
 //!
 //! It usually contains their changes, so a full set of canaries would be exposed to a fault that theirs are still testing. It may also
 //! be the fix, so it cannot wait for them. It therefore tries only a few devices at a time, until either has a proven device.
+//! A rollback of the earlier release confirms the suspicion, so it does not end the limit.
 
 use tidegate_model::ReleaseId;
 
 use super::{Census, Population};
 use crate::limits::{MODEL_ATTRIBUTE, STACKED_CANARIES_MAX};
 
-/// The paced rollouts that continue behind a release, the nearest first.
-pub(crate) struct Overtaken<'a>(pub(crate) Vec<(&'a ReleaseId, &'a Population)>);
+/// The paced rollouts that continue behind a release, the nearest first. One that has been rolled back since has no population.
+pub(crate) struct Overtaken<'a>(pub(crate) Vec<(&'a ReleaseId, Option<&'a Population>)>);
 
 impl<'a> Overtaken<'a> {
     /// The nearest rollout that has the slice, unless that or `own` has a proven device in it.
     fn unproven(&self, own: &Census, slice: impl Fn(&Population) -> Option<&Census>) -> Option<&'a ReleaseId> {
-        let (id, earlier) = self.0.iter().find_map(|(id, population)| Some((*id, slice(population)?)))?;
-        (own.proven == 0 && earlier.proven == 0).then_some(id)
+        let proven = |earlier: Option<&Population>| earlier.map_or(Some(0), |earlier| Some(slice(earlier)?.proven));
+        let (id, proven) = self.0.iter().find_map(|(id, earlier)| Some((*id, proven(*earlier)?)))?;
+        (own.proven == 0 && proven == 0).then_some(id)
+    }
+
+    /// Whether devices that have lost contact fill the limit on all devices, so that no more evidence can come.
+    pub(crate) fn is_cut_off(&self, own: &Census) -> bool {
+        own.pending() == 0
+            && own.missing + own.silent >= STACKED_CANARIES_MAX
+            && self.unproven(own, |it| Some(&it.admitted)).is_some()
     }
 
     /// How many more devices of the slice may join. One that reports a failure makes way, so that the gate reaches a verdict.
@@ -35,9 +44,11 @@ impl<'a> Overtaken<'a> {
         let traits =
             traits.filter_map(|(name, census)| Some((format!("{name}: "), self.unproven(census, |it| it.traits.get(name))?)));
         let (slice, earlier) = overall.into_iter().chain(models).chain(traits).next()?;
-        Some(format!(
-            "{slice}only {STACKED_CANARIES_MAX} devices try it at a time until it or {earlier} has a proven device, \
-             because both may have the same fault"
-        ))
+        let until = if self.0.contains(&(earlier, None)) {
+            format!("it has a proven device, because it may have the fault for which {earlier} was rolled back")
+        } else {
+            format!("it or {earlier} has a proven device, because both may have the same fault")
+        };
+        Some(format!("{slice}only {STACKED_CANARIES_MAX} devices try it at a time until {until}"))
     }
 }

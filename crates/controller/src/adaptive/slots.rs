@@ -70,6 +70,7 @@ impl<'a> Slots<'a> {
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
         counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
+        counts.adaptive.is_stalled |= self.overtaken.is_cut_off(&self.population.admitted);
     }
 
     /// About how long the remaining stages will take; `None` unless they are paced, or if that is only minutes.

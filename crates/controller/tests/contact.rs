@@ -283,6 +283,19 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
 }
 
 #[test]
+fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() {
+    let mut policy = built_in();
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| (gate.learn, gate.continuous) = (true, true));
+    let mut fleet =
+        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::with(policy, 100) };
+    fleet.play(38, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
+    let Runner { state, health, now, .. } = &fleet.play(3, |_| SUCCEEDS).runner;
+    let counts = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts;
+    assert_eq!(counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent)), (60, 10));
+}
+
+#[test]
 fn one_absent_device_is_no_outage() {
     let mut fleet = Fleet { is_cut: |device, secs| device < 2 && secs > HOUR, ..Fleet::learning(90) };
     let held = fleet.play(8, |_| IS_CUT_OFF).runner.explain("r1").held.unwrap();

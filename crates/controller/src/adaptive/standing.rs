@@ -1,6 +1,6 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist};
+use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
 
 use super::Learned;
 use crate::bucket::end_of;
@@ -85,8 +85,8 @@ pub(crate) struct Timing {
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
     pub(crate) retry: Option<Span>,
     pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
-    /// When the stage opened. Before that, checks after the soak may not have been logged.
-    opened_at: Timestamp,
+    /// Since when checks after the soak are logged: the opening of the stage, or the rollback of a completed release.
+    logged_since: Option<Timestamp>,
 }
 
 const ACKNOWLEDGED: Standing = Standing::Acknowledged { has_rolled_back: false };
@@ -124,18 +124,23 @@ impl Timing {
         let Learned { check_interval, install, .. } = learned.unwrap_or_default();
         let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
         let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
+        let is_completed = gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none();
         Some(Self {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
             configured,
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
-            is_completed: gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none(),
+            is_completed,
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
-            opened_at: view.opened_at().unwrap_or_default(),
+            logged_since: if is_completed {
+                withdrawal::rollback_since(rollout)
+            } else {
+                Some(view.opened_at().unwrap_or_default())
+            },
         })
     }
 
@@ -205,10 +210,10 @@ impl Timing {
         }
         // A check from before the success can be logged after it, and names the old release.
         let has_left = !contact.runs_release && contact.last_at > Some(since);
-        let Some(overdue_after) = contact.overdue_after.filter(|_| !has_left && !self.is_completed) else {
+        let Some((overdue_after, logged_since)) = contact.overdue_after.zip(self.logged_since).filter(|_| !has_left) else {
             return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
         };
-        self.silence.map(|_| (Some(self.missing_at(soaked_at.max(self.opened_at), overdue_after)), Standing::Missing))
+        self.silence.map(|_| (Some(self.missing_at(soaked_at.max(logged_since), overdue_after)), Standing::Missing))
     }
 
     /// For how long a device with the fleet's check interval may stay away.

@@ -21,6 +21,6 @@ pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Standing, Timing};
 pub(crate) use self::summary::{
-    crashes as crash_finding, findings, lost_proven as lost_proven_finding, outage as outage_finding, summary,
+    crashes as crash_finding, findings, lost_proven as lost_proven_finding, lost_slice, outage as outage_finding, summary,
 };
 pub(crate) use self::weak_proof::{Habit, WeakProof};

@@ -123,6 +123,8 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let are_missing =
         counts.adaptive.loses_contact || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
+    let slice = adaptive::lost_slice(&summary.population).map(|slice| format!("{slice}: ")).unwrap_or_default();
+    let lost = format!("{slice}devices have stopped checking since they began to update");
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if summary.barred > 0 && view.stage().is_some_and(pacing::is_paced) {
@@ -135,7 +137,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     } else if are_missing && summary.contact.overdue.explains(missing) {
         (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {
-        (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)
+        (HeldCause::NoReports, lost.as_str(), outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {

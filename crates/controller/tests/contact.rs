@@ -258,7 +258,7 @@ fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
     let mut fleet = Fleet { rare: 20, ..Fleet::learning(2_000) };
     assert!((0..20).any(|_| fleet.play(1, |_| SUCCEEDS).status().contains("model corgi: 10 missing") || fleet.held().is_some()));
     assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
-    assert!(fleet.status().contains("model corgi"), "{}", fleet.status());
+    assert!(fleet.status().contains("model corgi: devices have stopped checking"), "{}", fleet.status());
     let admitted = fleet.runner.release("r1").rollout.admitted.len();
     assert_eq!(fleet.play(3, |_| SUCCEEDS).runner.release("r1").rollout.admitted.len(), admitted);
 }

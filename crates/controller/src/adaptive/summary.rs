@@ -79,6 +79,16 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     lines
 }
 
+/// The slice that explains why devices have lost contact, if one does.
+pub(crate) fn lost_slice(population: &Population) -> Option<String> {
+    let models = population.models.iter().filter(|(model, _)| !model.is_empty());
+    let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
+    let slices = models.chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
+    let lost = |census: &Census| census.missing + census.silent;
+    let causes = slices.filter(|(_, census)| lost(census) > census.healthy().max(1) && !is_bystander(census, population));
+    causes.max_by_key(|(_, census)| lost(census)).map(|(name, _)| name)
+}
+
 fn harmed(census: &Census) -> u64 {
     census.strikes() + census.missing + census.unfinished()
 }

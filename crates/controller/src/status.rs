@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
-    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, StageState,
-    Timestamp, waitlist, withdrawal,
+    Catalog, Command, Held, HeldCause, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
+    StageState, Timestamp, waitlist, withdrawal,
 };
 
 pub use self::action::Action;
@@ -199,7 +199,8 @@ impl Statuses {
     /// Why the release's waitlist is held, as the leader last reported it.
     #[must_use]
     pub fn held_waitlist(&self, release: &Release) -> Option<Held> {
-        let cause = self.recent_waits.get(&release.id)?.1.held?;
+        let (stage, waits) = self.recent_waits.get(&release.id)?;
+        let cause = waits.held.filter(|cause| *cause == HeldCause::NoReports && *stage == release.rollout.stage_index)?;
         waitlist::of(release, &self.catalog.policies().get(&release.id)?.body)?;
         Some(Held { cause, message: "devices have stopped checking since they began to update".to_owned() })
     }

@@ -60,7 +60,9 @@ impl Stragglers {
     /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
         let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
-        let Some(counts) = rollout.total_counts else { return false };
+        let Some(counts) = rollout.total_counts.filter(|_| !(has(Cause::Waitlist) && has(Cause::NoReports))) else {
+            return false;
+        };
         let (outcomes, online) = (counts.succeeded + counts.failed, rollout.online.unwrap_or_default());
         let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
         let has_list_changed = std::mem::replace(&mut self.was_listed, has(Cause::WaitlistOnline)) != has(Cause::WaitlistOnline);
@@ -144,6 +146,12 @@ mod tests {
         assert_eq!(waits(&[(99, 4, 0, &[Cause::Waitlist]), (100, 5, 0, &[Cause::Waitlist])]), [false, false]);
         let polls = [(100, 5, 0, ONLINE), (120, 6, 0, ONLINE), (145, 6, 0, ONLINE), (150, 6, 0, ONLINE)];
         assert_eq!(waits(&polls), [true, true, true, false]);
+    }
+
+    #[test]
+    fn a_held_waitlist_is_not_awaited() {
+        let held = &[Cause::NoReports, Cause::Waitlist, Cause::WaitlistOnline];
+        assert_eq!(waits(&[(100, 5, 0, ONLINE), (101, 6, 0, held)]), [true, false]);
     }
 
     #[test]

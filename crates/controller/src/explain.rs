@@ -14,6 +14,7 @@ use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
 use crate::ledger::Summary;
 use crate::ledgers::Ledgers;
+use crate::metrics::MetricVerdict;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
@@ -378,7 +379,10 @@ fn describe(verdict: Verdict, counts: &GateCounts) -> String {
         Verdict::Unsettled | Verdict::Baking if counts.adaptive.awaits_crashes => {
             "devices have crashed, so it neither grows nor passes until it is clear whether that recurs".to_owned()
         }
-        Verdict::Unsettled if counts.is_growing && counts.adaptive.is_braked => {
+        Verdict::Unsettled if counts.metrics == MetricVerdict::InDoubt => {
+            "neither grows nor passes while a device metric is in doubt".to_owned()
+        }
+        Verdict::Unsettled if counts.is_growing && (counts.adaptive.is_braked || counts.adaptive.is_stalled) => {
             "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
         }
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),

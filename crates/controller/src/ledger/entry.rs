@@ -1,6 +1,7 @@
 //! What a ledger counts. Entries contain no device key and no text, so that many devices share each of them.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
 
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
@@ -216,7 +217,7 @@ impl Period {
 
 /// An interned attribute value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Label(u32);
+pub(super) struct Label(NonZeroU32);
 
 /// The attribute values that a ledger has seen.
 #[derive(Clone, Debug, Default)]
@@ -231,7 +232,8 @@ impl Labels {
         if let Some(label) = self.by_text.get(text) {
             return *label;
         }
-        let label = Label(u32::try_from(self.texts.len()).expect("devices and their attributes are bounded"));
+        let number = u32::try_from(self.texts.len() + 1).ok().and_then(NonZeroU32::new);
+        let label = Label(number.expect("devices and their attributes are bounded"));
         self.by_text.insert(text.to_owned(), label);
         self.texts.push(text.to_owned());
         label
@@ -252,6 +254,6 @@ impl Labels {
     }
 
     pub(super) fn text(&self, label: Label) -> &str {
-        &self.texts[label.0 as usize]
+        &self.texts[label.0.get() as usize - 1]
     }
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::events::Events;
 use crate::limits::{
-    CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, IDLE_MAX, STEP_BACKOFF_MAX,
+    CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, IDLE_MAX, SCAN_PAUSE, STEP_BACKOFF_MAX,
     STEP_BACKOFF_MIN, STEPS_IN_FLIGHT_MAX, VERDICT_INTERVAL_MAX,
 };
 use crate::step_retries::{self, StepRetries};
@@ -198,7 +198,7 @@ impl Events {
     /// Keeps the controller from monopolizing a core. Changes meanwhile stay pending. A rollout that waits for a scan cuts it short.
     async fn rest(&self, computed_for: Duration) {
         let is_scanning = self.controller.is_scanning().await;
-        tokio::time::sleep(if is_scanning { CONTROLLER_INTERVAL_MIN } else { idle_time(computed_for) }).await;
+        tokio::time::sleep(if is_scanning { SCAN_PAUSE } else { idle_time(computed_for) }).await;
     }
 
     async fn evaluate(self: &Arc<Self>, retries: StepRetries) -> Result<Round> {

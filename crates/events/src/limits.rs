@@ -144,6 +144,8 @@ pub const SUCCESS_INFERENCE_DELAY: Duration = Duration::from_millis(500);
 pub const INFERRED_PER_ENTRY_MAX: usize = 500;
 /// Minimum time between controller passes, so that a burst of events causes only one.
 pub const CONTROLLER_INTERVAL_MIN: Duration = Duration::from_millis(50);
+/// The same between two slices of a scan. A fleet of millions has hundreds of slices, and its rollouts wait for the last.
+pub const SCAN_PAUSE: Duration = Duration::from_millis(5);
 /// The controller sleeps this multiple of the time that its last pass spent computing.
 pub const IDLE_FACTOR: u32 = 4;
 /// Maximum of that sleep, which delays the verdict on a report that arrives during it.

@@ -103,6 +103,19 @@ fn writes_without_compaction_become_a_backlog() {
 }
 
 #[test]
+fn merged_files_are_deleted_before_the_next_merge_is_due() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("db");
+    let store = create(&path);
+    let reader = (0..10).map(|round| store.write(puts(round)).unwrap()).reduce(|_, newer| newer);
+    compact(&store, |_, _| false);
+    assert_eq!(files(&path), 11);
+    drop(reader);
+    compact(&store, |_, _| false);
+    assert_eq!(files(&path), 1);
+}
+
+#[test]
 fn a_deleted_row_leaves_the_files_once_no_view_has_it() {
     let dir = tempfile::tempdir().unwrap();
     let (path, key) = (dir.path().join("db"), b"a device's key".to_vec());

@@ -166,6 +166,8 @@ impl SortedStore {
     /// Reads and writes continue meanwhile.
     pub fn compact(&self, is_garbage: &IsGarbage) -> io::Result<bool> {
         let _compacting = lock(&self.compacting);
+        // The tree does that only after its next merge, so it would always keep the input of the last one.
+        self.delete_replaced_files()?;
         *lock(&self.filter) = Some(Arc::clone(is_garbage));
         let strategy = Leveled::default().with_l0_threshold(SORTED_RUNS_MERGED).with_table_target_size(SORTED_TABLE_BYTES);
         let before = self.visible.get();

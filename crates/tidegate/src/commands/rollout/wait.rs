@@ -47,9 +47,9 @@ pub struct Reached {
 impl Reached {
     /// What to do if its remaining targets get no update slot, or their waitlist is held.
     pub fn slots_advice(&self) -> Option<String> {
-        let is_held = self.summary.held.is_some() && tidegate_model::waitlist::of(&self.release, &self.policy).is_some();
-        let is_stuck = is_held || Cause::parse(&self.summary.cause)? == Cause::NoUpdateSlot;
-        is_stuck.then(|| render::advice(&self.summary))
+        let held = self.summary.held.as_ref().filter(|_| tidegate_model::waitlist::of(&self.release, &self.policy).is_some());
+        let lacks_slots = Cause::parse(&self.summary.cause) == Some(Cause::NoUpdateSlot);
+        held.map(render::held_line).or_else(|| lacks_slots.then(|| render::advice(&self.summary)))
     }
 }
 

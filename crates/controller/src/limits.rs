@@ -129,6 +129,8 @@ pub const FIRST_KNOWN_PART: u64 = 6;
 pub const GROWTH_PART_MIN: usize = 16;
 /// The attribute by which an adaptive gate tests and admits devices separately.
 pub const MODEL_ATTRIBUTE: &str = "model";
+/// The name of the slices by previous release.
+pub(crate) const PREVIOUS_RELEASE: &str = "previous release";
 /// The other attributes by which a gate that learns does so.
 pub const SLICED_ATTRIBUTES_MAX: usize = 7;
 /// An attribute with more values is no slice.

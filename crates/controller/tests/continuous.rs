@@ -405,3 +405,25 @@ fn devices_that_go_on_to_a_newer_release_stay_in_their_slices() {
     failed.iter().for_each(|device| _ = runner.reports(*device, "r1", RolledBackLocally, ""));
     assert_eq!(runner.release("r1").rollout.state, RolloutState::Active, "{:?}", runner.explain("r1"));
 }
+
+#[test]
+fn a_stacked_release_is_held_once_only_a_slice_with_two_lost_canaries_is_left() {
+    let mut runner = Runner::new();
+    runner.sees(0..20, &[("model", "akita")]).sees(20..40, &[("model", "boxer")]);
+    (1..=2).for_each(|number| deploy(&mut runner, number, PUBLISH).unwrap());
+    let mut done = BTreeSet::new();
+    for _ in 0..6 {
+        assert!(runner.release("r2").rollout.held().is_none(), "{:?}", runner.explain("r2"));
+        for device in runner.offered(40, "r2").into_iter().filter(|device| done.insert(*device)) {
+            runner.notes(device, "r2", if device < 20 { Succeeded } else { Rebooting }, "");
+        }
+        runner.settle();
+        wait(&mut runner, HOUR + 600);
+        if done.len() >= 22 {
+            break;
+        }
+    }
+    assert_eq!((done.len(), done.range(20..).count()), (22, 2));
+    let held = runner.release("r2").rollout.held().expect("a hold");
+    assert!(held.message.contains("model boxer"), "{held}");
+}

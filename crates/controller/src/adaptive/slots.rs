@@ -70,7 +70,8 @@ impl<'a> Slots<'a> {
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
         counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
-        counts.adaptive.is_stalled |= self.overtaken.is_cut_off(&self.population.admitted);
+        counts.adaptive.is_stalled |=
+            self.overtaken.is_cut_off(self.population) && self.is_growing() && self.joining().is_empty();
     }
 
     /// About how long the remaining stages will take; `None` unless they are paced, or if that is only minutes.
@@ -273,6 +274,14 @@ impl<'a> Slots<'a> {
         self.slice_allowance(&own).saturating_sub(own.total()).min(stacked)
     }
 
+    fn free_in_trait(&self, name: &str) -> u64 {
+        if !self.overtaken.is_exposed(name) {
+            return self.free_in(|it| it.traits.get(name));
+        }
+        let own = self.population.traits.get(name).copied().unwrap_or_default();
+        self.slice_allowance(&own).saturating_sub(own.total())
+    }
+
     /// Devices that have never had a slot, as many as the roster can still take.
     fn fresh(&self) -> impl Iterator<Item = Candidate<'a>> + use<'a> {
         // After the last stage, only devices on the waitlist need one.
@@ -342,7 +351,7 @@ impl<'a> Slots<'a> {
         let mut free_by_trait: BTreeMap<&str, u64> = BTreeMap::new();
         for Candidate { key, slices: Membership { model, is_windowed, is_carried }, traits, is_new, .. } in self.candidates() {
             let left = free_by_model.entry(model).or_insert_with(|| self.free_in(|it| it.models.get(model)));
-            let is_full = |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in(|it| it.traits.get(name))) == 0;
+            let is_full = |name| *free_by_trait.entry(name).or_insert_with(|| self.free_in_trait(name)) == 0;
             if *left == 0
                 || (is_windowed && free_windowed == 0)
                 || (is_carried && free_carried == 0)

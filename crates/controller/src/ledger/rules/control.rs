@@ -9,11 +9,10 @@ use crate::contact::absent_at;
 use crate::health::index::Name;
 use crate::health::trial::Trial;
 use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
-use crate::limits::{CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, SILENCE_BUCKETS, SILENT_AFTER_MAX};
+use crate::limits::{
+    CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS, SILENT_AFTER_MAX,
+};
 use crate::metrics::Contribution;
-
-/// The name of the slices by previous release.
-const PREVIOUS: &str = "previous release";
 
 impl Rules {
     /// An update can change what a device reports, so these are its values at the offer.
@@ -33,7 +32,8 @@ impl Rules {
         let has_skipped =
             if was_offered { seen.history.has_skipped_offer } else { row.trial.is_none() && seen.has_pending_offer() };
         let (previous, others) = traits.split_at_mut(1);
-        previous[0] = self.previous(row).filter(|_| !has_skipped).map(|release| labels.intern_pair(PREVIOUS, release.as_str()));
+        previous[0] =
+            self.previous(row).filter(|_| !has_skipped).map(|release| labels.intern_pair(PREVIOUS_RELEASE, release.as_str()));
         for (name, value) in seen.facts.attributes().take_while(|_| learned.attributes[0].is_some()) {
             let hash = Some(Name::of(name));
             let Some(index) = learned.attributes.iter().position(|sliced| *sliced == hash) else { continue };

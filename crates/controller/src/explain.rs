@@ -275,7 +275,7 @@ fn waits(
         }
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts);
-            let back = if status.no_rollback.is_some() { "rollout undo" } else { "rollback" };
+            let back = if status.no_rollback().is_some() { "rollout undo" } else { "rollback" };
             Some(format!("paused, because {cause}: use `{back}`, or `resume --acknowledge`"))
         }
         Cause::Paused => Some("paused: it waits for resume".to_owned()),

@@ -63,12 +63,11 @@ pub struct Status<'a> {
     pub proposal: Option<u64>,
     /// A proposed rollback of it that can no longer be approved, unless another change replaces that.
     pub stale_rollback: Option<u64>,
-    /// Why its devices cannot go back, if it is in trouble.
-    pub no_rollback: Option<rollback::Refusal>,
     /// When it is expected to finish, while it is running.
     pub estimated_finish: Option<Timestamp>,
     /// The instant that it describes.
     pub as_of: Timestamp,
+    catalog: &'a Catalog,
 }
 
 /// The devices of a rollout. A count is `None` if it is unknown.
@@ -153,9 +152,9 @@ impl Statuses {
             held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
             proposal: open.first().map(|it| it.id),
             stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
-            no_rollback: None,
             estimated_finish: None,
             as_of: self.now,
+            catalog: &self.catalog,
         };
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
@@ -175,12 +174,7 @@ impl Statuses {
         conditions.dedup_by_key(|condition| condition.cause);
         let status = Status { conditions, ..status };
         let remaining = counters.and_then(|counters| counters.remaining).filter(|_| status.state() == State::Running);
-        let is_in_trouble = release.linked
-            && status.state() != State::Withdrawn
-            && [Cause::GateFailed, Cause::Recalled, Cause::Failing, Cause::NoReports].into_iter().any(|cause| status.has(cause));
-        let refusal = || rollback::plan(&self.catalog, release, rollback::Target::Default, false).err();
-        let no_rollback = is_in_trouble.then(refusal).flatten();
-        Status { no_rollback, estimated_finish: remaining.map(|remaining| self.now.plus(remaining)), ..status }
+        Status { estimated_finish: remaining.map(|remaining| self.now.plus(remaining)), ..status }
     }
 
     /// Whether its rollback has devices left, or has stopped and no newer release has been published for them.
@@ -245,6 +239,14 @@ impl Statuses {
 }
 
 impl Status<'_> {
+    /// Why its devices cannot go back, if it is in trouble. This reads all releases.
+    pub(crate) fn no_rollback(&self) -> Option<rollback::Refusal> {
+        let is_in_trouble = self.release.linked
+            && self.state() != State::Withdrawn
+            && [Cause::GateFailed, Cause::Recalled, Cause::Failing, Cause::NoReports].into_iter().any(|cause| self.has(cause));
+        is_in_trouble.then(|| rollback::plan(self.catalog, self.release, rollback::Target::Default, false))?.err()
+    }
+
     /// The condition that decides the state.
     #[must_use]
     pub fn main(&self) -> &Condition {

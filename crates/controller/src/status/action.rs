@@ -149,7 +149,7 @@ impl Status<'_> {
             Action::Enable => format!("rollout enable {id}"),
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
-            Action::Undo if self.no_rollback.is_some() && self.cause() != Cause::TargetsStranded => {
+            Action::Undo if self.no_rollback().is_some() && self.cause() != Cause::TargetsStranded => {
                 format!("rollout undo {}", self.release.id)
             }
             Action::Undo => {

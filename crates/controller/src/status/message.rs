@@ -30,8 +30,7 @@ impl Status<'_> {
         let review = self.proposal.map(|id| format!("Change {id} awaits review."));
         let stale = |id| format!("Change {id} can no longer be approved, because devices cannot go back to its target.");
         let review = review.or(self.stale_rollback.map(stale));
-        let no_rollback =
-            self.no_rollback.as_ref().map(|refusal| format!("`tidegate rollback` would refuse, because {refusal}."));
+        let no_rollback = self.no_rollback().map(|refusal| format!("`tidegate rollback` would refuse, because {refusal}."));
         conditions.map(|condition| self.sentence(condition, when)).chain(no_rollback).chain(review).collect::<Vec<_>>().join(" ")
     }
 

@@ -8,10 +8,10 @@ use tidegate_controller::status::{Cause, Statuses};
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::presence::Tracking;
-use tidegate_model::{HeldCause, Policy, Span};
+use tidegate_model::{HeldCause, Policy, Span, Spec};
 
 use crate::adaptive::built_in;
-use crate::support::{HOUR, Runner, after, key, os, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, after, bundle, key, os, release, release_id};
 
 const STEP: u64 = HOUR / 6;
 const COMPLETED: &str = "Completed all -";
@@ -43,6 +43,7 @@ struct Fleet {
     is_cut: fn(usize, u64) -> bool,
     /// The devices of a rare model, which the release cuts off.
     rare: usize,
+    release: &'static str,
 }
 
 impl Fleet {
@@ -58,14 +59,25 @@ impl Fleet {
 
     fn with(policy: Policy, size: usize) -> Self {
         let (runner, offered, is_cut) = (Runner::with(policy), BTreeMap::new(), |_, _| false);
-        Self { runner, size, interval: 2 * STEP, is_regular: |_, _| true, secs: 0, offered, logged_checks: 0, is_cut, rare: 0 }
+        Self {
+            runner,
+            size,
+            interval: 2 * STEP,
+            is_regular: |_, _| true,
+            secs: 0,
+            offered,
+            logged_checks: 0,
+            is_cut,
+            rare: 0,
+            release: "r1",
+        }
     }
 
     /// `script` gets the number of earlier offers.
     fn play(&mut self, hours: u64, script: impl Fn(usize) -> Script) -> &mut Self {
         for _ in 0..hours * HOUR / STEP {
             if self.secs.is_multiple_of(self.interval) {
-                let offered = self.runner.offered(self.size, "r1");
+                let offered = self.runner.offered(self.size, self.release);
                 let (is_cut, secs) = (self.is_cut, self.secs);
                 for device in (0..self.size).filter(|device| !is_cut(*device, secs)) {
                     let is_offered = offered.contains(&device) && !self.is_updated(device);
@@ -85,7 +97,7 @@ impl Fleet {
             for (device, (script, since)) in &self.offered {
                 for (_, act) in script.iter().filter(|(delay, _)| since + delay == self.secs) {
                     if let Act::Report(kind) = act {
-                        self.runner.notes(*device, "r1", *kind, "");
+                        self.runner.notes(*device, self.release, *kind, "");
                     }
                 }
             }
@@ -112,15 +124,15 @@ impl Fleet {
             device: key(&format!("d{device}")),
             attributes: (device < self.rare).then(|| ("model".to_owned(), "corgi".to_owned())).into_iter().collect(),
             tags: [].into(),
-            runs: Some(release_id(if self.is_updated(device) { "r1" } else { "r0" })),
-            offered: is_offered.then(|| release_id("r1")),
+            runs: Some(release_id(if self.is_updated(device) { self.release } else { "r0" })),
+            offered: is_offered.then(|| release_id(self.release)),
             timing: Some(CheckTiming {
                 at: now,
                 interval: Some(Span::from_secs(if (self.is_regular)(device, self.secs) { self.interval } else { 0 })),
             }),
         };
         let catalog = self.runner.state.catalog();
-        let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release("r1")), Span::from_days(7), now);
+        let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release(self.release)), Span::from_days(7), now);
         if self.runner.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
             self.runner.health.record_sighting(&sighting, now);
             self.logged_checks += 1;
@@ -128,11 +140,11 @@ impl Fleet {
     }
 
     fn held(&self) -> Option<HeldCause> {
-        self.runner.release("r1").rollout.held().map(|held| held.cause)
+        self.runner.release(self.release).rollout.held().map(|held| held.cause)
     }
 
     fn status(&self) -> String {
-        format!("{:?}", self.runner.explain("r1"))
+        format!("{:?}", self.runner.explain(self.release))
     }
 }
 
@@ -533,4 +545,22 @@ fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
     };
     assert_eq!(learned(None, ["r0"; 4]), Some(Span::from_days(1)));
     assert_eq!([learned(Some(Span::ZERO), ["r0"; 4]), learned(None, ["r0", "r1", "r2", "r3"])], [None; 2]);
+}
+
+#[test]
+fn a_stacked_release_with_a_cut_off_slice_is_not_held_while_other_devices_will_join() {
+    let learning = |id| Spec::Policy(crate::continuous::continuous(id, |gate| gate.learn = true));
+    let mut fleet = Fleet { runner: Runner::new(), rare: 50, release: "r2", ..Fleet::new(100) };
+    fleet.runner.apply(vec![learning("r1"), Spec::Bundle(bundle("b2")), Spec::Release(Box::new(release(2))), learning("r2")]);
+    fleet.play(1, |_| SUCCEEDS).runner.act("r1", PUBLISH);
+    let earlier = fleet.runner.offered(50, "r1");
+    for corgi in &earlier {
+        fleet.runner.notes(*corgi, "r1", Succeeded, "");
+        fleet.offered.insert(*corgi, (&[(0, Act::GoOffline)], 0));
+    }
+    fleet.runner.act("r2", PUBLISH);
+    assert!((0..24).any(|_| fleet.play(1, |_| SUCCEEDS).held().is_some()), "{}", fleet.status());
+    let offered = fleet.offered.len();
+    assert_eq!(fleet.play(6, |_| SUCCEEDS).offered.len(), offered, "{}", fleet.status());
+    assert_eq!(fleet.offered.range(..50).count(), earlier.len() + 2);
 }

@@ -13,7 +13,7 @@ use tidegate_model::{Command, Gate, Policy, ReleaseSpec, Rollback, RolloutState,
 use crate::adaptive::{built_in, play, with_fleet};
 use crate::support::{HOUR, PUBLISH, Runner, START, SUPERSEDE, bundle, key, os, release, release_id};
 
-fn continuous(release: &str, edit: impl Fn(&mut Gate)) -> Policy {
+pub fn continuous(release: &str, edit: impl Fn(&mut Gate)) -> Policy {
     let mut policy = Policy { release: release_id(release), ..built_in() };
     for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
         gate.continuous = true;

@@ -70,8 +70,18 @@ impl<'a> Slots<'a> {
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
         counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
-        counts.adaptive.is_stalled |=
-            self.overtaken.is_cut_off(self.population) && self.is_growing() && self.joining().is_empty();
+        counts.adaptive.is_stalled |= self.is_cut_off();
+    }
+
+    /// Whether its lost canaries keep all remaining devices from a stacked release. The brakes do not count, because they end by themselves.
+    fn is_cut_off(&self) -> bool {
+        self.overtaken.is_cut_off(self.population)
+            && self.is_growing()
+            && self.within_slices(self.stacked_free().min(1) as usize).is_empty()
+    }
+
+    fn stacked_free(&self) -> u64 {
+        self.overtaken.free(&self.population.admitted, |it| Some(&it.admitted))
     }
 
     /// About how long the remaining stages will take; `None` unless they are paced, or if that is only minutes.
@@ -330,10 +340,10 @@ impl<'a> Slots<'a> {
 
     fn joining(&self) -> BTreeSet<DeviceKey> {
         let admitted = &self.population.admitted;
-        let free = self.free().min(self.overtaken.free(admitted, |it| Some(&it.admitted)));
+        let free = self.free().min(self.stacked_free());
         let mut free = usize::try_from(free).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
         free = self.slow_failure_limit().map_or(free, |limit| free.min(limit as usize));
-        let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
+        let capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
         let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(self.population);
         if free == 0 || is_braked || (free < batch && self.candidates().nth(free).is_some()) {
@@ -341,10 +351,15 @@ impl<'a> Slots<'a> {
         }
         // The lease of a slot would run out while its device waits for an update slot.
         let updating = admitted.waiting + admitted.in_progress + admitted.retrying;
-        free = self.max_unavailable().map_or(free, |limit| free.min(limit.saturating_sub(updating) as usize));
+        self.within_slices(self.max_unavailable().map_or(free, |limit| free.min(limit.saturating_sub(updating) as usize)))
+    }
+
+    /// The first `free` candidates that have a slot in each of their slices.
+    fn within_slices(&self, mut free: usize) -> BTreeSet<DeviceKey> {
         if free == 0 {
             return BTreeSet::new();
         }
+        let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
         let mut free_windowed = self.free_in(|it| Some(&it.windowed));
         let mut free_carried = self.free_in(|it| Some(&it.carried));

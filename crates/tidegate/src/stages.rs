@@ -26,7 +26,7 @@ pub fn render(status: &RolloutStatus) -> Vec<String> {
         let order = number.cmp(&current);
         let bar = bar(stage, order.is_eq().then_some(progress));
         let summary = match order {
-            std::cmp::Ordering::Less if is_withdrawn => format!("passed; {}", reports(stage)),
+            std::cmp::Ordering::Less if is_withdrawn || progress.held.is_some() => format!("passed; {}", reports(stage)),
             std::cmp::Ordering::Less => format!("passed; {}", outcomes(stage)),
             std::cmp::Ordering::Equal if rollout.state == RolloutState::Draft => "not published".to_owned(),
             std::cmp::Ordering::Equal if rollout.held().is_some() => format!("held; {}", reports(stage)),

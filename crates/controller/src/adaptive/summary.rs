@@ -83,10 +83,11 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
 pub(crate) fn lost_slice(population: &Population) -> Option<String> {
     let models = population.models.iter().filter(|(model, _)| !model.is_empty());
     let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
-    let slices = models.chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
+    let windowed = population.is_partly_windowed().then(|| ("maintenance window".to_owned(), &population.windowed));
+    let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
     let lost = |census: &Census| census.missing + census.silent;
     let causes = slices.filter(|(_, census)| lost(census) > census.healthy().max(1) && !is_bystander(census, population));
-    causes.max_by_key(|(_, census)| lost(census)).map(|(name, _)| name)
+    causes.min_by_key(|(_, census)| (std::cmp::Reverse(lost(census)), census.healthy())).map(|(name, _)| name)
 }
 
 fn harmed(census: &Census) -> u64 {

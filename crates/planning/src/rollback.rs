@@ -151,7 +151,13 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         );
         notices.extend(plan.passed_over.iter().map(|id| {
             let instead = match catalog.releases().get(id).map(|other| &other.body) {
-                Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => "; its own rollout is unchanged",
+                Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => {
+                    match (other.rollout.state, other.rollout.held()) {
+                        (RolloutState::Active, Some(_)) => "; its rollout is held, but the devices that it has admitted still install it",
+                        (RolloutState::Active, None) => "; its rollout continues, so more devices install it",
+                        _ => "; its own rollout is unchanged", // It is paused.
+                    }
+                }
                 Some(other) if other.rollout.gate_failed => ", although its gate has failed",
                 Some(other) if other.rollout.state == RolloutState::Paused => "; to go back to it instead, resume it first",
                 Some(other) if tidegate_model::withdrawal::is_superseded_healthy(other) => {

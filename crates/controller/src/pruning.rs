@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_machine::State;
 use tidegate_machine::retention::{self, Kept, Plan};
-use tidegate_model::{ProductId, Release, ReleaseId, RetentionRule, Timestamp};
+use tidegate_model::{
+    Catalog, ProductId, Release, ReleaseId, RetentionRule, RolloutState, Timestamp, Version, continuous, withdrawal,
+};
 
 use crate::health::{Health, tally};
 
@@ -38,7 +40,27 @@ pub fn plan_pruning(
         id if previous.contains(id) => Some(Kept::RollbackTarget),
         id if !only.is_empty() && !only.contains(id) => Some(Kept::NotSelected),
         id if newest.contains(id) => Some(Kept::Newest),
+        _ if only.is_empty() && could_return(state.catalog(), release) => Some(Kept::Withdrawn),
         _ => release.rollout.activated_at.filter(|at| now < at.plus(rule.min_age)).map(|_| Kept::Recent),
     };
     retention::plan(state, product, wanted)
+}
+
+/// Whether only its record keeps a bad release from being deployed again. `deploy` also refuses a version below a healthy one. It takes
+/// two of those, because the newer may still be rolled back.
+fn could_return(catalog: &Catalog, release: &Release) -> bool {
+    let version = |it: &Release| {
+        let text = it.version.as_ref().or_else(|| catalog.bundles().get(&it.bundle)?.body.version.as_ref())?;
+        Version::parse(catalog.products().get(&it.product)?.body.version_scheme, text.as_str()).ok()
+    };
+    let rollout = &release.rollout;
+    let is_bad = rollout.state == RolloutState::RolledBack && (rollout.gate_failed || rollout.revert_to.is_some());
+    let Some(own) = is_bad.then(|| version(release)).flatten() else { return false };
+    let is_healthy = |it: &&Release| it.rollout.state == RolloutState::Completed || withdrawal::is_superseded_healthy(it);
+    continuous::successors(catalog, release)
+        .filter(is_healthy)
+        .filter_map(version)
+        .filter(|later| own.is_below(later))
+        .nth(1)
+        .is_none()
 }

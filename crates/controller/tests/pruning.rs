@@ -151,3 +151,18 @@ fn a_completed_rollout_keeps_only_the_size_of_its_roster() {
     assert!(rollout.admitted.is_empty() && rollout.dismissed.is_empty());
     assert_eq!(roster::size(rollout), 60);
 }
+
+#[test]
+fn a_bad_release_stays_until_two_higher_versions_are_healthy_unless_it_is_named() {
+    let mut runner = history(|_, _| {});
+    crate::rollback::roll_back(&mut runner, "r7", None, false).unwrap();
+    for (number, expected) in [(8, Some(Kept::Withdrawn)), (9, None)] {
+        let version = Some(tidegate_model::VersionText::new(&format!("{number}.0.0")).unwrap());
+        let spec = ReleaseSpec { version, version_requirement: Some(format!("<{number}.0.0")), ..release(number) };
+        runner.apply(vec![Spec::Bundle(bundle(&format!("b{number}"))), Spec::Release(Box::new(spec))]);
+        runner.act(&format!("r{number}"), PUBLISH).act_because(&format!("r{number}"), Verb::Complete, "test");
+        let (rule, bad) = (RetentionRule { keep: 0, min_age: Span::ZERO }, release_id("r7"));
+        let kept = |only| plan_pruning(&runner.state, &runner.health, &os(), rule, &only, runner.now)[&bad];
+        assert_eq!([BTreeSet::new(), [bad.clone()].into()].map(kept), [expected, None]);
+    }
+}

@@ -34,6 +34,8 @@ named_enum! {
         Required = "REQUIRED",
         /// Its bundle is recalled, and could be published again if it were deleted.
         Recalled = "RECALLED",
+        /// It was withdrawn as bad, and its version could be deployed again if it were deleted.
+        Withdrawn = "WITHDRAWN",
         /// It keeps devices from being rolled back across it.
         NoWayBack = "NO_WAY_BACK",
         /// Devices would roll back to it.

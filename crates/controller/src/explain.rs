@@ -129,6 +129,8 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
+    progress.waits.extend(failures_outside_stages(health, &view));
+    progress.waits.extend(reports.ledgers.get(view.release()).and_then(|ledger| crate::roster::shortfall(&view, ledger)));
     progress.waits.extend(crate::update_slots::describe(catalog, health, reports.ledgers, view.release(), now));
     progress.waits.extend(
         isolation::held(catalog, release)
@@ -136,6 +138,17 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
             .map(|(name, value)| format!("devices with {name} {value} are held: failures are confined to them")),
     );
     Some(progress)
+}
+
+/// Only an adaptive gate counts the attempts that began when no stage was open.
+fn failures_outside_stages(health: &Health, view: &RolloutView<'_>) -> Option<String> {
+    let counts = *health.outcomes(&view.release().id).get(&None)?;
+    (counts.failed > 0 && !view.stage().is_some_and(Stage::is_adaptive)).then(|| {
+        format!(
+            "outside its stages: {} succeeded, {} failed ({} rolled back)",
+            counts.succeeded, counts.failed, counts.rolled_back
+        )
+    })
 }
 
 /// The evidence stored with the last verdict, or else this node's current counts.

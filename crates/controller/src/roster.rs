@@ -23,6 +23,16 @@ pub(crate) fn growth(view: &RolloutView<'_>, ledger: &Ledger) -> Option<StepActi
     (!devices.is_empty()).then_some(StepAction::Admit { devices, size: wanted })
 }
 
+/// Says so if slots stay empty because the other targets are not registered.
+pub(crate) fn shortfall(view: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
+    let (summary, admitted) = (ledger.summary(), view.rollout().admitted.len() as u64);
+    let stage = view.stage().filter(|stage| summary.has_registered && view.is_stage_open() && !stage.reassigns_slots())?;
+    let expected = summary.counts.stage.known.min(wanted(&stage.exposure, summary)?.into());
+    (view.is_watched() && admitted < expected && ledger.candidates().next().is_none()).then(|| {
+        format!("the roster has {admitted} of {expected} devices: only registered ones join, because the cohort has some")
+    })
+}
+
 fn count(devices: u32) -> usize {
     usize::try_from(devices).unwrap_or(usize::MAX)
 }

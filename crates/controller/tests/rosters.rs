@@ -48,6 +48,17 @@ fn with_registered_devices_only_those_enter() {
     let registered = (10..14).map(|i| Spec::Device(device(&format!("d{i}"), Some("stable"), &[]))).collect();
     runner.apply(registered).apply(vec![Spec::Policy(counted("r1", 20))]).act("r1", PUBLISH);
     assert_eq!(runner.offered(50, "r1"), (10..14).collect());
+    let waits = runner.explain("r1").waits;
+    assert!(waits.iter().any(|line| line.starts_with("the roster has 4 of 20 devices: only registered")), "{waits:?}");
+}
+
+#[test]
+fn status_shows_the_failures_of_devices_that_began_after_completion() {
+    let mut runner = Runner::new();
+    runner.sees(0..50, &[]).apply(vec![Spec::Policy(counted("r1", 20))]).act("r1", PUBLISH);
+    runner.act_because("r1", tidegate_model::Verb::Complete, "test").at(60);
+    runner.reported(20..50, "r1", tidegate_controller::EventKind::RolledBackLocally);
+    assert_eq!(runner.explain("r1").waits, ["outside its stages: 0 succeeded, 30 failed (30 rolled back)"]);
 }
 
 #[test]

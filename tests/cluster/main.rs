@@ -1,5 +1,6 @@
 //! Tests against clusters of real processes. They run concurrently; `tidegate_harness::permit` limits how many.
 
+mod background_tasks;
 mod backups;
 mod clocks;
 mod console;

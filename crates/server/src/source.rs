@@ -172,6 +172,9 @@ impl SnapshotSource for Source {
         }
         alarms.extend(self.events.unavailable_reason());
         alarms.extend(self.events.monitoring_gap().map(|gap| format!("gated rollouts are withheld: {gap}")));
+        // This page needs no authentication, and the errors may name paths and buckets.
+        let failures = self.replica.task_failures.list().into_iter();
+        alarms.extend(failures.map(|failure| format!("cannot {}: see `tidegate doctor`", failure.task)));
         let status = self.replica.consensus.status();
         if status.is_disk_low {
             alarms.push("the disk is nearly full: only emergency writes are accepted".to_owned());

@@ -34,6 +34,8 @@ fn written(stores: &FleetStores) -> Arc<FleetStore> {
     records.install(state(), Some(stores.empty()));
     let store = records.flush().unwrap();
     store.close();
+    // This waits for a background compaction, which still locks the directory.
+    store.compact_all().unwrap_err();
     store
 }
 

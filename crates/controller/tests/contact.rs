@@ -564,3 +564,17 @@ fn a_stacked_release_with_a_cut_off_slice_is_not_held_while_other_devices_will_j
     assert_eq!(fleet.play(6, |_| SUCCEEDS).offered.len(), offered, "{}", fleet.status());
     assert_eq!(fleet.offered.range(..50).count(), earlier.len() + 2);
 }
+
+#[test]
+fn an_offer_that_is_recorded_just_after_its_slot_expired_adds_no_canary() {
+    let mut fleet = Fleet::learning(100);
+    (0..100).for_each(|device| fleet.check(device, false));
+    fleet.runner.settle();
+    let first = fleet.runner.offered(100, "r1");
+    let expires = |secs: &u64| !fleet.runner.at(*secs).release("r1").rollout.dismissed.is_empty();
+    fleet.secs = (1..2 * HOUR).find(expires).unwrap();
+    first.iter().take(4).for_each(|device| fleet.check(*device, true));
+    fleet.runner.settle();
+    let offered = fleet.runner.at(fleet.secs + 2).offered(100, "r1");
+    assert_eq!((offered.len(), offered.intersection(&first).count()), (10, 4));
+}

@@ -145,7 +145,14 @@ impl<'a> Slots<'a> {
     }
 
     fn has_lease(&self) -> bool {
-        self.ledger.leases().next_expiry().is_some()
+        self.ledger.leases().next_expiry().is_some() || self.reserved_until().is_some()
+    }
+
+    /// Until when the slots of dismissed canaries stay empty. One may have got its offer just before, and would exceed the limit.
+    fn reserved_until(&self) -> Option<Timestamp> {
+        let Population { admitted, inherited, .. } = self.population;
+        self.ledger.rules().learned().filter(|_| admitted.proven == inherited.proven)?;
+        self.ledger.leases().next_confirmation()
     }
 
     /// Whether more offers may come to the stage, or to one of its cells.
@@ -166,6 +173,7 @@ impl<'a> Slots<'a> {
         let domains = self.view.rollout().cells.keys().map(|domain| self.absent_at(Some(domain)));
         [
             self.ledger.leases().next_expiry(),
+            self.reserved_until(),
             self.top_up_at(),
             self.absent_at(None),
             self.presence_known_at(),
@@ -346,7 +354,7 @@ impl<'a> Slots<'a> {
         let capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
         let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
         let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(self.population);
-        if free == 0 || is_braked || (free < batch && self.candidates().nth(free).is_some()) {
+        if free == 0 || is_braked || self.reserved_until().is_some() || (free < batch && self.candidates().nth(free).is_some()) {
             return BTreeSet::new();
         }
         // The lease of a slot would run out while its device waits for an update slot.

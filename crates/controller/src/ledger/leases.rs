@@ -97,6 +97,13 @@ impl Leases {
         self.queue_from(Slot::Leased, self.now.plus(Span::from_millis(1))).next().map(|(at, _)| at)
     }
 
+    /// When the offers that came just before a recent dismissal will have been recorded.
+    pub(crate) fn next_confirmation(&self) -> Option<Timestamp> {
+        let recent = self.queues.range(..(Slot::Returning, Timestamp::from_millis(0), min_key())).next_back();
+        let (_, at, _) = recent.filter(|(slot, ..)| *slot == Slot::Dismissed)?;
+        Some(at.plus(SIGHTING_LAG)).filter(|at| *at > self.now)
+    }
+
     fn queue_from(&self, slot: Slot, from: Timestamp) -> impl Iterator<Item = (Timestamp, &DeviceKey)> {
         let queued = self.queues.range((slot, from, min_key())..);
         queued.take_while(move |(of, ..)| *of == slot).map(|(_, at, key)| (*at, key))

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
+use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES, STORED_EVIDENCE};
 use tidegate_machine::{ReasonCode, State};
 use tidegate_model::{
     Catalog, CellState, CohortId, Command, HeldCause, Policy, ProductId, Release, ReleaseId, RolloutState, Stage, StageState,
-    StepAction, Stored, Timestamp, Version, continuous,
+    StepAction, Stored, Timestamp, Version, continuous, waitlist,
 };
 
 use crate::device_reports::DeviceReports;
@@ -111,10 +111,7 @@ pub(crate) struct Round<'a> {
     pub(crate) reports: &'a DeviceReports<'a>,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,
-    /// Whether the cluster version supports evidence in verdicts.
-    stores_evidence: bool,
-    /// Whether it supports the step that marks a rollout as held.
-    stores_held: bool,
+    cluster_version: u32,
 }
 
 impl<'a> Round<'a> {
@@ -124,8 +121,7 @@ impl<'a> Round<'a> {
             reports,
             now,
             freezes: Freezes::of(state.catalog(), state.log_time()),
-            stores_evidence: state.settings().cluster_version >= STORED_EVIDENCE,
-            stores_held: state.settings().cluster_version >= ADAPTIVE_GATES,
+            cluster_version: state.settings().cluster_version,
         }
     }
 
@@ -175,7 +171,8 @@ impl<'a> Round<'a> {
         let counted = self.counted(view);
         let failure = late::failure(self.catalog, view, &counted).map(|step| self.with_evidence(view, step, &counted));
         let has_waitlist = view.is_watched() && !self.is_suspended(view);
-        failure.or_else(|| has_waitlist.then(|| self.roster_step(view, &counted)).flatten())
+        let waitlist_step = || self.roster_step(view, &counted).or_else(|| self.mark_held(view, &counted, false));
+        failure.or_else(|| has_waitlist.then(waitlist_step).flatten())
     }
 
     /// The change of the roster or waitlist that is due, unless it admits devices while the gate's query or a metric is in doubt.
@@ -238,7 +235,7 @@ impl<'a> Round<'a> {
         }
         let has_failed = matches!(step, StepAction::Fail { .. });
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
-            && self.stores_evidence
+            && self.cluster_version >= STORED_EVIDENCE
             && evidence.is_empty()
         {
             *evidence = counted.evidence(has_failed);
@@ -263,7 +260,11 @@ impl<'a> Round<'a> {
         let recorded = view.rollout().held().map(|held| held.cause);
         let recorded = recorded.filter(|cause| !is_frozen || *cause == HeldCause::ReportsRefused);
         let is_recorded = held.as_ref().map(|held| held.cause) == recorded;
-        (self.stores_held && view.is_stage_open() && !is_recorded).then_some(StepAction::SetHeld(held))
+        let can_be_held = match waitlist::of(view.release(), &view.policy) {
+            Some(_) => self.cluster_version >= EXPOSURE_RULES && !is_frozen && view.rollout().frozen_since.is_none(),
+            None => self.cluster_version >= ADAPTIVE_GATES && view.is_stage_open(),
+        };
+        (can_be_held && !is_recorded).then_some(StepAction::SetHeld(held))
     }
 
     fn open(&self, view: &RolloutView<'_>, counted: &StageCounts, tokens: &mut Tokens) -> Option<StepAction> {

@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
-    Catalog, Command, Held, HeldCause, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
-    StageState, Timestamp, waitlist, withdrawal,
+    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, StageState,
+    Timestamp, withdrawal,
 };
 
 pub use self::action::Action;
@@ -139,6 +139,7 @@ impl Statuses {
     pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
         let own = self.catalog.policies().get(&release.id).map(|stored| Cow::Borrowed(&stored.body));
         let is_active = release.rollout.state == RolloutState::Active;
+        let has_passed = release.rollout.stage_state == StageState::Passed;
         let name = ObjectRef::Release(release.id.clone());
         let (open, stale): (Vec<_>, Vec<_>) = (self.trust.open_proposals(self.now).filter(|it| it.objects.contains(&name)))
             .partition(|it| it.command.as_ref().is_none_or(|command| rollback::refusal_of(&self.catalog, command).is_none()));
@@ -149,7 +150,10 @@ impl Statuses {
             policy: own.unwrap_or_else(|| Cow::Owned(Policy::implicit(release.id.clone()))),
             conditions: Vec::new(),
             counts: DeviceCounts::default(),
-            held: counters.filter(|_| is_active).and_then(|counters| counters.held.clone()).or_else(|| release.rollout.held()),
+            held: counters
+                .filter(|_| is_active || has_passed)
+                .and_then(|counters| counters.held.clone())
+                .or_else(|| release.rollout.held()),
             proposal: open.first().map(|it| it.id),
             stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
             estimated_finish: None,
@@ -160,10 +164,8 @@ impl Statuses {
         let mut conditions = offer::conditions(self, &status);
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
         conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
-        let held_waitlist = counters.map_or_else(|| self.held_waitlist(release), |counters| counters.held.clone());
-        if let Some(held) = held_waitlist.filter(|_| release.rollout.stage_state == StageState::Passed) {
+        if let Some(held) = status.held.as_ref().filter(|_| has_passed) {
             conditions.push(Cause::from(held.cause).into());
-            status.held = Some(held);
         }
         if is_active {
             let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);
@@ -188,15 +190,6 @@ impl Statuses {
     #[must_use]
     pub fn is_failing(&self, release: &Release) -> bool {
         self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
-    }
-
-    /// Why the release's waitlist is held, as the leader last reported it.
-    #[must_use]
-    pub fn held_waitlist(&self, release: &Release) -> Option<Held> {
-        let (stage, waits) = self.recent_waits.get(&release.id)?;
-        let cause = waits.held.filter(|cause| *cause == HeldCause::NoReports && *stage == release.rollout.stage_index)?;
-        waitlist::of(release, &self.catalog.policies().get(&release.id)?.body)?;
-        Some(Held { cause, message: "devices have stopped checking since they began to update".to_owned() })
     }
 
     /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.

@@ -284,7 +284,7 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
     let (runner, id) = (&mut fleet.runner, release_id("r1"));
     let counters =
         runner.controller.counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now).remove(&id).unwrap();
-    let statuses = Statuses::new(&runner.state, runner.now).with_recent_waits(BTreeMap::from([(id, (1, counters.waits))]).into());
+    let statuses = Statuses::new(&runner.state, runner.now);
     for counters in [Some(&counters), None] {
         let status = statuses.of(runner.release("r1"), counters);
         assert!(
@@ -292,6 +292,19 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
             "{status}"
         );
     }
+}
+
+#[test]
+fn a_held_waitlist_continues_when_its_devices_return() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
+    let mut fleet = Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) };
+    (0..200).for_each(|device| fleet.check(device, false));
+    fleet.secs = STEP;
+    fleet.runner.at(STEP);
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
+    assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
+    assert_eq!(fleet.runner.release("r1").rollout.flag, None);
 }
 
 #[test]

@@ -133,7 +133,6 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
             query: counters.awaits_query,
             metric: counters.awaits_metric,
             waitlist: counters.awaits_waitlist,
-            held: held.as_ref().map(|held| held.cause),
         },
         held,
     }

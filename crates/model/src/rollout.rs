@@ -221,10 +221,12 @@ impl Rollout {
         base.map(|at| at.plus(self.stage_paused))
     }
 
-    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE.
+    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE or has a waitlist.
     #[must_use]
     pub fn held(&self) -> Option<Held> {
-        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active)?)
+        let has_waitlist =
+            self.state == RolloutState::Completed && self.stage_state == StageState::Passed && !self.dismissed.is_empty();
+        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active || has_waitlist)?)
     }
 
     /// True while the trigger of an active rollout has not fired at `now`.

@@ -90,8 +90,7 @@ impl Samples {
     fn of<'a>(releases: impl Iterator<Item = &'a Release>, statuses: &Statuses) -> Self {
         let mut failing = 0;
         let releases = releases.inspect(|release| failing += u64::from(statuses.is_failing(release)));
-        let in_progress =
-            releases.filter(|release| STATES.contains(&release.rollout.state) || statuses.held_waitlist(release).is_some());
+        let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state) || release.rollout.held().is_some());
         let mut ranked: Vec<_> =
             in_progress.map(|release| statuses.of(release, None)).map(|status| (Attention::of(&status), status)).collect();
         ranked.sort_by_key(|(attention, status)| (*attention, status.is_offered()));

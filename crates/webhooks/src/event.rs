@@ -92,7 +92,7 @@ pub fn changes(before: Option<&Status<'_>>, after: &Status<'_>) -> Option<Rollou
         (_, RolloutState::RolledBack) => return Some(RolloutEvent::Withdrawn),
         (_, RolloutState::Draft | RolloutState::Active) => {}
     }
-    if now.state != RolloutState::Active {
+    if !matches!(now.state, RolloutState::Active | RolloutState::Completed) {
         return None;
     }
     if was.is_some_and(|rollout| rollout.stage_index < now.stage_index) {
@@ -176,6 +176,16 @@ mod tests {
             assert_eq!(changes(Some(was), now), *event, "{:?} {:?}", now.stage_state, now.flag);
             was = now;
         }
+    }
+
+    #[test]
+    fn a_held_waitlist_yields_the_same_events() {
+        let dismissed = [tidegate_model::DeviceKey::new("d1").unwrap()].into_iter().collect();
+        let waiting = Rollout { dismissed, ..rollout(RolloutState::Completed, StageState::Passed, 0) };
+        let held = Rollout { flag: Some("NO_REPORTS: 10 missing".to_owned()), ..waiting.clone() };
+        assert_eq!(changes(Some(&waiting), &held), Some(RolloutEvent::Held));
+        assert_eq!(changes(Some(&held), &held), None);
+        assert_eq!(changes(Some(&held), &waiting), Some(RolloutEvent::Continued));
     }
 
     #[test]

@@ -154,9 +154,9 @@ pub(super) fn is_stopped(catalog: &Catalog, rules: &Rules, release: &str) -> boo
     catalog.releases().get(release).is_some_and(|stored| match stored.body.rollout.state {
         RolloutState::Paused => true,
         RolloutState::RolledBack => !withdrawal::is_superseded_healthy(&stored.body),
-        RolloutState::Draft | RolloutState::Active | RolloutState::Completed => {
-            stored.body.disabled || loses_devices(&stored.body)
-        }
+        // Most devices run it, also if its waitlist is held, so a later release has no other control group.
+        RolloutState::Completed => stored.body.disabled,
+        RolloutState::Draft | RolloutState::Active => stored.body.disabled || loses_devices(&stored.body),
     })
 }
 

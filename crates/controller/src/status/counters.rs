@@ -1,6 +1,6 @@
 //! The part of a status that only the leader's controller knows.
 
-use tidegate_model::{Held, HeldCause, Outcomes, Span, Stage, Timestamp};
+use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
 
 use crate::adaptive::Slots;
 use crate::due::Round;
@@ -43,8 +43,6 @@ pub struct Waits {
     pub metric: bool,
     /// Whether devices on its waitlist have checked since the last stage opened.
     pub waitlist: bool,
-    /// Why it is held. After the last stage, the rollout does not store that.
-    pub held: Option<HeldCause>,
 }
 
 /// What keeps most of a stage's blocked targets from the release.
@@ -78,7 +76,6 @@ impl Counters {
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
                 waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),
                 query: view.is_running(round.now) && held::lacks_query(view, counted, round.now),
-                held: held.as_ref().map(|held| held.cause),
             },
             held,
         }

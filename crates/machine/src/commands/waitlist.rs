@@ -8,7 +8,7 @@ use crate::settings::EXPOSURE_RULES;
 
 /// Ends the pacing of a rollout whose last stage has passed, so that it admits all devices of its stages.
 pub(crate) fn end(rollout: &mut Rollout, policy: &Policy) {
-    rollout.dismissed.clear();
+    clear(rollout);
     (0..rollout.passed.len()).for_each(|index| open_previous(rollout, policy, index));
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn take_over(edit: &mut Edit, latest: &Release) {
     }
     for mut earlier in others(edit, latest) {
         if !earlier.required && has_waitlist(edit, &earlier) {
-            earlier.rollout.dismissed.clear();
+            clear(&mut earlier.rollout);
             edit.put(earlier, BumpRevision::No);
         }
     }
@@ -77,6 +77,11 @@ pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
     edit.put(Policy { release: copy.id.clone(), ..edit.policy_of(&origin.body).body.clone() }, BumpRevision::Yes);
     let Rollout { stage_index, stage_state, passed, dismissed, admitted, .. } = origin.body.rollout.clone();
     copy.rollout = Rollout { stage_index, stage_state, passed, dismissed: dismissed.union(admitted), ..copy.rollout.clone() };
+}
+
+fn clear(rollout: &mut Rollout) {
+    rollout.dismissed.clear();
+    super::stage_change::clear_held(rollout);
 }
 
 fn has_waitlist(edit: &Edit, release: &Release) -> bool {

@@ -9,7 +9,9 @@ use crate::rejection::Cause;
 /// Sets or clears the held flag. A frozen rollout is not expected to progress, so the only cause that can be set is refused
 /// reports, for which the controller itself froze it. Does not change the revision.
 pub(super) fn set_held(edit: &mut Edit, context: &StepContext, held: Option<&Held>) -> Result<(), Cause> {
-    context.require_open_stage(edit)?;
+    if !context.has_open_waitlist(edit) || context.rollout().dismissed.is_empty() {
+        context.require_open_stage(edit)?;
+    }
     if held.is_some_and(|held| held.cause != HeldCause::ReportsRefused) {
         context.require_unfrozen()?;
     }

@@ -1,6 +1,7 @@
 //! Counts in buckets.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use tidegate_model::{Span, Timestamp};
 
@@ -26,9 +27,9 @@ pub(crate) fn round_down(at: Timestamp, width: Span) -> Timestamp {
 
 /// Changes the count of a bucket, and removes the bucket if it is then empty.
 pub(crate) fn add<K: Ord + Copy>(counts: &mut BTreeMap<K, i64>, key: K, delta: i64) {
-    let count = counts.entry(key).or_default();
-    *count += delta;
-    if *count == 0 {
-        counts.remove(&key);
+    match counts.entry(key) {
+        Entry::Occupied(count) if *count.get() == -delta => _ = count.remove(),
+        entry if delta != 0 => *entry.or_default() += delta,
+        Entry::Occupied(_) | Entry::Vacant(_) => {}
     }
 }

@@ -124,6 +124,8 @@ struct Entries {
     wakeups: BTreeMap<Timestamp, i64>,
     /// The latest deadline that `current` treats as past.
     latest_past: Option<Timestamp>,
+    /// The entries of the row that was removed last, which still count. Its next version usually adds most of them again.
+    removed: Vec<(Entry, Period)>,
 }
 
 impl Ledger {
@@ -135,6 +137,7 @@ impl Ledger {
             scheduled: BTreeMap::new(),
             wakeups: BTreeMap::new(),
             latest_past: None,
+            removed: Vec::new(),
         };
         Self {
             rules,
@@ -186,7 +189,10 @@ impl Ledger {
     /// Adds a device, or removes it. The row to remove must equal the row that was added.
     pub(crate) fn apply(&mut self, row: &DeviceRow<'_>, change: Change) {
         let delta = if change == Change::Add { 1 } else { -1 };
-        self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
+        if change == Change::Remove {
+            self.entries.flush_removed();
+        }
+        self.rules.entries(row, &mut self.labels, |entry, period| self.entries.apply(entry, period, change));
         self.leases.apply(row.known.key, self.rules.lease(row, &mut self.labels), change, self.rules.lease_terms);
         if let Some(candidate) = self.rules.candidate(row, &mut self.labels) {
             if candidate.details.is_present {
@@ -286,6 +292,22 @@ impl Ledger {
 }
 
 impl Entries {
+    fn apply(&mut self, entry: Entry, period: Period, change: Change) {
+        if change == Change::Remove {
+            self.removed.push((entry, period));
+        } else if let Some(index) = self.removed.iter().position(|removed| *removed == (entry, period)) {
+            self.removed.swap_remove(index);
+        } else {
+            self.add(entry, period, 1);
+        }
+    }
+
+    fn flush_removed(&mut self) {
+        while let Some((entry, period)) = self.removed.pop() {
+            self.add(entry, period, -1);
+        }
+    }
+
     fn add(&mut self, entry: Entry, period: Period, delta: i64) {
         match period.from {
             Some(from) => self.add_at(from, entry, delta),
@@ -309,6 +331,7 @@ impl Entries {
 
     /// Returns whether any count changed.
     fn advance(&mut self, now: Timestamp) -> bool {
+        self.flush_removed();
         self.now = now;
         let scheduled = self.scheduled.len();
         while let Some(first) = self.scheduled.first_entry().filter(|first| first.key().0 <= now) {

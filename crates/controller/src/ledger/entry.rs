@@ -190,7 +190,7 @@ impl Entry {
 }
 
 /// When an entry counts: `from` is inclusive, `until` exclusive, and `None` is unbounded.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Period {
     pub(super) from: Option<Timestamp>,
     pub(super) until: Option<Timestamp>,

@@ -157,7 +157,7 @@ fn print_details(summary: &RolloutSummary, status: &RolloutStatus) {
     stages::render(status).iter().for_each(print_line);
     if let Some(view) = super::view(status).ok().filter(|view| !view.release.rollout.evidence.is_empty()) {
         let verdict = if view.release.rollout.gate_failed { "failed" } else { "passed" };
-        print_line(format!("when the gate {verdict} (the bars above include later reports):"));
+        print_line(format!("when the gate {verdict} (the bars above and the findings below include later reports):"));
     }
     let unavailable =
         || vec!["device progress is unavailable: the leader is unreachable, or has not loaded the fleet state".to_owned()];

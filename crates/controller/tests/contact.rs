@@ -406,6 +406,25 @@ fn prompt_successes_do_not_outvote_slow_failures() {
 }
 
 #[test]
+fn first_failures_are_weighed_against_the_devices_that_waited_for_the_same_window() {
+    const fn at_window(first: EventKind, second: EventKind) -> [(u64, Act); 4] {
+        use Act::Report;
+        [(0, Report(Downloading)), (0, Report(Deferred)), (6 * HOUR, Report(first)), (6 * HOUR + STEP, Report(second))]
+    }
+    const IS_SLOWER: Script = &at_window(Deferred, Succeeded);
+    const RECOVERS: Script = &at_window(EventKind::Failed, Succeeded);
+    const FAILS: Script = &at_window(EventKind::Failed, EventKind::Failed);
+    for (failing, state) in [(RECOVERS, COMPLETED), (FAILS, "Paused canary - GATE_FAILED")] {
+        let script = |turn| match turn {
+            10..19 => failing,
+            19..40 => IS_SLOWER,
+            _ => SUCCEEDS,
+        };
+        Fleet::learning(100).play(24, script).runner.expect("r1", state);
+    }
+}
+
+#[test]
 fn silence_in_an_outage_holds_the_rollout_and_otherwise_pauses_it() {
     const IS_INTERRUPTED: Script =
         &[(0, Act::Report(Rebooting)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline), (9 * HOUR, Act::Report(Succeeded))];

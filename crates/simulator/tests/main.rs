@@ -167,6 +167,14 @@ fn one_failure_does_not_stop_a_good_release_while_devices_wait_for_their_window(
 }
 
 #[test]
+fn transient_failures_after_an_unusually_long_wait_for_the_window_do_not_stop_a_good_release() {
+    // With these seeds, no earlier installation had to wait, and many devices fail once when the window opens.
+    for seed in [1_000_014, 1_000_016] {
+        assert_eq!(typical_with(Release::Good, Kind::Gateways, 300, true, seed).ending, Ending::Everybody);
+    }
+}
+
+#[test]
 fn a_rollout_to_phones_grows_beyond_a_hundred_as_soon_as_the_usual_share_has_succeeded() {
     let day_beyond = |release| {
         let points = typical(release, Kind::Phones, 300, true).points;

@@ -217,7 +217,10 @@ impl Tests {
         if self.failures.stop(census.failed, tried - census.failed, false_alarms) {
             return Some(Failure::Test);
         }
-        self.strikes.stop(census.strikes(), self.trying(census) - census.strikes(), false_alarms).then_some(Failure::Strikes)
+        // When a window opens, the first reports of the deferred devices are their transient failures. Crashes follow a success.
+        let stops = |strikes: u64, of: u64| self.strikes.stop(strikes, of - strikes, false_alarms);
+        let (strikes, trying) = (census.strikes(), self.trying(census));
+        (stops(strikes, trying + census.deferred) || stops(strikes - census.retrying, trying)).then_some(Failure::Strikes)
     }
 
     /// Devices that have an outcome, or may soon have one.
@@ -230,9 +233,10 @@ impl Tests {
         self.failures.sum(census.failed, census.healthy()) > 0.0 || self.strikes.sum(census.strikes(), census.healthy()) > 0.0
     }
 
-    /// Whether the slice looks bad, and outcomes that will tell more are pending.
+    /// Whether the slice looks bad, and outcomes that will tell more are pending. The retry of a late failure may take as long again,
+    /// so prompt successes must not outvote it.
     pub(super) fn is_suspect(&self, census: &Census) -> bool {
-        census.pending() > 0 && (self.looks_worse(census) || self.is_doubtful(census, census.missing))
+        census.pending() > 0 && (self.looks_worse(census) || self.is_doubtful(census, census.missing + census.failed_late))
     }
 
     /// Whether the release would look bad if these devices, whose fate is unknown, had failed.
@@ -288,7 +292,7 @@ impl Tests {
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
     pub(super) fn brakes(&self, population: &Population) -> bool {
         let census = &population.admitted;
-        let awaits_stalled = self.is_doubtful(census, census.stalled)
+        let awaits_stalled = self.is_doubtful(census, census.stalled + census.failed_late)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
         let loses_contact = self.contact.loses_proven || self.may_lose_contact(census) || self.loses_slice(population);
         self.is_suspect(census)

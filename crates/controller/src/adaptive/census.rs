@@ -16,6 +16,8 @@ pub(crate) struct Census {
     /// Of the stalled and lost devices, those that reported a download error.
     pub(crate) download_errors: u64,
     pub(crate) retrying: u64,
+    /// Of these, devices whose failure was late.
+    pub(crate) failed_late: u64,
     pub(crate) soaking: u64,
     pub(crate) proven: u64,
     /// Of these, devices that only time has proven.
@@ -42,7 +44,7 @@ impl Census {
                 (&mut self.stalled, is_download_error.then_some(&mut self.download_errors))
             }
             Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
-            Standing::Retrying => (&mut self.retrying, None),
+            Standing::Retrying { is_late } => (&mut self.retrying, is_late.then_some(&mut self.failed_late)),
             Standing::Soaking => (&mut self.soaking, None),
             Standing::Proven { is_weak } => (&mut self.proven, is_weak.then_some(&mut self.weakly_proven)),
             Standing::Missing => (&mut self.missing, None),

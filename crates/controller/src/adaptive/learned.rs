@@ -22,8 +22,6 @@ pub(crate) struct Learned {
     pub(crate) check_interval: Option<Span>,
     /// The time within which nearly all earlier installations succeeded.
     pub(crate) install: Option<Span>,
-    /// Whether there were so many that a much slower one is unusual.
-    pub(crate) is_install_reliable: bool,
     /// The share of earlier installations that failed for good.
     pub(crate) failure_rate: f64,
     /// The share that was never finished, up to the unacceptable one.
@@ -77,7 +75,6 @@ impl Habits {
         let share = |part: u64, of: u64| if of < HISTORY_OUTCOMES_MIN { 0.0 } else { part as f64 / of as f64 };
         Learned {
             install: others().filter_map(|(.., install)| *install).max(),
-            is_install_reliable: total.succeeded >= HISTORY_OUTCOMES_MIN,
             failure_rate: share(total.failed, total.failed + total.succeeded),
             unfinished_rate: share(total.running, total.attempted).min(STALL_RATES.1),
             ..self.without_history
@@ -110,7 +107,7 @@ impl Learned {
                 && (self.failure_rate - before.failure_rate).abs() < 0.005
                 && (self.unfinished_rate - before.unfinished_rate).abs() < 0.02
                 && (self.leaves_unfinished(), self.reports_progress) == (before.leaves_unfinished(), before.reports_progress)
-                && (self.is_install_reliable, self.attributes) == (before.is_install_reliable, before.attributes)
+                && self.attributes == before.attributes
         };
         before.filter(is_similar).unwrap_or(self)
     }

@@ -25,8 +25,8 @@ pub(crate) enum Standing {
     Stalled { is_download_error: bool },
     /// It has been stalled for so long that the gate no longer waits for it.
     Lost { is_download_error: bool },
-    /// One attempt has failed, and it still has time for another.
-    Retrying,
+    /// One attempt has failed, and it still has time for another. It is late if the attempt took longer than successes do.
+    Retrying { is_late: bool },
     /// It runs the release, and is not proven yet.
     Soaking,
     /// It has run the release for the soak time. The proof is weak unless it has checked since.
@@ -245,20 +245,19 @@ impl Timing {
         // Reports with the same timestamp are copies of one.
         let mut faults = failures().filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at);
         let fault = faults.next();
-        // A retry would take as long again, while prompt successes earn slots.
-        let is_late = |(limit, began_at): (Span, Timestamp)| fault.is_some() && last.ingested.at > began_at.plus(limit);
-        let limit = self.slow_install().filter(|_| self.learned.is_some_and(|learned| learned.is_install_reliable));
-        if faults.any(|at| Some(at) != fault) || limit.zip(trial.began_at).is_some_and(is_late) {
+        if faults.any(|at| Some(at) != fault) {
             return always(Standing::Failed);
         }
+        let is_late = self.slow_install().zip(trial.began_at).is_some_and(|(limit, at)| last.ingested.at > at.plus(limit));
+        let retrying = Standing::Retrying { is_late };
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
         let timeline = match fault {
             None if trial.is_installing() => return self.without_outcome(trial, Some(reported_at), contact),
             None => self.unfinished(Standing::Stalled { is_download_error: true }, trial.began_at.unwrap_or(reported_at), true),
-            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(Standing::Retrying, reported_at, false),
+            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, false),
             Some(_) => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
-                [Some((None, Standing::Retrying)), failed, None, None, None]
+                [Some((None, retrying)), failed, None, None, None]
             }
         };
         // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.
@@ -366,7 +365,7 @@ impl Standing {
             | Self::InProgress
             | Self::Stalled { .. }
             | Self::Lost { .. }
-            | Self::Retrying => None,
+            | Self::Retrying { .. } => None,
         }
     }
 
@@ -377,6 +376,6 @@ impl Standing {
 
     /// The same as [`Self::ending`], if a strike counts as a failure.
     pub(crate) const fn ending_with_strikes(self) -> Option<Ending> {
-        if matches!(self, Self::Retrying | Self::Crashed { .. }) { Some(Ending::Failed) } else { self.ending() }
+        if matches!(self, Self::Retrying { .. } | Self::Crashed { .. }) { Some(Ending::Failed) } else { self.ending() }
     }
 }

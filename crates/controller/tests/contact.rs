@@ -300,6 +300,7 @@ fn a_held_waitlist_continues_when_its_devices_return() {
     let mut fleet = Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) };
     (0..200).for_each(|device| fleet.check(device, false));
     fleet.secs = STEP;
+    fleet.runner.settle();
     fleet.runner.at(STEP);
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));

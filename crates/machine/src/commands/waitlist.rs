@@ -80,8 +80,10 @@ pub(crate) fn inherit(edit: &mut Edit, copy: &mut Release) {
 }
 
 fn clear(rollout: &mut Rollout) {
+    if rollout.held().is_some() {
+        rollout.flag = None;
+    }
     rollout.dismissed.clear();
-    super::stage_change::clear_held(rollout);
 }
 
 fn has_waitlist(edit: &Edit, release: &Release) -> bool {

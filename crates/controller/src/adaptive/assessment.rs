@@ -187,8 +187,9 @@ impl Tests {
 
     fn significant_failure(&self, population: &Population) -> Option<Failure> {
         let Population { admitted, current, outside, .. } = population;
-        let of_slices =
-            [admitted, current, &Census { waiting: 0, ..*outside }].into_iter().find_map(|census| self.failure(census, 1));
+        // A deferred device that has yielded its slot rejoins with its first report, so those that fail come first.
+        let [admitted, current] = [admitted, current].map(|it| Census { deferred: it.deferred + outside.deferred, ..*it });
+        let of_slices = [admitted, current, Census { waiting: 0, ..*outside }].iter().find_map(|census| self.failure(census, 1));
         let slices = population.slice_count();
         let fails =
             |it: &Census| self.failure(&if self.lacks_control { it.without_single_crashes() } else { *it }, slices).is_some();
@@ -312,5 +313,36 @@ impl Tests {
     pub(super) fn stalls_often(&self, census: &Census, slices: usize) -> bool {
         self.stalls.stop(census.unfinished(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
             || self.misses_many(census, slices)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_failures_are_weighed_against_deferred_devices_that_have_yielded_their_slot() {
+        let tests = Tests {
+            failures: Weights::between(0.01, 0.1),
+            strikes: Weights::between(STRIKE_RATES.0, STRIKE_RATES.1),
+            stalls: Weights::between(STALL_RATES.0, STALL_RATES.1),
+            limits: FixedLimits::of(&tidegate_model::Gate::default()),
+            lost_contact: None,
+            contact: ContactBaseline::default(),
+            awaits_crashes: false,
+            lacks_control: false,
+            has_roster: true,
+            is_step: false,
+            is_completed: false,
+        };
+        let failure = |current, deferred| {
+            let outside = Census { deferred, ..Census::default() };
+            tests.significant_failure(&Population { current, outside, ..Population::default() })
+        };
+        let healthy = Census { proven: 10, ..Census::default() };
+        assert_eq!(failure(Census { retrying: 9, ..healthy }, 119), None);
+        assert_eq!(failure(Census { retrying: 9, ..healthy }, 0), Some(Failure::Strikes));
+        assert_eq!(failure(Census { crashed: 9, ..healthy }, 119), Some(Failure::Strikes));
+        assert_eq!(failure(Census { failed: 9, ..healthy }, 119), Some(Failure::Test));
     }
 }

@@ -1,6 +1,7 @@
 //! Halts a rollback when the old version fails on the devices that go back to it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
@@ -10,8 +11,10 @@ use crate::event::Ending;
 use crate::fleet::Loaded;
 use crate::health::Health;
 use crate::health::index::{Term, min_key};
+use crate::health::trial::Trial;
 use crate::limits::{
-    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES,
+    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX,
+    STRIKE_RATES,
 };
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -101,6 +104,12 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
     is_looping || failure.is_some_and(|failure| fell_back_at(health, target, device).is_none_or(|at| at <= failure.ingested.at))
 }
 
+/// The last report of an installation that may still finish. A device that was seen long after it has given up.
+pub(crate) fn installing_since(trial: &Trial, seen_at: impl FnOnce() -> Option<Timestamp>, patience: Span) -> Option<Timestamp> {
+    let at = trial.reported_at.filter(|_| trial.is_installing() && !trial.is_deferred)?;
+    (seen_at() < Some(at.plus(ROLLBACK_INSTALL_MAX.max(patience)))).then_some(at)
+}
+
 /// When the device fell back to `target` by itself, if that is how it came to run it.
 fn fell_back_at(health: &Health, target: &ReleaseId, device: &DeviceKey) -> Option<Timestamp> {
     let seen = health.device(&health.trials(target)?.product, device).filter(|seen| seen.runs.as_ref() == Some(target))?;
@@ -108,12 +117,12 @@ fn fell_back_at(health: &Health, target: &ReleaseId, device: &DeviceKey) -> Opti
     left.outcomes.last().filter(|last| last.ending == Ending::RolledBack).map(|last| last.ingested.at)
 }
 
-/// Whether devices that may be active still have a release that is rolled back. It reads counters, and a few failed devices.
+/// Whether devices that may be active still have a release that is rolled back. It reads counters, and a bounded number of devices.
 pub(crate) fn has_devices_left(catalog: &Catalog, health: &Health, bad: &Release, now: Timestamp) -> bool {
     let window = || catalog.products().get(&bad.product).map(|product| product.body.active_window).unwrap_or_default();
     let Some(rollback) = InProgress::of(health, bad).filter(|it| now <= it.since.plus(window())) else { return false };
     // The attempt of a device that has moved on to a fix stays open.
-    let is_installing = || bad.next.is_none() && health.outcomes(&bad.id).values().any(|outcomes| outcomes.running > 0);
+    let is_installing = || bad.next.is_none() && rollback.may_be_installing(withdrawal::patience(catalog, bad));
     let had_it = |device: &DeviceKey| bad.next.is_none() || health.trial(&bad.id, device).is_some();
     let has_failed = || rollback.failed_since().take(ROLLBACK_NAMES_MAX).any(|it| rollback.is_stuck(it) && had_it(it));
     let was_involved = |device: &DeviceKey| health.trial(&bad.id, device).is_some();
@@ -170,6 +179,18 @@ impl<'a> InProgress<'a> {
     fn running(&self) -> u64 {
         let versions = self.health.current_versions(&self.bad.product);
         versions.filter(|(runs, _)| *runs == Some(&self.bad.id)).map(|(_, devices)| devices).sum()
+    }
+
+    /// Whether a device is still installing the bad release, or too many have attempted it to rule that out.
+    fn may_be_installing(&self, patience: Span) -> bool {
+        let Self { health, bad, .. } = *self;
+        let total = |count: fn(&Outcomes) -> u64| health.outcomes(&bad.id).values().map(count).sum::<u64>();
+        let is_installing = |(key, trial): (DeviceKey, Arc<Trial>)| {
+            installing_since(&trial, || Some(health.device(&bad.product, &key)?.at), patience).is_some()
+        };
+        total(|it| it.running) > 0
+            && (total(|it| it.attempted) > ROLLBACK_SAMPLE_MAX as u64
+                || health.attempts(&bad.id).take(ROLLBACK_SAMPLE_MAX).any(is_installing))
     }
 
     /// A refusal says nothing about the old version.

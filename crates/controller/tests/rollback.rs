@@ -487,6 +487,21 @@ fn it_stays_in_progress_while_any_active_device_is_not_back() {
 }
 
 #[test]
+fn status_and_progress_agree_on_devices_that_have_not_finished_the_bad_release() {
+    use tidegate_controller::EventKind::{Deferred, Downloading};
+    for (reports, expected) in [(&[Downloading][..], "BACK 1"), (&[Installing, Deferred], "BACK 1"), (&[Installing], "PENDING 1")]
+    {
+        let mut runner = Runner::new();
+        checks(runner.act("r1", PUBLISH), 0, "r0", Some("r1"));
+        reports.iter().for_each(|kind| _ = runner.reported(0..1, "r1", *kind));
+        roll_back(&mut runner, "r1", None, false).unwrap();
+        assert_eq!(progress(&runner, "r1"), expected);
+        let statuses = Statuses::new(&runner.state, runner.now).with_health(&runner.health);
+        assert_eq!(statuses.is_rolling_back(runner.release("r1")), expected != "BACK 1", "{reports:?}");
+    }
+}
+
+#[test]
 fn a_proposed_rollback_whose_target_was_withdrawn_is_not_suggested_for_approval() {
     use tidegate_model::{ObjectRef, Principal, Proposal, ProposalState, Role};
     let rollback = Rollback { release: release_id("r2"), to: release_id("r1"), others: vec![], acknowledge: false, reason: None };

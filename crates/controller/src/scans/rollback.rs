@@ -13,8 +13,8 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
-use crate::rollbacks::has_failed_since;
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
+use crate::rollbacks::{has_failed_since, installing_since};
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.
@@ -245,12 +245,9 @@ impl Subject {
         // It may install the target again although it runs that, as a repair.
         let others = self.releases.iter().filter(|id| seen.runs.as_ref() != Some(id));
         let trials = others.chain(&self.targets).filter_map(|id| health.trial(id, device));
-        let reports = trials.filter(|trial| trial.is_installing() && !trial.is_deferred).filter_map(|trial| trial.reported_at);
+        let reports = trials.filter_map(|trial| installing_since(&trial, || Some(seen.at), self.patience));
         let is_repair = |at| self.since.is_some_and(|since| at >= since);
-        let is_open = |at: &Timestamp| {
-            seen.at < at.plus(ROLLBACK_INSTALL_MAX.max(self.patience))
-                && (installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at))
-        };
+        let is_open = |at: &Timestamp| installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at);
         reports.filter(is_open).max()
     }
 

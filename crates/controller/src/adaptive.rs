@@ -19,8 +19,8 @@ pub(crate) use self::crashes::Unsettled;
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
-pub(crate) use self::standing::{End, Offer, Standing, Timing};
+pub(crate) use self::standing::{End, Offer, Stall, Standing, Timing};
 pub(crate) use self::summary::{
     crashes as crash_finding, findings, lost_proven as lost_proven_finding, lost_slice, outage as outage_finding, summary,
 };
-pub(crate) use self::weak_proof::{Habit, WeakProof};
+pub(crate) use self::weak_proof::{Habit, Proof, Regularity, WeakProof};

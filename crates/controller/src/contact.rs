@@ -25,6 +25,8 @@ pub(crate) struct Contact {
     pub(crate) overdue_after: Option<Span>,
     /// Whether it runs the release, as far as the cluster knows.
     pub(crate) runs_release: bool,
+    /// Since when it does, if no check has been logged since.
+    pub(crate) unchecked_since: Option<Timestamp>,
 }
 
 impl Contact {
@@ -32,12 +34,18 @@ impl Contact {
         Some(seen.checks?.cadence.usual()?.times(OVERDUE_INTERVALS))
     }
 
+    fn unchecked_since(seen: &Seen) -> Option<Timestamp> {
+        seen.history.updated_at.filter(|at| seen.checks.is_some_and(|checks| checks.last_at <= *at))
+    }
+
     pub(crate) fn of(seen: Option<&Seen>, release: &ReleaseId) -> Self {
         let checks = seen.and_then(|seen| seen.checks);
+        let running = seen.filter(|seen| seen.runs.as_ref() == Some(release));
         Self {
             last_at: checks.map(|checks| checks.last_at),
             overdue_after: seen.and_then(Self::overdue_after),
-            runs_release: seen.is_some_and(|seen| seen.runs.as_ref() == Some(release)),
+            runs_release: running.is_some(),
+            unchecked_since: running.and_then(Self::unchecked_since),
         }
     }
 }
@@ -144,6 +152,11 @@ impl Health {
             let (since, None) = self.trial(release, device)?.lifetime()? else { return None };
             Some(end_of(since, soak)).filter(|soaked_at| last_at < Some(*soaked_at))
         });
+        // A continuous gate needs it after completion, which may come during the soak.
+        let first = Contact::unchecked_since(seen).filter(|_| Contact::overdue_after(seen).is_some()).and_then(|updated_at| {
+            let gate = catalog.policies().get(seen.runs.as_ref()?)?.body.stages.last()?.gate.as_ref()?;
+            gate.continuous.then(|| updated_at.plus(Span::from_millis(1)))
+        });
         let installing = seen.open_attempts.iter().filter(|open| open.phase == Phase::Installing && !open.is_deferred);
         let signs_of_life = installing.filter_map(|open| {
             let stored = catalog.releases().get(&open.release)?;
@@ -159,7 +172,7 @@ impl Health {
             Some(next_logged_wait(deadline, seen.offered_at?, last_at))
         });
         let samples = [self.awaits_control(catalog, device, seen), self.awaits_metrics(catalog, device, seen)];
-        signs_of_life.chain(proof).chain(waiting).chain(samples.into_iter().flatten()).min()
+        signs_of_life.chain(proof).chain(first).chain(waiting).chain(samples.into_iter().flatten()).min()
     }
 
     /// The time from which a rollout needs the next check of a sampled device.

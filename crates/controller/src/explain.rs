@@ -12,7 +12,7 @@ use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
-use crate::ledger::Summary;
+use crate::ledger::{Ledger, Summary};
 use crate::ledgers::Ledgers;
 use crate::metrics::MetricVerdict;
 use crate::queries::Queries;
@@ -123,7 +123,8 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         crash_stats: health.crash_stats(view.release(), now),
     };
     progress.waits = waits(&round, &view, &status, &progress, &counted.stage);
-    if view.is_watched() || view.rollout().gate_failed {
+    let misses_devices = |ledger: &Ledger| ledger.rules().is_completed() && ledger.summary().population.admitted.missing > 0;
+    if view.is_watched() || view.rollout().gate_failed || reports.ledgers.get(view.release()).is_some_and(misses_devices) {
         progress.waits.extend(reports.findings(&view));
         progress.waits.extend(reports.queries.describe(&view));
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {

@@ -47,6 +47,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
             _ if counts.awaits_blocked => false,
             // A newer release has all its devices, and will supersede it.
             _ if counts.adaptive.census.total() == 0 && continuous::is_overtaken(view.release(), &view.policy) => false,
+            _ if counts.adaptive.is_waiting && patient_until(reports, view, target).is_some_and(|until| now < until) => false,
             _ if counts.adaptive.awaits_crashes && !counts.adaptive.is_stalled => false,
             // A device that checks rarely may take many bakes to prove its success.
             _ if counts.adaptive.census.soaking > 0 && !counts.adaptive.is_stalled => false,
@@ -90,8 +91,10 @@ pub(crate) fn lacks_query(view: &RolloutView<'_>, counted: &StageCounts, now: Ti
 
 /// When the rollout may become held without a new report.
 pub(crate) fn edges(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<Timestamp> {
-    let of_target =
-        |target: &GateTarget<'_>| [held_at(reports, view, target), target.begins_at(view).map(|at| at.plus(view.period()))];
+    let of_target = |target: &GateTarget<'_>| {
+        let is_empty_at = target.begins_at(view).map(|at| at.plus(view.period()));
+        [held_at(reports, view, target), patient_until(reports, view, target), is_empty_at]
+    };
     automatic_targets(view).iter().flat_map(of_target).flatten().collect()
 }
 
@@ -101,11 +104,21 @@ fn automatic_targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
     targets
 }
 
+/// When the stage last made progress.
+fn quiet_since(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
+    let last_success = reports.last_success(view).map(|at| at.plus(view.rollout().stage_paused));
+    Some(target.begins_at(view)?).max(last_success).max(view.rollout().acknowledged_at)
+}
+
+/// Until when devices that wait for a window of their own do not hold the rollout.
+fn patient_until(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
+    Some(quiet_since(reports, view, target)?.plus(reports.ledgers.get(view.release())?.rules().timing?.patience()?))
+}
+
 fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
     let rollout = view.rollout();
-    let last_success = reports.last_success(view).map(|at| at.plus(rollout.stage_paused));
     let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
-    let since = Some(target.begins_at(view)?).max(last_success).max(rollout.acknowledged_at)?;
+    let since = quiet_since(reports, view, target)?;
     let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
     let resent_at = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn).map(Outage::end);
     // Devices whose hold has just ended need one bake to check, and one to install. So do those that an outage has kept waiting.

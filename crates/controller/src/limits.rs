@@ -95,6 +95,10 @@ pub const SIGHTING_LAG: Span = Span::from_secs(2);
 pub const PERIOD_DEFAULT: Span = Span::from_secs(60 * 60);
 /// Bakes without a success after which a rollout that cannot pass is held.
 pub const HELD_AFTER_PERIODS: u64 = 5;
+/// Devices that keep checking and have not begun hold a rollout only after this time, which covers a nightly window.
+pub const PATIENCE_MAX: Span = Span::from_secs(25 * 60 * 60);
+/// Or after this many deadlines, if that is shorter.
+pub const PATIENCE_DEADLINES: u64 = 100;
 /// Bakes for which an adaptive gate waits for most admitted devices to check. Then it takes the others to be absent.
 pub const ABSENT_AFTER_PERIODS: u64 = 4;
 

@@ -8,7 +8,7 @@ use tidegate_controller::status::{Cause, Statuses};
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::presence::Tracking;
-use tidegate_model::{HeldCause, Policy, Span, Spec};
+use tidegate_model::{HeldCause, Policy, Product, Span, Spec, Verb};
 
 use crate::adaptive::built_in;
 use crate::support::{HOUR, PUBLISH, Runner, after, bundle, key, os, release, release_id};
@@ -55,6 +55,27 @@ impl Fleet {
         let mut policy = built_in();
         policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
         Self::with(policy, size)
+    }
+
+    /// With the gates that `deploy` creates.
+    fn continuous(size: usize) -> Self {
+        Self::with(crate::continuous::continuous("r1", |gate| gate.learn = true), size)
+    }
+
+    /// All devices check once, and those for which `is_cut` holds then stay away.
+    fn introduced(mut self) -> Self {
+        (0..self.size).for_each(|device| self.check(device, false));
+        self.secs = STEP;
+        self.runner.settle();
+        self.runner.at(STEP);
+        self
+    }
+
+    /// Tells the devices to check as often as they do.
+    fn polling(mut self) -> Self {
+        let product = self.runner.state.catalog().products()[&os()].body.clone();
+        self.runner.apply(vec![Spec::Product(Product { poll_interval: Some(Span::from_secs(self.interval)), ..product })]);
+        self
     }
 
     fn with(policy: Policy, size: usize) -> Self {
@@ -143,6 +164,12 @@ impl Fleet {
         self.runner.release(self.release).rollout.held().map(|held| held.cause)
     }
 
+    fn succeeded_and_silent(&self) -> (u64, u64) {
+        let Runner { state, health, now, .. } = &self.runner;
+        let counts = count_outcomes(state.catalog(), health, &release_id(self.release), None, *now).unwrap().counts;
+        counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent))
+    }
+
     fn status(&self) -> String {
         format!("{:?}", self.runner.explain(self.release))
     }
@@ -199,13 +226,7 @@ fn the_first_canary_earns_no_slots_by_time_while_the_others_soak() {
 
 #[test]
 fn time_proves_nothing_while_the_nodes_may_still_be_measuring_the_intervals() {
-    let fleet = |is_regular| {
-        let mut fleet = Fleet { is_regular, ..Fleet::learning(300) };
-        let product = fleet.runner.state.catalog().products()[&os()].body.clone();
-        let product = tidegate_model::Product { poll_interval: Some(Span::from_secs(fleet.interval)), ..product };
-        fleet.runner.apply(vec![tidegate_model::Spec::Product(product)]);
-        fleet
-    };
+    let fleet = |is_regular| Fleet { is_regular, ..Fleet::learning(300) }.polling();
     let mut balanced = fleet(|_, secs| secs >= 3 * HOUR);
     balanced.play(12, |_| IS_CUT_OFF);
     assert_eq!((balanced.offered.len(), balanced.held()), (10, Some(HeldCause::NoReports)), "{}", balanced.status());
@@ -297,11 +318,8 @@ fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
 #[test]
 fn a_held_waitlist_continues_when_its_devices_return() {
     const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
-    let mut fleet = Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) };
-    (0..200).for_each(|device| fleet.check(device, false));
-    fleet.secs = STEP;
-    fleet.runner.settle();
-    fleet.runner.at(STEP);
+    let mut fleet =
+        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) }.introduced();
     fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
     assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
@@ -310,15 +328,82 @@ fn a_held_waitlist_continues_when_its_devices_return() {
 
 #[test]
 fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() {
-    let mut policy = built_in();
-    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| (gate.learn, gate.continuous) = (true, true));
     let mut fleet =
-        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::with(policy, 100) };
+        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(100) };
     fleet.play(38, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
     crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
-    let Runner { state, health, now, .. } = &fleet.play(3, |_| SUCCEEDS).runner;
-    let counts = count_outcomes(state.catalog(), health, &release_id("r1"), None, *now).unwrap().counts;
-    assert_eq!(counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent)), (60, 10));
+    assert_eq!(fleet.succeeded_and_silent(), (60, 10));
+}
+
+/// The first 100 devices have checked only once when the rollout completes. The nodes measure them three hours after their return.
+fn with_unmeasured_waitlist(size: usize, rare: usize) -> Fleet {
+    let is_cut = |device, secs| device < 100 && (1..60 * HOUR).contains(&secs);
+    let is_regular = |device, secs| device >= 100 || secs >= 63 * HOUR;
+    let mut fleet = Fleet { rare, is_cut, is_regular, ..Fleet::continuous(size) }.polling().introduced();
+    assert_eq!(fleet.play(59, |_| SUCCEEDS).runner.shows("r1"), COMPLETED, "{}", fleet.status());
+    fleet
+}
+
+#[test]
+fn the_canaries_of_a_waitlist_must_check_if_the_devices_behind_them_do() {
+    // A model of their own, or a fault that nothing which they report explains.
+    for (size, rare, slots) in [(160, 100, 10), (104, 0, 18)] {
+        let mut fleet = with_unmeasured_waitlist(size, rare);
+        fleet.play(12, |_| IS_CUT_OFF);
+        let harmed = fleet.offered.range(..100).count();
+        assert!(harmed <= slots && fleet.held() == Some(HeldCause::NoReports), "{harmed}: {}", fleet.status());
+        assert_eq!(fleet.succeeded_and_silent(), (size as u64 - 100, harmed as u64));
+    }
+    let mut fleet = with_unmeasured_waitlist(160, 0);
+    (0..12).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
+    assert_eq!(fleet.offered.len(), 160);
+}
+
+#[test]
+fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
+    let is_cut = |device, secs| device < 200 && (1..30 * HOUR).contains(&secs);
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::continuous(220) }.introduced();
+    fleet.play(29, |turn| if turn % 2 == 0 { SUCCEEDS } else { IS_CUT_OFF }).runner.expect("r1", COMPLETED);
+    (0..16).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status()));
+    assert_eq!(fleet.offered.len(), 220);
+}
+
+#[test]
+fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
+    let completed = || {
+        let mut fleet =
+            Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(5) }.introduced();
+        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
+        fleet
+    };
+    let mut fleet = completed();
+    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Paused all - MORE_SILENT");
+    assert_eq!(fleet.succeeded_and_silent(), (2, 3));
+    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
+    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Completed all - retired");
+
+    let mut fleet = completed();
+    fleet.play(4, |turn| if turn == 4 { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
+    assert!(fleet.status().contains("1 missing, 4 healthy") && fleet.succeeded_and_silent() == (4, 1), "{}", fleet.status());
+    let logged = fleet.logged_checks;
+    assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
+}
+
+#[test]
+fn devices_that_wait_for_their_own_window_hold_a_rollout_only_after_a_day() {
+    const AT_NIGHT: Script = &[(20 * HOUR, Act::Report(Installing)), (20 * HOUR + STEP, Act::Report(Succeeded))];
+    let fleet = |has_history: bool| {
+        let mut fleet = Fleet::learning(100).introduced();
+        fleet.runner.reported(0..usize::from(has_history), "r0", Installing).at(2 * STEP);
+        fleet.runner.reported(0..usize::from(has_history), "r0", Succeeded);
+        Fleet { secs: 2 * STEP, ..fleet }
+    };
+    let hours_until_held = |mut fleet: Fleet, script| (1..=30).find(|_| fleet.play(1, |_| script).held().is_some());
+    assert_eq!(hours_until_held(fleet(true), AT_NIGHT), None);
+    assert!(hours_until_held(fleet(true), &[]).is_some_and(|hours| hours >= 25));
+    assert!(hours_until_held(fleet(true), &[(0, Act::GoOffline)]).is_some_and(|hours| hours <= 6));
+    assert!(hours_until_held(fleet(false), AT_NIGHT).is_some_and(|hours| hours <= 6));
 }
 
 #[test]
@@ -552,9 +637,16 @@ fn usual(gaps: &[u64]) -> Option<u64> {
 }
 
 #[test]
-fn three_gaps_make_a_device_regular_and_a_long_absence_ends_that() {
+fn three_gaps_of_at_most_four_days_make_a_device_regular() {
     assert_eq!([usual(&[60, 60]), usual(&[60, 0, 60]), usual(&[60, 60, 60])], [None, None, Some(60)]);
-    assert_eq!(usual(&[60, 60, 60, 5 * 86_400, 60]), None);
+    assert_eq!(usual(&[60, 60, 5 * 86_400, 60]), None);
+}
+
+#[test]
+fn an_absence_is_no_interval_unless_it_repeats() {
+    const DAY: u64 = 86_400;
+    assert_eq!([&[60, 60, 60, 20 * DAY][..], &[DAY, DAY, DAY, 20 * DAY]].map(usual), [Some(480), Some(4 * DAY)]);
+    assert_eq!(usual(&[60, 60, 60, DAY, DAY, DAY, DAY]), Some(DAY));
 }
 
 #[test]

@@ -9,10 +9,17 @@ pub const INTERVAL_ATTRIBUTE: &str = "tidegate.check_interval_ms";
 /// The attribute in which a sighting says that the device's last three recorded checks all differed.
 pub const CHANGING_ATTRIBUTE: &str = "tidegate.keeps_changing";
 
+/// After a change, nodes and edges suppress a device's next few checks for at most this long.
+pub const CONFIRMATION_INTERVAL: Span = Span::from_secs(5 * 60);
+
 /// Gaps after which a device counts as checking regularly.
 const REGULAR_GAPS: u8 = 3;
-/// After a longer gap it no longer does. This covers a long weekend.
+/// The longest interval. This covers a long weekend.
 const GAP_MAX: Span = Span::from_days(4);
+/// One gap raises the interval of a regular device by at most this factor. A longer one is more likely an absence.
+const GROWTH_MAX: u64 = 8;
+/// A shorter interval grows as this one does, so that one which was rounded to zero recovers.
+const INTERVAL_MIN: Span = Span::from_secs(1);
 
 /// For how long a device must run the release before a check proves it; `None` unless the current stage has an adaptive gate.
 #[must_use]
@@ -40,7 +47,7 @@ pub fn control_interval(release: &Release, policy: &Policy) -> Option<Span> {
     gate.deadline.map(log_interval)
 }
 
-/// An estimate of a device's check interval. It follows a longer gap at once, and forgets it within a few checks.
+/// An estimate of a device's check interval. It follows a longer gap quickly, and forgets it within a few checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cadence {
     /// The estimate so far.
@@ -50,13 +57,14 @@ pub struct Cadence {
 }
 
 impl Cadence {
-    /// The estimate after one more gap between two checks.
+    /// The estimate after one more gap between two checks. No absence makes a regular device irregular, or time alone would prove it.
     #[must_use]
     pub fn after_gap(self, gap: Span) -> Self {
-        match gap {
-            Span::ZERO => self,
-            _ if gap > GAP_MAX => Self::default(),
-            _ => Self { gaps: self.gaps.saturating_add(1).min(REGULAR_GAPS), ..self.after_measurement(gap) },
+        match self.usual() {
+            _ if gap == Span::ZERO => self,
+            Some(usual) => self.after_measurement(gap.min(usual.max(INTERVAL_MIN).times(GROWTH_MAX))),
+            None if gap > GAP_MAX => Self::default(),
+            None => Self { gaps: self.gaps + 1, ..self.after_measurement(gap) },
         }
     }
 

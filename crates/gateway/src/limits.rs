@@ -81,7 +81,7 @@ pub const SIGHTING_REPEATS_PER_REFRESH: u64 = 6;
 /// A client that checks more often than this while it waits for a release may be a script that stops once it has it.
 pub const WAITING_GAP_MIN: Span = Span::from_secs(8);
 /// The longest that an unchanged check is suppressed while an outcome may be inferred from it.
-pub const SIGHTING_REPEAT_SHORT: Span = Span::from_secs(5 * 60);
+pub const SIGHTING_REPEAT_SHORT: Span = tidegate_model::cadence::CONFIRMATION_INTERVAL;
 /// Repeats at that interval after a change, at most 3. They outlast the ten minutes in which a check cannot overrule an outcome.
 pub const SIGHTING_CONFIRMATIONS: u8 = 3;
 /// Delivery intervals between two scans of a changing catalog, and so how late a rollout may shorten the suppression.

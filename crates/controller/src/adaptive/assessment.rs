@@ -31,6 +31,8 @@ pub(crate) struct Assessment {
     pub(crate) loses_proven: bool,
     /// Whether it waits to see if crashes recur, which ends by itself.
     pub(crate) awaits_crashes: bool,
+    /// Whether most devices without an outcome only wait, as for a window, and the others show no trouble.
+    pub(crate) is_waiting: bool,
     /// Whether proof earns no slots for now, because the outcomes so far look bad.
     pub(crate) is_braked: bool,
     /// The admitted devices.
@@ -159,8 +161,12 @@ impl Tests {
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
         let is_braked = !self.is_step && self.brakes(population);
+        let waiting = admitted.not_begun + admitted.deferred + outside.deferred + outside.not_begun;
+        let is_waiting = waiting > admitted.unfinished() - admitted.not_begun
+            && !(loses_contact || is_worse || self.is_doubtful(admitted, admitted.missing));
         Assessment {
             failure,
+            is_waiting,
             has_success,
             is_sufficient,
             is_stalled,
@@ -203,12 +209,22 @@ impl Tests {
         if is_majority(admitted, admitted.started()) {
             return self.significant_failure(population).or(Some(Failure::SmallSample));
         }
-        let failure = self.significant_failure(population)?;
+        let Some(failure) = self.significant_failure(population) else {
+            return self.is_cut_off(population).then_some(Failure::Silence);
+        };
         let slices = population.slices().map(|(census, _)| (census, population.slice_count()));
         let mut all = [admitted, current, outside].into_iter().map(|census| (census, 1)).chain(slices);
         let is_reported =
             all.any(|(census, slices)| self.failure(&Census { waiting: 0, ..census.without_silent() }, slices).is_some());
         Some(if is_reported { failure } else { Failure::Silence })
+    }
+
+    /// Whether most updated devices have lost contact, overall or in a slice. A completed rollout has no roster that a hold could limit.
+    fn is_cut_off(&self, population: &Population) -> bool {
+        let Population { admitted, outside, .. } = population;
+        let (missing, silent) = (admitted.missing + outside.missing, admitted.silent + outside.silent);
+        let is_most = missing + silent >= MAJORITY_FAILURES_MIN.max(admitted.healthy() + outside.healthy() + 1);
+        missing > 0 && (is_most || self.loses_slice(population))
     }
 
     /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Standing;
+use super::{Proof, Stall, Standing};
 use crate::failure::Failure;
 
 /// How many devices have each standing.
@@ -12,6 +12,8 @@ pub(crate) struct Census {
     pub(crate) deferred: u64,
     pub(crate) in_progress: u64,
     pub(crate) stalled: u64,
+    /// Of these, devices that keep checking and have not begun.
+    pub(crate) not_begun: u64,
     pub(crate) lost: u64,
     /// Of the stalled and lost devices, those that reported a download error.
     pub(crate) download_errors: u64,
@@ -40,13 +42,14 @@ impl Census {
             Standing::Waiting => (&mut self.waiting, None),
             Standing::Deferred => (&mut self.deferred, None),
             Standing::InProgress => (&mut self.in_progress, None),
-            Standing::Stalled { is_download_error } => {
-                (&mut self.stalled, is_download_error.then_some(&mut self.download_errors))
-            }
+            Standing::Stalled(Stall::NotBegun) => (&mut self.stalled, Some(&mut self.not_begun)),
+            Standing::Stalled(Stall::DownloadError) => (&mut self.stalled, Some(&mut self.download_errors)),
+            Standing::Stalled(Stall::Other) => (&mut self.stalled, None),
             Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
             Standing::Retrying { is_late } => (&mut self.retrying, is_late.then_some(&mut self.failed_late)),
-            Standing::Soaking => (&mut self.soaking, None),
-            Standing::Proven { is_weak } => (&mut self.proven, is_weak.then_some(&mut self.weakly_proven)),
+            Standing::Soaking(_) => (&mut self.soaking, None),
+            Standing::Proven(Proof::Time { .. }) => (&mut self.proven, Some(&mut self.weakly_proven)),
+            Standing::Proven(Proof::Check | Proof::Presumed) => (&mut self.proven, None),
             Standing::Missing => (&mut self.missing, None),
             Standing::Crashed { is_once } => (&mut self.crashed, is_once.then_some(&mut self.crashed_once)),
             Standing::Failed => (&mut self.failed, None),

@@ -70,7 +70,9 @@ impl<'a> Slots<'a> {
         counts.awaits_blocked = needs_blocked && is_idle;
         counts.is_growing = needs_blocked || self.is_growing() || !self.covers_targets(0) || self.retries_dismissed();
         counts.adaptive = self.tests.assess(population, self.outlook(domain, needs_blocked, is_stuck));
-        counts.adaptive.is_stalled |= self.is_cut_off();
+        if self.is_cut_off() {
+            (counts.adaptive.is_stalled, counts.adaptive.is_waiting) = (true, false);
+        }
     }
 
     /// Whether its lost canaries keep all remaining devices from a stacked release. The brakes do not count, because they end by themselves.

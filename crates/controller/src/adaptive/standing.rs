@@ -2,13 +2,15 @@
 
 use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
 
-use super::Learned;
+use super::{Learned, Proof};
 use crate::bucket::end_of;
 use crate::contact::{Contact, next_logged_wait};
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
-use crate::limits::{LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX};
+use crate::limits::{
+    LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX,
+};
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
@@ -22,16 +24,16 @@ pub(crate) enum Standing {
     /// It was offered the release, and its deadline has not passed.
     InProgress,
     /// It has not finished within the deadline, or cannot download.
-    Stalled { is_download_error: bool },
+    Stalled(Stall),
     /// It has been stalled for so long that the gate no longer waits for it.
     Lost { is_download_error: bool },
     /// One attempt has failed, and it still has time for another. It is late if the attempt took longer than successes do.
     Retrying { is_late: bool },
     /// It runs the release, and is not proven yet.
-    Soaking,
-    /// It has run the release for the soak time. The proof is weak unless it has checked since.
-    Proven { is_weak: bool },
-    /// It is overdue for its check after the soak, or during an installation that may only be slow or is not reported.
+    Soaking(Proof),
+    /// It has run the release for the soak time.
+    Proven(Proof),
+    /// It is overdue for its check after its success or the soak, or during an installation that may only be slow or is not reported.
     Missing,
     /// It first crashed soon after its update, or its crashes recur, and it is not in a crash loop.
     Crashed { is_once: bool },
@@ -43,6 +45,15 @@ pub(crate) enum Standing {
     RolledBack,
     /// An operator has acknowledged its failure, and it has not tried since.
     Acknowledged { has_rolled_back: bool },
+}
+
+/// What is known of a device that has not finished in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stall {
+    /// It has checked since its offer, and has not begun.
+    NotBegun,
+    DownloadError,
+    Other,
 }
 
 /// A device's standings in order, each with the time from which it applies. The first has none.
@@ -164,6 +175,13 @@ impl Timing {
         self.slow_install().or(is_unreported.then_some(self.deadline))
     }
 
+    /// For how long devices that keep checking may wait to begin, before that holds the rollout. Without an earlier installation that
+    /// they reported, they may as well have failed.
+    pub(crate) fn patience(&self) -> Option<Span> {
+        self.learned.filter(|learned| learned.reports_progress)?.install?;
+        Some(self.configured.times(PATIENCE_DEADLINES).min(PATIENCE_MAX))
+    }
+
     /// Whether the device was not offered the release, or waits without having begun. Its slot can then go to another.
     pub(crate) fn needs_offer(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> bool {
         let would_report = self.learned.is_some_and(|learned| learned.reports_progress || trial.is_some_and(|it| it.is_deferred));
@@ -176,10 +194,10 @@ impl Timing {
     /// The standings apart from [crashes](Self::after_crashes).
     pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer, contact: Contact) -> Timeline {
         let Some(trial) = trial else {
-            return offer.at.map_or(always(Standing::Waiting), |at| self.not_installing(at, contact));
+            return offer.at.map_or(always(Standing::Waiting), |at| self.not_installing(at, contact, false));
         };
         match (trial.outcomes.last(), trial.lifetime()) {
-            (_, Some((since, None))) => [Some((None, Standing::Soaking)), self.after_soak(since, contact), None, None, None],
+            (_, Some((since, None))) => self.after_success(since, contact),
             (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer, contact),
             (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => {
                 always(Standing::Acknowledged { has_rolled_back: last.ending == Ending::RolledBack })
@@ -202,18 +220,36 @@ impl Timing {
         Some((since, failed_at.map(End::Failure).or(crashed)))
     }
 
-    /// What follows the soak of a device that reported success at `since`, unless it checks before.
-    fn after_soak(&self, since: Timestamp, contact: Contact) -> Option<(Option<Timestamp>, Standing)> {
+    /// The standings of a device that reported success at `since`, unless it checks again.
+    fn after_success(&self, since: Timestamp, contact: Contact) -> Timeline {
         let soaked_at = end_of(since, self.soak);
+        let proven =
+            |proof| [Some((None, Standing::Soaking(proof))), Some((Some(soaked_at), Standing::Proven(proof))), None, None, None];
         if contact.last_at >= Some(soaked_at) {
-            return Some((Some(soaked_at), Standing::Proven { is_weak: false }));
+            return proven(Proof::Check);
+        }
+        let awaiting =
+            |missing: Option<_>| [Some((None, Standing::Soaking(Proof::Check))), self.silence.and(missing), None, None, None];
+        // After completion only its first check is awaited. If that came before its report, the next is logged a little later.
+        let awaits_first = self.is_completed && contact.unchecked_since.is_some_and(|at| at <= since);
+        if let Some(overdue_after) = contact.overdue_after.filter(|_| awaits_first) {
+            let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
+            let is_acknowledged = self.acknowledged.is_some_and(|(acknowledged_at, _)| at <= acknowledged_at);
+            return awaiting(Some((Some(at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Missing })));
         }
         // A check from before the success can be logged after it, and names the old release.
         let has_left = !contact.runs_release && contact.last_at > Some(since);
-        let Some((overdue_after, logged_since)) = contact.overdue_after.zip(self.logged_since).filter(|_| !has_left) else {
-            return Some((Some(soaked_at), Standing::Proven { is_weak: true }));
+        let Some(logged_since) = self.logged_since.filter(|_| !has_left) else {
+            return proven(Proof::Presumed);
         };
-        self.silence.map(|_| (Some(self.missing_at(soaked_at.max(logged_since), overdue_after)), Standing::Missing))
+        let missing_at = |overdue_after| Some(self.missing_at(soaked_at.max(logged_since), overdue_after));
+        if let Some(overdue_after) = contact.overdue_after {
+            return awaiting(Some((missing_at(overdue_after), Standing::Missing)));
+        }
+        let mut timeline = proven(Proof::Time { is_overdue: false });
+        let overdue = Standing::Proven(Proof::Time { is_overdue: true });
+        timeline[2] = self.silence.and(self.usual_overdue_after()).map(|after| (missing_at(after), overdue));
+        timeline
     }
 
     /// For how long a device with the fleet's check interval may stay away.
@@ -253,8 +289,11 @@ impl Timing {
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
         let timeline = match fault {
             None if trial.is_installing() => return self.without_outcome(trial, Some(reported_at), contact),
-            None => self.unfinished(Standing::Stalled { is_download_error: true }, trial.began_at.unwrap_or(reported_at), true),
-            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, false),
+            None => {
+                let stall = Stall::DownloadError;
+                self.unfinished(Standing::Stalled(stall), trial.began_at.unwrap_or(reported_at), stall)
+            }
+            Some(_) if trial.is_downloading || last.is_download_error => self.unfinished(retrying, reported_at, Stall::Other),
             Some(_) => {
                 let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
                 [Some((None, retrying)), failed, None, None, None]
@@ -271,7 +310,7 @@ impl Timing {
         }
         let Some(began_at) = began_at else { return always(Standing::Waiting) };
         let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
-            return self.not_installing(began_at, contact);
+            return self.not_installing(began_at, contact, trial.reported_at.is_some());
         };
         // After completion, the checks of a device that waits are not logged.
         let silence = self.silence.filter(|_| !self.is_completed || trial.rebooted_at.is_some());
@@ -287,10 +326,8 @@ impl Timing {
         let silent = (Some(silent_at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Silent });
         // The download and the installation have a deadline each, unless both were learned together. Only a device that is not silent
         // outlasts them.
-        let stalled = (
-            Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))),
-            Standing::Stalled { is_download_error: false },
-        );
+        let stalled =
+            (Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))), Standing::Stalled(Stall::Other));
         let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), Standing::Deferred));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
@@ -322,8 +359,9 @@ impl Timing {
     }
 
     /// An attempt that began at `since`, and has not come to the installation.
-    fn not_installing(&self, since: Timestamp, contact: Contact) -> Timeline {
-        let mut timeline = self.unfinished(Standing::InProgress, since, false);
+    fn not_installing(&self, since: Timestamp, contact: Contact, has_begun: bool) -> Timeline {
+        let stall = if !has_begun && contact.last_at > Some(since) { Stall::NotBegun } else { Stall::Other };
+        let mut timeline = self.unfinished(Standing::InProgress, since, stall);
         if let Some(at) = self.deferred_at(since, contact.last_at) {
             timeline[1].take_if(|(from, _)| *from >= Some(at));
             timeline[2] = Some((Some(at), Standing::Deferred));
@@ -339,13 +377,13 @@ impl Timing {
     }
 
     /// `first` until the deadline, then stalled, then lost.
-    fn unfinished(&self, first: Standing, since: Timestamp, is_download_error: bool) -> Timeline {
+    fn unfinished(&self, first: Standing, since: Timestamp, stall: Stall) -> Timeline {
         let stalled_at = end_of(since, self.deadline);
         let lost_at = stalled_at.plus(self.deadline.times(LOST_AFTER_DEADLINES - 1));
         [
             Some((None, first)),
-            Some((Some(stalled_at), Standing::Stalled { is_download_error })),
-            Some((Some(lost_at), Standing::Lost { is_download_error })),
+            Some((Some(stalled_at), Standing::Stalled(stall))),
+            Some((Some(lost_at), Standing::Lost { is_download_error: stall == Stall::DownloadError })),
             None,
             None,
         ]
@@ -356,16 +394,25 @@ impl Standing {
     /// The outcome that fixed limits and `rollout status` count.
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {
-            Self::Soaking | Self::Proven { .. } | Self::Crashed { .. } => Some(Ending::Succeeded),
+            Self::Soaking(_) | Self::Proven(_) | Self::Crashed { .. } => Some(Ending::Succeeded),
             Self::Failed | Self::Silent | Self::Acknowledged { has_rolled_back: false } => Some(Ending::Failed),
             Self::RolledBack | Self::Acknowledged { has_rolled_back: true } => Some(Ending::RolledBack),
             Self::Waiting
             | Self::Deferred
             | Self::Missing
             | Self::InProgress
-            | Self::Stalled { .. }
+            | Self::Stalled(_)
             | Self::Lost { .. }
             | Self::Retrying { .. } => None,
+        }
+    }
+
+    /// The same, if the gate does not await its check.
+    pub(crate) const fn presumed(self) -> Self {
+        match self {
+            Self::Soaking(Proof::Time { .. }) => Self::Soaking(Proof::Presumed),
+            Self::Proven(Proof::Time { .. }) => Self::Proven(Proof::Presumed),
+            _ => self, // Time does not prove it.
         }
     }
 

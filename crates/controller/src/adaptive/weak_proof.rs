@@ -1,13 +1,25 @@
 //! Whether time alone may prove the devices that have no known check interval.
 //!
 //! It may, because a script can install a release and never check again. But the first canaries of a fleet that has only just
-//! connected have no interval either. If the other devices turn out to check regularly, these must check too.
+//! connected have no interval either, nor do those of a slice or a waitlist that was offline. If the devices that wait behind them
+//! turn out to check regularly, the canaries must check too.
 
 use tidegate_model::Span;
 
 use super::Standing;
-use super::control::Share;
+use super::control::{Arms, Share};
 use crate::limits::{FALSE_ALARMS, MEASURING_POLLS, MEASURING_SOAKS_MAX, REGULAR_DEVICES_MIN, SOAK_POLLS_MIN};
+
+/// What proves a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Proof {
+    /// Its check after the soak.
+    Check,
+    /// Time, because it has no known interval. It is overdue once a device with the fleet's interval would be.
+    Time { is_overdue: bool },
+    /// Time, because the gate no longer awaits its check.
+    Presumed,
+}
 
 /// Whether a device checks regularly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,6 +28,8 @@ pub(crate) enum Habit {
     Irregular,
     /// The nodes may not have had the time to measure its interval.
     Unknown,
+    /// The same, because it has just returned to a waitlist.
+    Returned,
 }
 
 impl Habit {
@@ -26,31 +40,104 @@ impl Habit {
     }
 }
 
-/// The proof of a stage's devices, and the habits of the others.
+/// The proof of some updated devices, and the habits of similar ones that are sampled and not updated.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct WeakProof {
-    /// The devices that have reported success, and those of them that have not checked since their soak.
-    pub(crate) updated: Share,
-    /// The sampled devices that are not updated, and those of them that are irregular.
-    pub(crate) irregular: Share,
-    /// Whether an updated device would not be overdue yet at the fleet's interval, or habits are unknown.
-    pub(crate) is_early: bool,
+pub(crate) struct Regularity {
+    updated: u64,
+    checked: u64,
+    missing: u64,
+    /// The updated devices without a known interval, and those of them that are overdue.
+    unmeasured: Share,
+    sampled: u64,
+    irregular: u64,
+    unknown: u64,
+    returned: u64,
 }
 
-impl WeakProof {
-    /// The standing that counts.
-    pub(crate) fn apply(self, standing: Standing) -> Standing {
+impl Regularity {
+    pub(crate) fn add_updated(&mut self, standing: Standing, devices: u64) {
         match standing {
-            Standing::Proven { is_weak: true } if self.is_implausible() && self.is_early => Standing::Soaking,
-            Standing::Proven { is_weak: true } if self.is_implausible() => Standing::Missing,
-            _ => standing,
+            Standing::Proven(Proof::Check) => self.checked += devices,
+            Standing::Soaking(Proof::Time { is_overdue }) | Standing::Proven(Proof::Time { is_overdue }) => {
+                self.unmeasured.add(devices, is_overdue);
+            }
+            Standing::Soaking(Proof::Check) => {}
+            Standing::Missing => self.missing += devices,
+            _ => return, // It does not run the release, or its check is not awaited.
+        }
+        self.updated += devices;
+    }
+
+    pub(crate) fn add_sampled(&mut self, habit: Habit, devices: u64) {
+        self.sampled += devices;
+        match habit {
+            Habit::Regular => {}
+            Habit::Irregular => self.irregular += devices,
+            Habit::Unknown => self.unknown += devices,
+            Habit::Returned => self.returned += devices,
         }
     }
 
-    /// Whether no device has checked after its soak, and chance would hardly have picked so many that never check regularly.
-    fn is_implausible(self) -> bool {
-        self.updated.affected == self.updated.devices
-            && self.irregular.devices >= REGULAR_DEVICES_MIN
-            && libm::pow(self.irregular.rate(), self.updated.affected as f64) <= FALSE_ALARMS
+    /// Whether time would prove any device.
+    pub(crate) fn has_unmeasured(&self) -> bool {
+        self.unmeasured.devices > 0
+    }
+
+    /// The sampled devices and the irregular ones: at least, and at most. Devices that keep returning must not delay a fleet for
+    /// good in which none checks after an update.
+    fn irregular(&self, has_checks: bool) -> [Share; 2] {
+        let least = self.irregular + if has_checks { 0 } else { self.returned };
+        [least, self.irregular + self.unknown + self.returned].map(|affected| Share { devices: self.sampled, affected })
+    }
+}
+
+/// What a stage makes of the devices that only time has proven.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum WeakProof {
+    /// They are proven.
+    #[default]
+    Accepted,
+    /// They still soak, because they are expected to check.
+    Doubted,
+    /// The overdue ones are missing.
+    Refuted,
+}
+
+impl WeakProof {
+    /// It is in doubt if, overall or in one of the `parts`, no device has checked after its soak, and chance would hardly have picked
+    /// so many without an interval. Only the test of a part allows for a small sample, so that a tiny fleet is protected too.
+    pub(crate) fn of(all: &Regularity, parts: &[Regularity]) -> Self {
+        let has_checks = all.checked > 0;
+        let is_unlikely = |control: Share, devices: u64| {
+            !has_checks && control.devices >= REGULAR_DEVICES_MIN && libm::pow(control.rate(), devices as f64) <= FALSE_ALARMS
+        };
+        let [least, most] = all.irregular(has_checks);
+        let overall = Self::after(is_unlikely(least, all.updated), is_unlikely(most, all.unmeasured.affected + all.missing));
+        let of_part = |part: &Regularity| {
+            let differs = |control, affected| {
+                let updated = Share { devices: part.updated, affected };
+                part.checked == 0 && Arms { updated, control }.is_worse(0.0, FALSE_ALARMS / parts.len() as f64)
+            };
+            let [least, most] = part.irregular(has_checks);
+            Self::after(differs(least, part.unmeasured.devices), differs(most, part.unmeasured.affected))
+        };
+        parts.iter().map(of_part).fold(overall, Self::max)
+    }
+
+    const fn after(is_doubted: bool, is_refuted: bool) -> Self {
+        match (is_doubted, is_refuted) {
+            (_, true) => Self::Refuted,
+            (true, false) => Self::Doubted,
+            (false, false) => Self::Accepted,
+        }
+    }
+
+    /// The standing that counts.
+    pub(crate) fn apply(self, standing: Standing) -> Standing {
+        match (self, standing) {
+            (Self::Refuted, Standing::Proven(Proof::Time { is_overdue: true })) => Standing::Missing,
+            (Self::Refuted | Self::Doubted, Standing::Proven(proof @ Proof::Time { .. })) => Standing::Soaking(proof),
+            _ => standing, // Time has not proven it, or may.
+        }
     }
 }

@@ -30,6 +30,8 @@ pub(super) enum Entry {
     Proven,
     /// Its standing under an adaptive gate, which replaces the four entries above.
     Standing { group: Group, slices: Slices, scope: Scope, began_in: u32, state: State, site_hour: Option<(Label, u64)> },
+    /// The same, if it got its slot from the waitlist.
+    FromWaitlist(Standing),
     /// The same for one of its [`Traits`], if it is admitted.
     InSlice { slice: Label, state: State },
     /// It is a recently seen target that runs another release, on which it may have crashed within the window.
@@ -40,8 +42,8 @@ pub(super) enum Entry {
     /// It is sampled and not updating, overall or in a slice, and runs this release. Targets of an earlier stage are not compared with
     /// the others, because test machines may be switched off together.
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
-    /// It is sampled, and not updated.
-    Sampled(Habit),
+    /// It is sampled and not updated, overall or in a slice.
+    Sampled { slice: Option<Label>, habit: Habit },
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
     /// It is admitted, has not crashed, and has run the release for less than the crash window.
@@ -165,9 +167,13 @@ impl Entry {
             // A silent device of the control group only makes a failure less likely.
             Self::Contact { was_offered: false, .. } => None,
             // This one can also end a hold.
-            Self::Idle { slice, .. } => period.from.filter(|_| slice.is_none()),
+            Self::Idle { slice, .. } | Self::Sampled { slice, .. } => period.from.filter(|_| slice.is_none()),
             // These change together with another entry, or only matter at the next crash.
-            Self::InSlice { .. } | Self::UnstartedInSlice(_) | Self::NotUpdated { .. } | Self::Updated { .. } => None,
+            Self::InSlice { .. }
+            | Self::FromWaitlist(_)
+            | Self::UnstartedInSlice(_)
+            | Self::NotUpdated { .. }
+            | Self::Updated { .. } => None,
             Self::InProgress { .. }
             | Self::Blocked { .. }
             | Self::Unstarted(_)
@@ -182,7 +188,6 @@ impl Entry {
             | Self::Earlier { .. }
             | Self::Proven
             | Self::MissedSlot
-            | Self::Sampled(_)
             | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }

@@ -81,6 +81,8 @@ pub(crate) struct Rules {
     windows: Option<Targets>,
     /// Whether the last stage has passed, and the rollout may have a waitlist.
     pub(crate) has_passed: bool,
+    /// When its bake ended, if so.
+    baked_at: Option<Timestamp>,
     limiting_records: LimitingRecords,
     /// The selectors of passed stages that were for other devices. All stages share one roster.
     earlier_selectors: Vec<Selector>,
@@ -141,6 +143,11 @@ impl Rules {
             targets: fleet.targets(release),
             windows: pacing::is_paced(stage).then(|| fleet.windows(release)).flatten(),
             has_passed,
+            baked_at: stage
+                .gate
+                .as_ref()
+                .filter(|_| has_passed && !is_completed)
+                .and_then(|gate| rollout.bake_ends_at(None, gate.bake)),
             has_dropped_roster: tidegate_model::roster::was_dropped(rollout),
             limiting_records: match pacing::samples_all_targets(stage) {
                 true if cluster_version >= EXPOSURE_RULES => LimitingRecords::None,

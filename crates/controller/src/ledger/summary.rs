@@ -1,13 +1,14 @@
 //! Sums a ledger's entries into the counts that a gate evaluates.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, Exposure, HeldCause, Release, RolloutState, withdrawal};
 
-use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, State};
+use super::entry::{Attempt, EarlierCrash, Entry, Group, Label, Labels, Presence, Slices, State};
 use super::{Rules, Summary};
 use crate::adaptive::control::{Arms, Counted, Overdue};
-use crate::adaptive::{Habit, Membership, Scope, Standing, WeakProof};
+use crate::adaptive::{Membership, Regularity, Scope, Standing, WeakProof};
 use crate::event::Ending;
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
@@ -29,7 +30,7 @@ pub(super) fn of(
         (Counted::None, Counted::None)
     };
     (sums.summary.counted_crashes, sums.summary.counted_silence) = (counted_crashes, counted_silence);
-    let weak_proof = if is_complete { weak_proof(entries.clone()) } else { WeakProof::default() };
+    let weak_proof = if is_complete { weak_proof(labels, entries.clone()) } else { WeakProof::default() };
     sums.summary.weak_proof = weak_proof;
     let mut site_failures = BTreeMap::new();
     let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
@@ -79,7 +80,11 @@ pub(super) fn of(
                 sums.summary.population.add_trait(labels.text(slice), standing, devices);
             }
             Entry::UnstartedInSlice(slice) => sums.summary.unstarted.add_trait(labels.text(slice), Standing::Waiting, devices),
-            Entry::NotUpdated { .. } | Entry::Updated { .. } | Entry::Idle { .. } | Entry::Sampled(_) => {}
+            Entry::NotUpdated { .. }
+            | Entry::Updated { .. }
+            | Entry::Idle { .. }
+            | Entry::Sampled { .. }
+            | Entry::FromWaitlist(_) => {}
             Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Blocked { group, is_admitted, is_stranded } => sums.each_target(group, |counts| {
@@ -127,24 +132,38 @@ impl Summary {
     }
 }
 
-fn weak_proof(entries: impl Iterator<Item = (Entry, u64)>) -> WeakProof {
-    let mut proof = WeakProof::default();
-    for (entry, devices) in entries {
+fn weak_proof(labels: &Labels, entries: impl Iterator<Item = (Entry, u64)> + Clone) -> WeakProof {
+    let (mut all, mut waitlist) = (Regularity::default(), Regularity::default());
+    for (entry, devices) in entries.clone() {
         match entry {
-            Entry::Standing { state: State { without_crashes: standing, .. }, .. } => match standing {
-                Standing::Proven { is_weak } => proof.updated.add(devices, is_weak),
-                Standing::Soaking | Standing::Missing => proof.updated.add(devices, true),
-                _ => {} // It does not run the release.
-            },
-            Entry::Sampled(habit) => {
-                proof.irregular.add(devices, habit == Habit::Irregular);
-                proof.is_early |= habit == Habit::Unknown && devices > 0;
+            Entry::Standing { state, .. } => all.add_updated(state.without_crashes, devices),
+            Entry::FromWaitlist(standing) => waitlist.add_updated(standing, devices),
+            Entry::Sampled { slice: None, habit } => {
+                [&mut all, &mut waitlist].into_iter().for_each(|it| it.add_sampled(habit, devices))
             }
-            Entry::JustUpdated => proof.is_early |= devices > 0,
-            _ => {} // No other entry is about proof or check intervals.
+            _ => {} // No other entry is about the proof or the habits of all devices.
         }
     }
-    proof
+    if !all.has_unmeasured() {
+        return WeakProof::Accepted;
+    }
+    let mut slices: BTreeMap<Cow<'_, str>, Regularity> = BTreeMap::new();
+    for (entry, devices) in entries {
+        match entry {
+            Entry::Standing { slices: Slices { model: Some(model), .. }, state, .. } => {
+                let name = format!("{MODEL_ATTRIBUTE} {}", labels.text(model));
+                slices.entry(name.into()).or_default().add_updated(state.without_crashes, devices);
+            }
+            Entry::InSlice { slice, state } => {
+                slices.entry(labels.text(slice).into()).or_default().add_updated(state.without_crashes, devices)
+            }
+            Entry::Sampled { slice: Some(slice), habit } => {
+                slices.entry(labels.text(slice).into()).or_default().add_sampled(habit, devices)
+            }
+            _ => {} // No other entry is about those of a slice.
+        }
+    }
+    WeakProof::of(&all, &Vec::from_iter(slices.into_values().chain([waitlist])))
 }
 
 /// Whether a release was stopped for a fault, or may have been. The rollout's own devices still show an outage while it is held.

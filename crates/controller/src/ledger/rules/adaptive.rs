@@ -3,7 +3,7 @@
 use tidegate_model::{DeviceFacts as _, pacing};
 
 use super::{DeviceRow, Rules};
-use crate::adaptive::{Offer, Scope, Standing, Timing};
+use crate::adaptive::{Offer, Proof, Scope, Standing, Timing};
 use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::event::Ending;
@@ -35,7 +35,7 @@ impl Rules {
         }
         let timeline = timing.timeline(row.trial, self.offer(row), Contact::of(row.known.seen, &self.release));
         if is_member
-            && matches!(timeline, [Some((_, Standing::Waiting)), ..] | [_, Some((_, Standing::Proven { is_weak: false })), ..])
+            && matches!(timeline, [Some((_, Standing::Waiting)), ..] | [_, Some((_, Standing::Proven(Proof::Check))), ..])
         {
             self.idle_entries(row, labels, emit);
         }
@@ -78,12 +78,20 @@ impl Rules {
         let crashing_until = late_strike.map(|late| late.until).or_else(|| by_crashes.and(Self::crashing_until(timing, row)));
         let mut steps = timeline.into_iter().flatten().peekable();
         while let Some((from, without_crashes)) = steps.next() {
-            let is_excused = has_moved_on && without_crashes.ending_with_strikes().is_some_and(Ending::is_failure);
+            let is_harmed =
+                without_crashes == Standing::Missing || without_crashes.ending_with_strikes().is_some_and(Ending::is_failure);
+            let is_excused = has_moved_on && is_harmed;
             let without_crashes = if is_excused { Standing::Deferred } else { without_crashes };
+            // Other targets may have other habits.
+            let is_own = matches!(scope, Scope::Current | Scope::Earlier);
+            let without_crashes = if is_own { without_crashes } else { without_crashes.presumed() };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
             let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
+            if is_own && self.baked_at.is_some_and(|at| self.offer(row).at > Some(at)) {
+                emit(Entry::FromWaitlist(without_crashes), Period { from, until });
+            }
             for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
                 let state = State { without_crashes, by_crashes, is_crashing, excused_by, are_crashes_late: late.is_some() };
                 emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);

@@ -56,12 +56,18 @@ impl Rules {
         if seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
             return;
         }
-        if row.trial.is_none() {
+        // A waitlist logs the return of each device, and those that are still away say nothing about the others.
+        if row.trial.is_none() && (!self.has_passed || self.is_present(row)) {
             let measuring = self.measuring.filter(|_| usual.is_none() && seen.checks.is_some());
-            let known_at = measuring.map(|(since, time)| end_of(seen.history.updated_at.map_or(since, |at| at.min(since)), time));
-            let habit = if usual.is_some() { Habit::Regular } else { Habit::Irregular };
-            for (period, is_unknown) in Period::ALWAYS.split(known_at) {
-                emit(Entry::Sampled(if is_unknown { Habit::Unknown } else { habit }), period);
+            let connected_at =
+                |since| if self.has_passed { seen.at } else { seen.history.updated_at.map_or(since, |at| at.min(since)) };
+            let known_at = measuring.map(|(since, time)| end_of(connected_at(since), time));
+            let unknown = if self.has_passed { Habit::Returned } else { Habit::Unknown };
+            let known = if usual.is_some() { Habit::Regular } else { Habit::Irregular };
+            for slice in self.compared_slices(row, labels).map(Some).chain([None]) {
+                for (period, is_unknown) in Period::ALWAYS.split(known_at) {
+                    emit(Entry::Sampled { slice, habit: if is_unknown { unknown } else { known } }, period);
+                }
             }
         }
         let checks = seen.checks.filter(|checks| checks.last_at >= self.lease_terms.0);

@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
-    Catalog, Command, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage, StageState,
-    Timestamp, withdrawal,
+    Catalog, Command, DeviceKey, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
+    StageState, Timestamp, withdrawal,
 };
 
 pub use self::action::Action;
@@ -190,6 +190,12 @@ impl Statuses {
     #[must_use]
     pub fn is_failing(&self, release: &Release) -> bool {
         self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
+    }
+
+    /// Whether the device's latest outcome for the release is a success.
+    #[must_use]
+    pub fn has_succeeded(&self, release: &ReleaseId, device: &DeviceKey) -> bool {
+        self.health.as_ref().and_then(|health| health.trial(release, device)?.healthy_since()).is_some()
     }
 
     /// The hold with the update slots, if the release is on offer and its devices wait behind others that are down.

@@ -13,7 +13,7 @@ use tidegate_proto::storage::v1::WebhookState;
 use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
 
-use crate::nodes::{Clients, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, gated_policy, product, ready, start, until};
 
 /// A receiver that fails its first requests and records the rest.
 #[derive(Clone, Default)]
@@ -129,6 +129,40 @@ async fn rollout_and_device_events_are_delivered_in_order_and_once() {
     assert!(received[3].1.contains("\"type\":\"rollout.resumed\""), "{}", received[3].1);
     let (shown, _) = status(&node, |_| true).await;
     assert_eq!(shown.receiver, "http://127.0.0.1", "the rest of the address may be a secret");
+    node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_rollout_quotes_no_device_that_has_succeeded_since() {
+    use InstallEventKind::{Failed, RolledBackLocally, Succeeded};
+    let (receiver, url) = Receiver::listen(0).await;
+    let (dir, secret) = (tempfile::tempdir().unwrap(), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
+    let file = format!(
+        "allow = [\"127.0.0.1\"]\n[[webhook]]\nid = \"ops\"\nurl = \"{url}\"\nsecret = \"{secret}\"\nevents = [\"rollout.failed\"]\n"
+    );
+    std::fs::write(dir.path().join("webhooks.toml"), file).unwrap();
+    let node = started(dir.path(), free_port()).await;
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
+    let gate = types::Gate { max_failures: Some(3), min_sample: 10, ..Default::default() };
+    clients.apply(vec![gated_policy("r1", gate)], "").await.unwrap();
+    status(&node, |_| true).await;
+    clients.publish("r1").await;
+    for (device, kind) in
+        [("d1", Failed), ("d2", Failed), ("d2", Succeeded), ("d3", RolledBackLocally), ("d4", RolledBackLocally)]
+    {
+        let event = InstallEvent {
+            event_id: format!("{device}-{kind:?}"),
+            product: "os".to_owned(),
+            device: device.to_owned(),
+            release: Some("r1".to_owned()),
+            kind: kind.into(),
+            ..InstallEvent::default()
+        };
+        clients.record(vec![event]).await.unwrap();
+    }
+    let failed: serde_json::Value = serde_json::from_str(&receiver.received(1).await[0].1).unwrap();
+    assert_eq!(failed["data"]["last_failure"]["device"], "d1", "{failed}");
     node.shutdown().await;
 }
 

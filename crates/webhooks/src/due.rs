@@ -1,8 +1,9 @@
 //! Finds a receiver's pending messages, in the catalog's changes and the event archive.
 
+use tidegate_controller::status::Statuses;
 use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
 use tidegate_events::{Page, write_event_json};
-use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Timestamp};
+use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp};
 use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
@@ -81,7 +82,7 @@ impl Dispatcher {
                 let Some(event) = changes(before.as_ref(), &status).filter(|event| webhook.events.contains(event)) else {
                     continue;
                 };
-                let last_failure = if event == RolloutEvent::Failed { self.last_failure(release).await } else { None };
+                let last_failure = if event == RolloutEvent::Failed { self.last_failure(&statuses, release).await } else { None };
                 let stage = self.stage_of(release);
                 let (about, when) = ((&status, stage.as_str()), (batch.config_version, at));
                 due.messages.push(Message::of_rollout(webhook, source, event, about, when, last_failure.as_ref()));
@@ -125,8 +126,8 @@ impl Dispatcher {
         policy.and_then(|policy| policy.body.stages.get(index)).map(|stage| stage.name.clone()).unwrap_or_default()
     }
 
-    /// The latest failure report among recent events.
-    async fn last_failure(&self, release: &Release) -> Option<InstallEvent> {
+    /// The latest failure report among recent events, of a device that has not succeeded since.
+    async fn last_failure(&self, statuses: &Statuses, release: &Release) -> Option<InstallEvent> {
         let filter = EventFilter {
             product: Some(release.product.to_string()),
             release: Some(release.id.to_string()),
@@ -140,7 +141,9 @@ impl Dispatcher {
             }
             page => page.ok()?,
         };
-        page.events.into_iter().next_back()?.event
+        let has_recovered =
+            |event: &InstallEvent| DeviceKey::new(&event.device).is_ok_and(|key| statuses.has_succeeded(&release.id, &key));
+        page.events.into_iter().filter_map(|logged| logged.event).rfind(|event| !has_recovered(event))
     }
 
     async fn device_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {

@@ -22,5 +22,6 @@ pub(crate) use self::slots::Slots;
 pub(crate) use self::standing::{End, Offer, Stall, Standing, Timing};
 pub(crate) use self::summary::{
     crashes as crash_finding, findings, lost_proven as lost_proven_finding, lost_slice, outage as outage_finding, summary,
+    weak_proof as weak_proof_finding,
 };
 pub(crate) use self::weak_proof::{Habit, Proof, Regularity, WeakProof};

@@ -153,7 +153,7 @@ impl Health {
             Some(end_of(since, soak)).filter(|soaked_at| last_at < Some(*soaked_at))
         });
         // A continuous gate needs it after completion, which may come during the soak.
-        let first = Contact::unchecked_since(seen).filter(|_| Contact::overdue_after(seen).is_some()).and_then(|updated_at| {
+        let first = Contact::unchecked_since(seen).and_then(|updated_at| {
             let gate = catalog.policies().get(seen.runs.as_ref()?)?.body.stages.last()?.gate.as_ref()?;
             gate.continuous.then(|| updated_at.plus(Span::from_millis(1)))
         });

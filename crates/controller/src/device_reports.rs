@@ -31,7 +31,7 @@ impl DeviceReports<'_> {
     pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
         let (summary, mut counted) = (ledger.summary(), self.unassessed(rollout, ledger));
-        if let Some(slots) = Slots::of(self.catalog, rollout, self.ledgers, self.now) {
+        if let Some(slots) = self.slots(rollout) {
             let is_stuck = summary.population.admitted.failed > 0
                 && update_slots::is_stuck(self.catalog, self.health, rollout.release(), self.now);
             slots.assess(None, &summary.population, is_stuck, &mut counted.stage);
@@ -40,6 +40,11 @@ impl DeviceReports<'_> {
             }
         }
         counted
+    }
+
+    /// `None` unless the current stage has an adaptive gate.
+    pub(crate) fn slots<'a>(&'a self, rollout: &'a RolloutView<'a>) -> Option<Slots<'a>> {
+        Slots::of(self.catalog, self.health, rollout, self.ledgers, self.now)
     }
 
     /// The counts so far, from an incomplete ledger. Of the tests that depend on the devices that it lacks, only those fail that these
@@ -79,11 +84,11 @@ impl DeviceReports<'_> {
     pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
         let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
         if ledger.rules().has_passed {
-            Slots::of(self.catalog, rollout, self.ledgers, self.now)?.waitlist_step()
+            self.slots(rollout)?.waitlist_step()
         } else if !rollout.is_stage_open() || !rollout.has_stages() {
             None
         } else if stage.reassigns_slots() {
-            Slots::of(self.catalog, rollout, self.ledgers, self.now)?.step()
+            self.slots(rollout)?.step()
         } else {
             roster::growth(rollout, ledger)
         }
@@ -92,7 +97,7 @@ impl DeviceReports<'_> {
     /// When counts or roster next change without a new report.
     pub(crate) fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
         let ledger = self.ledgers.get(rollout.release())?;
-        let slots = Slots::of(self.catalog, rollout, self.ledgers, self.now);
+        let slots = self.slots(rollout);
         let has_failures = ledger.summary().population.admitted.failed > 0;
         let down_at = has_failures.then(|| update_slots::next_down_at(self.catalog, self.health, rollout.release(), self.now));
         slots.iter().flat_map(Slots::edges).chain(down_at.flatten()).filter(|at| *at > self.now).chain(ledger.next_at()).min()
@@ -116,7 +121,7 @@ impl DeviceReports<'_> {
             .tests(stage)
             .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
             .unwrap_or_default();
-        let slots = Slots::of(self.catalog, rollout, self.ledgers, self.now).filter(|_| rollout.is_running(self.now));
+        let slots = self.slots(rollout).filter(|_| rollout.is_running(self.now));
         lines.extend(slots.and_then(|slots| slots.stacking_finding()));
         lines.extend(adaptive::crash_finding(&summary.crashes, summary.counted_crashes, rules.crash_window()));
         let Census { missing, silent, .. } = summary.population.admitted;

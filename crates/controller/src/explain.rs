@@ -128,6 +128,8 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         progress.waits.extend(reports.findings(&view));
         progress.waits.extend(reports.queries.describe(&view));
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {
+        let admitted = Some(&ledger.summary().population.admitted).filter(|_| view.rollout().state == RolloutState::Completed);
+        progress.waits.extend(admitted.and_then(crate::adaptive::weak_proof_finding));
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
     progress.waits.extend(failures_outside_stages(health, &view));

@@ -146,8 +146,9 @@ impl Health {
         let Sighting { product, device, runs, offered, timing, .. } = sighting;
         let facts = SeenFacts::of(sighting);
         let (old, mut seen) = self.touch(product, device, at, || facts.clone());
-        let is_idle = offered.is_none() && seen.facts == facts && (runs.is_none() || *runs == seen.runs);
-        seen.checks = timing.map(|check| Checks::after(seen.checks, check, is_idle)).or(seen.checks);
+        let is_same = |reported: &Option<ReleaseId>, known| reported.is_none() || reported == known;
+        let is_unchanged = seen.facts == facts && is_same(runs, &seen.runs) && is_same(offered, &seen.offered);
+        seen.checks = timing.map(|check| Checks::after(seen.checks, check, is_unchanged, offered.is_some())).or(seen.checks);
         if seen.facts != facts {
             self.crashes.count(product, &seen.facts, seen.runs.as_ref(), false);
             self.crashes.count(product, &facts, seen.runs.as_ref(), true);

@@ -360,6 +360,23 @@ fn the_canaries_of_a_waitlist_must_check_if_the_devices_behind_them_do() {
 }
 
 #[test]
+fn devices_that_return_to_a_waitlist_one_at_a_time_are_not_all_proven_by_time() {
+    const fn returns_at(device: usize) -> u64 {
+        60 * HOUR + device as u64 * 2 * STEP
+    }
+    // Scripts that the nodes never measure all get the release.
+    let habits: [fn(usize, u64) -> bool; 2] =
+        [|device, secs| device >= 60 || secs >= returns_at(device) + HOUR, |device, _| device >= 60];
+    for (is_regular, expected) in habits.into_iter().zip([10..=30, 60..=60]) {
+        let is_cut = |device, secs| device < 60 && (1..returns_at(device)).contains(&secs);
+        let mut fleet = Fleet { is_cut, is_regular, ..Fleet::continuous(64) }.polling().introduced();
+        fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        let reached = fleet.play(30, |_| IS_CUT_OFF).offered.range(..60).count();
+        assert!(expected.contains(&reached) && fleet.held().is_some() == (reached < 60), "{reached}: {}", fleet.status());
+    }
+}
+
+#[test]
 fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
     let is_cut = |device, secs| device < 200 && (1..30 * HOUR).contains(&secs);
     let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::continuous(220) }.introduced();
@@ -391,15 +408,36 @@ fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
 }
 
 #[test]
+fn a_report_stays_weaker_evidence_after_completion_until_its_device_checks() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (4 * HOUR, Act::GoOnline)];
+    let is_cut = |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs);
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 2, ..Fleet::continuous(5) }.introduced();
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert!(fleet.play(3, |_| RETURNS).status().contains("weaker evidence: 3 of"), "{}", fleet.status());
+    assert!(!fleet.play(3, |_| RETURNS).status().contains("weaker evidence"), "{}", fleet.status());
+}
+
+#[test]
+fn a_first_release_stays_at_a_hundred_devices_once_its_own_installations_are_slow() {
+    const IS_SLOW: Script = &[(0, Act::Report(Downloading)), (4 * HOUR, Act::Report(Succeeded))];
+    const HANGS: Script = &[(0, Act::Report(Downloading))];
+    let mut fleet = Fleet::learning(300);
+    assert_eq!(fleet.play(20, |turn| if turn % 5 == 4 { HANGS } else { IS_SLOW }).offered.len(), 100);
+    assert_eq!(Fleet::learning(300).play(24, |_| IS_SLOW).offered.len(), 300);
+}
+
+#[test]
 fn devices_that_wait_for_their_own_window_hold_a_rollout_only_after_a_day() {
     const AT_NIGHT: Script = &[(20 * HOUR, Act::Report(Installing)), (20 * HOUR + STEP, Act::Report(Succeeded))];
     let fleet = |has_history: bool| {
-        let mut fleet = Fleet::learning(100).introduced();
+        let mut fleet = Fleet { runner: Runner::new(), ..Fleet::new(100) }.introduced();
         fleet.runner.reported(0..usize::from(has_history), "r0", Installing).at(2 * STEP);
         fleet.runner.reported(0..usize::from(has_history), "r0", Succeeded);
+        fleet.runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
         Fleet { secs: 2 * STEP, ..fleet }
     };
-    let hours_until_held = |mut fleet: Fleet, script| (1..=30).find(|_| fleet.play(1, |_| script).held().is_some());
+    let was_held = |fleet: &Fleet| fleet.runner.audited.iter().any(|action| action.contains("held"));
+    let hours_until_held = |mut fleet: Fleet, script| (1..=30).find(|_| was_held(fleet.play(1, |_| script)));
     assert_eq!(hours_until_held(fleet(true), AT_NIGHT), None);
     assert!(hours_until_held(fleet(true), &[]).is_some_and(|hours| hours >= 25));
     assert!(hours_until_held(fleet(true), &[(0, Act::GoOffline)]).is_some_and(|hours| hours <= 6));
@@ -670,6 +708,21 @@ fn the_gaps_between_logged_checks_count_unless_the_device_waits_or_changes() {
     };
     assert_eq!(learned(None, ["r0"; 4]), Some(Span::from_days(1)));
     assert_eq!([learned(Some(Span::ZERO), ["r0"; 4]), learned(None, ["r0", "r1", "r2", "r3"])], [None; 2]);
+}
+
+#[test]
+fn a_device_that_ignores_its_offer_becomes_regular_and_its_retries_change_no_interval() {
+    let mut health = Health::new();
+    for (secs, interval) in (0..4).map(|day| (day * 24 * HOUR, None)).chain([(73 * HOUR, Some(Span::from_secs(30)))]) {
+        let (at, runs, offered) = (after(secs), Some(release_id("r0")), Some(release_id("r1")));
+        let (device, timing) = (key("d1"), Some(CheckTiming { at, interval }));
+        health.record_sighting(
+            &Sighting { product: os(), device, attributes: [].into(), tags: [].into(), runs, offered, timing },
+            at,
+        );
+    }
+    let usual = health.rows().find_map(|row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None });
+    assert_eq!(usual, Some(Span::from_days(1)));
 }
 
 #[test]

@@ -172,16 +172,24 @@ impl Lookup<'_> {
         self.after & CHANGE_BITS == CHANGE_BITS
     }
 
+    /// Whether the device had a usual interval before this check.
+    pub(crate) fn is_regular(&self) -> bool {
+        cadence(self.pace()).usual().is_some()
+    }
+
+    fn pace(&self) -> u64 {
+        self.slot.filter(|_| self.novelty != Novelty::First).map_or(0, |(_, pace)| pace.load(Ordering::Relaxed).into())
+    }
+
     /// Notes the time of the check, and returns the device's usual interval. Only the gap before an idle check counts that is unchanged,
     /// or follows another idle one of a device that keeps changing. A device that waits for a release is idle unless it polls rapidly.
     /// Concurrent checks may lose a gap, which lengthens the interval.
     pub(crate) fn measure(&mut self, is_idle: bool, is_waiting: bool, now: Timestamp) -> Option<Measured> {
         let (_, pace) = self.slot?;
-        let before = if self.novelty == Novelty::First { 0 } else { u64::from(pace.load(Ordering::Relaxed)) };
+        let before = self.pace();
         let is_idle = is_idle || is_waiting && age(before, now) >= WAITING_GAP_MIN;
         self.after |= if is_idle { IDLE_BIT } else { 0 };
-        let gaps = ((before % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
-        let mut cadence = Cadence { interval: Span::from_millis((before >> INTERVAL_SHIFT) * TICK_MS), gaps };
+        let mut cadence = cadence(before);
         let is_new = cadence.usual().is_none();
         let is_routine = matches!(self.novelty, Novelty::Repeat { .. }) || self.keeps_changing() && self.before & IDLE_BIT != 0;
         if is_routine && is_idle {
@@ -199,6 +207,11 @@ impl Lookup<'_> {
             self.table.slots_used.fetch_add(1, Ordering::Relaxed);
         }
     }
+}
+
+fn cadence(pace: u64) -> Cadence {
+    let gaps = ((pace % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
+    Cadence { interval: Span::from_millis((pace >> INTERVAL_SHIFT) * TICK_MS), gaps }
 }
 
 fn replace(slot: &AtomicU64, before: u64, after: u64) -> bool {

@@ -146,7 +146,8 @@ impl Sightings {
             .hash(&mut hasher);
         let recent = self.recent.load();
         let mut lookup = recent.lookup(sender, hasher.finish(), at);
-        let is_waiting = matches!(outcome, CheckOutcome::Waiting | CheckOutcome::Queued(_));
+        // Retries of an installation may be faster than the device's routine, so they must not shorten a known interval.
+        let is_waiting = outcome != CheckOutcome::Idle && (offered.is_none() || !lookup.is_regular());
         let measured = lookup.measure(outcome == CheckOutcome::Idle, is_waiting, at);
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),

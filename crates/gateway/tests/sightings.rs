@@ -142,6 +142,18 @@ async fn checks_during_a_rollout_are_regular_unless_they_are_rapid_polls() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn checks_with_an_ignored_offer_make_a_device_regular_and_retries_keep_its_interval() {
+    for (gaps, interval) in [(&[5; 6], "0"), (&[60; 6], "60000"), (&[60, 60, 60, 10, 10, 10], "60000")] {
+        let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
+        for secs in [0].iter().chain(gaps) {
+            process.now = process.now.plus(Span::from_secs(*secs));
+            process.check(&request, Some("os-r1"));
+        }
+        assert_eq!(process.delivered().await.last().unwrap().attributes[INTERVAL_ATTRIBUTE], interval, "{gaps:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_short_active_window_shortens_the_interval() {
     let mut process = Process::new().await;
     process.edit(|product| product.active_window = Span::from_secs(48 * 60)).await;

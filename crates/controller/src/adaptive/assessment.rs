@@ -31,7 +31,7 @@ pub(crate) struct Assessment {
     pub(crate) loses_proven: bool,
     /// Whether it waits to see if crashes recur, which ends by itself.
     pub(crate) awaits_crashes: bool,
-    /// Whether most devices without an outcome only wait, as for a window, and the others show no trouble.
+    /// Whether most devices without an outcome are on time or only wait, as for a window, and the others show no trouble.
     pub(crate) is_waiting: bool,
     /// Whether proof earns no slots for now, because the outcomes so far look bad.
     pub(crate) is_braked: bool,
@@ -161,7 +161,7 @@ impl Tests {
             || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
         let is_braked = !self.is_step && self.brakes(population);
-        let waiting = admitted.not_begun + admitted.deferred + outside.deferred + outside.not_begun;
+        let waiting = admitted.in_progress + admitted.not_begun + admitted.deferred + outside.deferred + outside.not_begun;
         let is_waiting = waiting > admitted.unfinished() - admitted.not_begun
             && !(loses_contact || is_worse || self.is_doubtful(admitted, admitted.missing));
         Assessment {

@@ -22,8 +22,8 @@ pub(crate) struct Census {
     pub(crate) failed_late: u64,
     pub(crate) soaking: u64,
     pub(crate) proven: u64,
-    /// Of these, devices that only time has proven.
-    pub(crate) weakly_proven: u64,
+    /// Of these two, devices whose soak has ended, and that have neither a known interval nor checked since.
+    pub(crate) unchecked: u64,
     pub(crate) missing: u64,
     pub(crate) crashed: u64,
     /// Of these, devices that have crashed only once.
@@ -47,8 +47,9 @@ impl Census {
             Standing::Stalled(Stall::Other) => (&mut self.stalled, None),
             Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
             Standing::Retrying { is_late } => (&mut self.retrying, is_late.then_some(&mut self.failed_late)),
+            Standing::Soaking(Proof::Time { is_overdue: true }) => (&mut self.soaking, Some(&mut self.unchecked)),
             Standing::Soaking(_) => (&mut self.soaking, None),
-            Standing::Proven(Proof::Time { .. }) => (&mut self.proven, Some(&mut self.weakly_proven)),
+            Standing::Proven(Proof::Time { .. }) => (&mut self.proven, Some(&mut self.unchecked)),
             Standing::Proven(Proof::Check | Proof::Presumed) => (&mut self.proven, None),
             Standing::Missing => (&mut self.missing, None),
             Standing::Crashed { is_once } => (&mut self.crashed, is_once.then_some(&mut self.crashed_once)),

@@ -11,11 +11,12 @@ use super::assessment::Outlook;
 use super::{Census, Membership, Overtaken, Population, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
+use crate::health::Health;
 use crate::ledger::{Candidate, Ledger, Slot};
 use crate::ledgers::Ledgers;
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
-    PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG, SPARE_KNOWN_PART,
+    INSTALL_PERCENTILE, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG, SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -28,15 +29,25 @@ pub(crate) struct Slots<'a> {
     pub(super) population: &'a Population,
     pub(super) tests: Tests,
     overtaken: Overtaken<'a>,
+    /// See [`Timing::slow_failures`](super::Timing::slow_failures).
+    slow_failures: Option<Span>,
     now: Timestamp,
 }
 
 impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
-    pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledgers: &'a Ledgers, now: Timestamp) -> Option<Self> {
+    pub(crate) fn of(
+        catalog: &'a Catalog,
+        health: &Health,
+        view: &'a RolloutView<'a>,
+        ledgers: &'a Ledgers,
+        now: Timestamp,
+    ) -> Option<Self> {
         let (stage, ledger) = (view.stage()?, ledgers.get(view.release())?);
         let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
-        Some(Self { catalog, view, stage, ledger, population, tests: ledger.tests(stage)?, overtaken, now })
+        let install = health.trials(&view.release().id).and_then(|trials| trials.durations.percentile(INSTALL_PERCENTILE));
+        let slow_failures = ledger.rules().timing?.slow_failures(install);
+        Some(Self { catalog, view, stage, ledger, population, tests: ledger.tests(stage)?, overtaken, slow_failures, now })
     }
 
     /// The change of the roster that is due, if any.
@@ -193,7 +204,7 @@ impl<'a> Slots<'a> {
             .view
             .opened_at()
             .filter(|_| !pacing::continues_pace(&self.view.policy, self.view.rollout().stage_index as usize))?;
-        Some(opened_at.plus(self.ledger.rules().slow_failures()?.times(EARLY_DEADLINES)))
+        Some(opened_at.plus(self.slow_failures?.times(EARLY_DEADLINES)))
     }
 
     /// The devices that may join now, while slow failures have not had the time to show.
@@ -202,9 +213,11 @@ impl<'a> Slots<'a> {
         let (admitted, first) = (&self.population.admitted, u64::from(proven.first));
         let own = admitted.total() - self.population.inherited.total();
         let (limit, succeeded) = (first * EARLY_FACTOR, admitted.healthy() - self.population.inherited.healthy());
-        let is_ruled_out = self.ledger.rules().learned().is_some_and(|learned| learned.succeeds_as_usual(succeeded, limit));
+        // The roster may have passed the limit before installations turned out to be slow.
+        let tried = limit.max(succeeded + admitted.unfinished() + admitted.deferred);
+        let is_ruled_out = self.ledger.rules().learned().is_some_and(|learned| learned.succeeds_as_usual(succeeded, tried));
         let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
-        let is_undecided = self.ledger.rules().slow_failures().is_some() && self.tests.may_stall_often(admitted);
+        let is_undecided = self.slow_failures.is_some() && self.tests.may_stall_often(admitted);
         let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
         early
             .into_iter()

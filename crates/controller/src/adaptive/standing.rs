@@ -170,9 +170,11 @@ impl Timing {
     }
 
     /// The deadline, if it is that long and a failure may take longer still to show: installations are slow, or nothing reports them.
-    pub(crate) fn slow_failures(&self) -> Option<Span> {
+    /// The release's `own` installations count too, because earlier ones may be unknown or may not have waited for a window.
+    pub(crate) fn slow_failures(&self, own: Option<Span>) -> Option<Span> {
+        let own = own.map(with_margin).filter(|own| *own > self.configured.times(2));
         let is_unreported = !self.learned?.reports_progress && self.deadline > self.configured.times(2);
-        self.slow_install().or(is_unreported.then_some(self.deadline))
+        (self.slow_install().is_some() || is_unreported || own.is_some()).then(|| self.deadline.max(own.unwrap_or_default()))
     }
 
     /// For how long devices that keep checking may wait to begin, before that holds the rollout. Without an earlier installation that
@@ -204,7 +206,9 @@ impl Timing {
             }
             (Some(_), _) => self.without_outcome(trial, trial.reported_at, contact),
             (None, _) => {
-                self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offer.at).min(), contact)
+                // Its deadline starts again when it begins, because it may have waited for a window since its offer.
+                let offered_at = offer.at.filter(|_| self.learned.is_none() || trial.reported_at.is_none());
+                self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offered_at).min(), contact)
             }
         }
     }
@@ -236,6 +240,9 @@ impl Timing {
             let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
             let is_acknowledged = self.acknowledged.is_some_and(|(acknowledged_at, _)| at <= acknowledged_at);
             return awaiting(Some((Some(at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Missing })));
+        }
+        if self.is_completed && contact.overdue_after.is_none() && contact.last_at <= Some(since) {
+            return proven(Proof::Time { is_overdue: false });
         }
         // A check from before the success can be logged after it, and names the old release.
         let has_left = !contact.runs_release && contact.last_at > Some(since);

@@ -68,15 +68,17 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     if population.carried.total() > 0 && is_notable(&population.carried) {
         lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
     }
-    if let (weak @ 1.., false) = (population.admitted.weakly_proven, is_withdrawn) {
-        lines.push(format!(
-            "weaker evidence: {weak} of the healthy devices have no known check interval yet, so their own report counts"
-        ));
-    }
+    lines.extend(weak_proof(&population.admitted).filter(|_| !is_withdrawn));
     if population.outside.strikes() > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
     }
     lines
+}
+
+/// Says so if only time has proven some devices.
+pub(crate) fn weak_proof(census: &Census) -> Option<String> {
+    let weak = Some(census.unchecked).filter(|weak| *weak > 0)?;
+    Some(format!("weaker evidence: {weak} of the healthy devices have no known check interval yet, so their own report counts"))
 }
 
 /// The slice that explains why devices have lost contact, if one does.

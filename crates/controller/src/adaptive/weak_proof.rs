@@ -104,9 +104,9 @@ pub(crate) enum WeakProof {
 }
 
 impl WeakProof {
-    /// It is in doubt if, overall or in one of the `parts`, no device has checked after its soak, and chance would hardly have picked
-    /// so many without an interval. Only the test of a part allows for a small sample, so that a tiny fleet is protected too.
-    pub(crate) fn of(all: &Regularity, parts: &[Regularity]) -> Self {
+    /// It is in doubt if, overall, on the waitlist or in a slice, no device has checked after its soak, and chance would hardly have
+    /// picked so many without an interval. The overall test takes even a small sample at face value, to protect a tiny fleet.
+    pub(crate) fn of(all: &Regularity, waitlist: &Regularity, slices: &[Regularity]) -> Self {
         let has_checks = all.checked > 0;
         let is_unlikely = |control: Share, devices: u64| {
             !has_checks && control.devices >= REGULAR_DEVICES_MIN && libm::pow(control.rate(), devices as f64) <= FALSE_ALARMS
@@ -116,12 +116,15 @@ impl WeakProof {
         let of_part = |part: &Regularity| {
             let differs = |control, affected| {
                 let updated = Share { devices: part.updated, affected };
-                part.checked == 0 && Arms { updated, control }.is_worse(0.0, FALSE_ALARMS / parts.len() as f64)
+                part.checked == 0 && Arms { updated, control }.is_worse(0.0, FALSE_ALARMS / (slices.len() + 1) as f64)
             };
             let [least, most] = part.irregular(has_checks);
             Self::after(differs(least, part.unmeasured.devices), differs(most, part.unmeasured.affected))
         };
-        parts.iter().map(of_part).fold(overall, Self::max)
+        // Devices that return one at a time would each find a free slot, so that none is ever measured. Let one of them wait.
+        let lacks_control =
+            has_checks && waitlist.checked == 0 && waitlist.has_unmeasured() && waitlist.sampled == waitlist.returned;
+        slices.iter().chain([waitlist]).map(of_part).fold(overall.max(Self::after(lacks_control, false)), Self::max)
     }
 
     const fn after(is_doubted: bool, is_refuted: bool) -> Self {

@@ -215,11 +215,6 @@ impl Rules {
         Some(interval.times(2).plus(self.learned()?.install.unwrap_or(interval)))
     }
 
-    /// See [`Timing::slow_failures`].
-    pub(crate) fn slow_failures(&self) -> Option<Span> {
-        self.timing?.slow_failures()
-    }
-
     pub(crate) fn crash_window(&self) -> Span {
         self.timing.map(|timing| timing.crash_window()).unwrap_or_default()
     }

@@ -163,7 +163,7 @@ fn weak_proof(labels: &Labels, entries: impl Iterator<Item = (Entry, u64)> + Clo
             _ => {} // No other entry is about those of a slice.
         }
     }
-    WeakProof::of(&all, &Vec::from_iter(slices.into_values().chain([waitlist])))
+    WeakProof::of(&all, &waitlist, &Vec::from_iter(slices.into_values()))
 }
 
 /// Whether a release was stopped for a fault, or may have been. The rollout's own devices still show an outage while it is held.

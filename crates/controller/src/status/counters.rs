@@ -2,7 +2,6 @@
 
 use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
 
-use crate::adaptive::Slots;
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
 use crate::held;
@@ -68,7 +67,7 @@ impl Counters {
             targets: stage.known,
             blocked: stage.blocked,
             online: ledger.map_or(0, |ledger| ledger.summary().present),
-            remaining: Slots::of(round.catalog, view, round.reports.ledgers, round.now).and_then(|slots| slots.remaining()),
+            remaining: round.reports.slots(view).and_then(|slots| slots.remaining()),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
             waits: Waits {
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,

@@ -84,7 +84,7 @@ impl Rules {
             let without_crashes = if is_excused { Standing::Deferred } else { without_crashes };
             // Other targets may have other habits.
             let is_own = matches!(scope, Scope::Current | Scope::Earlier);
-            let without_crashes = if is_own { without_crashes } else { without_crashes.presumed() };
+            let without_crashes = if is_own || timing.is_completed { without_crashes } else { without_crashes.presumed() };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
             let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));

@@ -53,11 +53,12 @@ impl Rules {
         let Some(((samples, log_interval), seen)) = self.control.zip(row.known.seen) else { return };
         let is_updated = seen.runs.as_ref() == Some(&self.release);
         let (salt, usual) = (self.salt.filter(|_| is_updated), seen.checks.and_then(|checks| checks.cadence.usual()));
-        if seen.has_pending_offer() || !samples.contains(row.known.key, salt) {
+        if seen.has_pending_offer() {
             return;
         }
+        let is_sampled = samples.contains(row.known.key, salt);
         // A waitlist logs the return of each device, and those that are still away say nothing about the others.
-        if row.trial.is_none() && (!self.has_passed || self.is_present(row)) {
+        if row.trial.is_none() && if self.has_passed { self.is_present(row) } else { is_sampled } {
             let measuring = self.measuring.filter(|_| usual.is_none() && seen.checks.is_some());
             let connected_at =
                 |since| if self.has_passed { seen.at } else { seen.history.updated_at.map_or(since, |at| at.min(since)) };
@@ -70,7 +71,7 @@ impl Rules {
                 }
             }
         }
-        let checks = seen.checks.filter(|checks| checks.last_at >= self.lease_terms.0);
+        let checks = seen.checks.filter(|checks| is_sampled && checks.last_at >= self.lease_terms.0);
         let (Some(checks), Some(runs), Some(usual)) = (checks, &seen.runs, usual) else { return };
         let after = |since, intervals| absent_at(since, usual, intervals, log_interval);
         let [overdue_at, gone_at] = [CONTROL_OVERDUE_INTERVALS, CONTROL_GONE_INTERVALS].map(|it| Some(after(checks.last_at, it)));

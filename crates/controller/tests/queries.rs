@@ -39,7 +39,8 @@ proptest! {
             let (device, release) = (format!("d{device}"), ["r0", "r1", "r1", "r1"][release]);
             match action {
                 11 | 12 => {
-                    let (offered, timing) = (Some(release_id(release)), Some(CheckTiming { at: now, interval: None }));
+                    // Only a scan knows check intervals, so these devices get none.
+                    let (offered, timing) = (Some(release_id(release)), Some(CheckTiming { at: now, interval: Some(Span::ZERO) }));
                     health.record_sighting(&Sighting { offered, timing, ..sighting(&device, &[]) }, now);
                 }
                 13 => health.record_sighting(&Sighting { runs: Some(release_id(release)), ..sighting(&device, &[]) }, now),

@@ -105,11 +105,11 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
 #[tokio::test(start_paused = true)]
 async fn a_sighting_carries_the_interval_of_the_suppressed_checks_before_it() {
     let mut process = Process::new().await;
-    for (device, minutes, interval) in [("d1", 3, None), ("d2", 4, Some("60000"))] {
+    for (device, minutes, interval) in [("d1", 3, "0"), ("d2", 4, "60000")] {
         let request = Request { attributes: &[(INTERVAL_ATTRIBUTE, "1")], ..request(device, "os-r0") };
-        assert_eq!(process.minutes_recorded(&request, minutes).await.len(), 1 + usize::from(interval.is_some()));
+        assert_eq!(process.minutes_recorded(&request, minutes).await.len(), 1 + usize::from(interval != "0"));
         process.check(&request, Some("os-r1"));
-        assert_eq!(process.delivered().await[0].attributes.get(INTERVAL_ATTRIBUTE).map(String::as_str), interval);
+        assert_eq!(process.delivered().await[0].attributes[INTERVAL_ATTRIBUTE], interval);
     }
 }
 
@@ -127,7 +127,7 @@ async fn a_device_that_reports_its_uptime_is_marked_and_still_checks_regularly()
 
 #[tokio::test(start_paused = true)]
 async fn checks_during_a_rollout_are_regular_unless_they_are_rapid_polls() {
-    for (secs, interval) in [(5, None), (10, Some("10000"))] {
+    for (secs, interval) in [(5, Some("0")), (10, Some("10000"))] {
         let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
         for _ in 0..10 {
             let token = DeviceToken::default();

@@ -2,7 +2,7 @@
 
 use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
 
-use super::{Learned, Proof};
+use super::Learned;
 use crate::bucket::end_of;
 use crate::contact::{Contact, next_logged_wait};
 use crate::event::Ending;
@@ -45,6 +45,17 @@ pub(crate) enum Standing {
     RolledBack,
     /// An operator has acknowledged its failure, and it has not tried since.
     Acknowledged { has_rolled_back: bool },
+}
+
+/// What proves a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Proof {
+    /// Its check after the soak.
+    Check,
+    /// Time, because it has no known interval. It is overdue once a device with the fleet's interval would be.
+    Time { is_overdue: bool },
+    /// Time, because the gate no longer awaits its check.
+    Presumed,
 }
 
 /// What is known of a device that has not finished in time.

@@ -6,20 +6,9 @@
 
 use tidegate_model::Span;
 
-use super::Standing;
 use super::control::{Arms, Share};
+use super::{Proof, Standing};
 use crate::limits::{FALSE_ALARMS, MEASURING_POLLS, MEASURING_SOAKS_MAX, REGULAR_DEVICES_MIN, SOAK_POLLS_MIN};
-
-/// What proves a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Proof {
-    /// Its check after the soak.
-    Check,
-    /// Time, because it has no known interval. It is overdue once a device with the fleet's interval would be.
-    Time { is_overdue: bool },
-    /// Time, because the gate no longer awaits its check.
-    Presumed,
-}
 
 /// Whether a device checks regularly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,7 +5,7 @@ use std::fs;
 
 use super::marks::Process;
 
-/// Finding the processes of a service reads all of `/proc`, so their list is kept for this long.
+/// Finding the processes of a service reads all of `/proc`, so a list that was found twice in a row is kept for this long.
 const LIST_AGE_MAX_MS: i64 = 60_000;
 /// CPU time is averaged over at least this long.
 const CPU_WINDOW_MIN_MS: i64 = 1_000;
@@ -25,7 +25,8 @@ pub struct Usage {
 #[derive(Debug, Default)]
 pub(super) struct Meter {
     processes: Vec<Process>,
-    listed_ms: i64,
+    /// `None` if the list had changed: a short-lived child or a worker that is starting may be missing from it.
+    listed_ms: Option<i64>,
     /// When, and the ticks so far.
     cpu: Option<(i64, u64)>,
     cpu_percent: Option<f64>,
@@ -34,9 +35,10 @@ pub(super) struct Meter {
 impl Meter {
     /// `None` without `/proc`, or if the service has no process.
     pub(super) fn measure(&mut self, list: impl FnOnce() -> Vec<Process>, now: i64) -> Option<Usage> {
-        let is_current = (0..LIST_AGE_MAX_MS).contains(&(now - self.listed_ms)) && self.processes.iter().all(Process::is_alive);
-        if !is_current || self.processes.is_empty() {
-            (self.processes, self.listed_ms) = (list(), now);
+        let is_recent = self.listed_ms.is_some_and(|at_ms| (0..LIST_AGE_MAX_MS).contains(&(now - at_ms)));
+        if !is_recent || self.processes.is_empty() || !self.processes.iter().all(Process::is_alive) {
+            let before = std::mem::replace(&mut self.processes, list());
+            self.listed_ms = (before == self.processes).then_some(now);
         }
         let each = self.processes.iter().filter_map(|process| read(process.pid));
         let (memory_bytes, ticks) = each.reduce(|sum, one| (sum.0 + one.0, sum.1 + one.1))?;
@@ -76,5 +78,18 @@ mod tests {
         let usage = meter.measure(own, 1_000).unwrap();
         assert!(usage.memory_bytes > block.len() as u64 && usage.cpu_percent >= Some(2.0), "{usage:?}");
         assert_eq!(Meter::default().measure(Vec::new, 0), None);
+    }
+
+    #[test]
+    fn a_list_of_processes_is_kept_only_once_it_has_been_found_twice() {
+        let (mut meter, mut listed) = (Meter::default(), Vec::new());
+        for secs in 0..100 {
+            let list = || {
+                listed.push(secs);
+                Process::own().into_iter().cycle().take(if secs == 0 { 1 } else { 2 }).collect()
+            };
+            meter.measure(list, secs * 1_000).unwrap();
+        }
+        assert_eq!(listed, [0, 1, 2, 62]);
     }
 }

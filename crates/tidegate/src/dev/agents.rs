@@ -22,7 +22,7 @@ use crate::local_file::LocalFile;
 
 const MANIFESTS: &str = include_str!("../../sample/hello.yaml");
 /// The sample service. It exits with its parent process.
-const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/null; do sleep 1; done\n";
+const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/null; do sleep 5; done\n";
 /// A version that crashes at startup.
 const BROKEN: &str = "#!/bin/sh\n# hello VERSION\necho 'hello: cannot read /etc/hello.conf' >&2\nexit 1\n";
 

@@ -151,13 +151,13 @@ impl Ledgers {
                 .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
+            let check_interval = health.check_intervals(product).and_then(|intervals| intervals.percentile(50));
             for view in rollouts {
                 let id = &view.release().id;
                 let learned = before.get(id).and_then(|tracked| tracked.ledger.rules().learned());
                 let rules = || Rules::of(&new, &view, cluster_version, learned);
                 let mut later = continuous::successors(catalog, view.release());
-                let learns_interval = learned.is_some_and(|learned| learned.check_interval.is_none())
-                    && health.check_intervals(product).is_some_and(|intervals| intervals.percentile(50).is_some());
+                let learns_interval = learned.is_some_and(|learned| learned.is_outdated_by(check_interval));
                 let is_stale = stale.contains(id) || learns_interval || later.any(|later| stale.contains(&later.id));
                 let has_same_rules = |tracked: &Tracked| !is_stale || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);

@@ -1,179 +1,13 @@
-//! Checks as evidence under the built-in policy. Devices check at a fixed interval, and only informative checks are logged.
-
-use std::collections::BTreeMap;
+//! Checks as evidence under the built-in policy.
 
 use tidegate_controller::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::health::rows::HealthRow;
-use tidegate_controller::status::{Cause, Statuses};
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
 use tidegate_model::cadence::Cadence;
-use tidegate_model::presence::Tracking;
-use tidegate_model::{HeldCause, Policy, Product, Span, Spec, Verb};
+use tidegate_model::{HeldCause, Span, Spec};
 
-use crate::adaptive::built_in;
+use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
 use crate::support::{HOUR, PUBLISH, Runner, after, bundle, key, os, release, release_id};
-
-const STEP: u64 = HOUR / 6;
-const COMPLETED: &str = "Completed all -";
-
-/// What a device does so many seconds after its offer.
-#[derive(Clone, Copy)]
-enum Act {
-    Report(EventKind),
-    GoOffline,
-    GoOnline,
-}
-
-type Script = &'static [(u64, Act)];
-
-const SUCCEEDS: Script = &[(0, Act::Report(Succeeded))];
-const IS_CUT_OFF: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline)];
-
-struct Fleet {
-    runner: Runner,
-    size: usize,
-    interval: u64,
-    /// Whether the nodes have measured the device's interval at this time.
-    is_regular: fn(usize, u64) -> bool,
-    secs: u64,
-    /// The script of each device that was offered the release, and when.
-    offered: BTreeMap<usize, (Script, u64)>,
-    logged_checks: usize,
-    /// Whether a device has no power at this time.
-    is_cut: fn(usize, u64) -> bool,
-    /// The devices of a rare model, which the release cuts off.
-    rare: usize,
-    release: &'static str,
-}
-
-impl Fleet {
-    fn new(size: usize) -> Self {
-        Self::with(built_in(), size)
-    }
-
-    fn learning(size: usize) -> Self {
-        let mut policy = built_in();
-        policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
-        Self::with(policy, size)
-    }
-
-    /// With the gates that `deploy` creates.
-    fn continuous(size: usize) -> Self {
-        Self::with(crate::continuous::continuous("r1", |gate| gate.learn = true), size)
-    }
-
-    /// All devices check once, and those for which `is_cut` holds then stay away.
-    fn introduced(mut self) -> Self {
-        (0..self.size).for_each(|device| self.check(device, false));
-        self.secs = STEP;
-        self.runner.settle();
-        self.runner.at(STEP);
-        self
-    }
-
-    /// Tells the devices to check as often as they do.
-    fn polling(mut self) -> Self {
-        let product = self.runner.state.catalog().products()[&os()].body.clone();
-        self.runner.apply(vec![Spec::Product(Product { poll_interval: Some(Span::from_secs(self.interval)), ..product })]);
-        self
-    }
-
-    fn with(policy: Policy, size: usize) -> Self {
-        let (runner, offered, is_cut) = (Runner::with(policy), BTreeMap::new(), |_, _| false);
-        Self {
-            runner,
-            size,
-            interval: 2 * STEP,
-            is_regular: |_, _| true,
-            secs: 0,
-            offered,
-            logged_checks: 0,
-            is_cut,
-            rare: 0,
-            release: "r1",
-        }
-    }
-
-    /// `script` gets the number of earlier offers.
-    fn play(&mut self, hours: u64, script: impl Fn(usize) -> Script) -> &mut Self {
-        for _ in 0..hours * HOUR / STEP {
-            if self.secs.is_multiple_of(self.interval) {
-                let offered = self.runner.offered(self.size, self.release);
-                let (is_cut, secs) = (self.is_cut, self.secs);
-                for device in (0..self.size).filter(|device| !is_cut(*device, secs)) {
-                    let is_offered = offered.contains(&device) && !self.is_updated(device);
-                    if self
-                        .done(device)
-                        .fold(true, |is_online, act| matches!((act, is_online), (Act::GoOnline, _) | (Act::Report(_), true)))
-                    {
-                        self.check(device, is_offered);
-                        let turn = self.offered.len();
-                        if is_offered {
-                            let script = if device < self.rare { IS_CUT_OFF } else { script(turn) };
-                            self.offered.entry(device).or_insert((script, self.secs));
-                        }
-                    }
-                }
-            }
-            for (device, (script, since)) in &self.offered {
-                for (_, act) in script.iter().filter(|(delay, _)| since + delay == self.secs) {
-                    if let Act::Report(kind) = act {
-                        self.runner.notes(*device, self.release, *kind, "");
-                    }
-                }
-            }
-            self.runner.settle();
-            self.secs += STEP;
-            self.runner.at(self.secs);
-        }
-        self
-    }
-
-    fn done(&self, device: usize) -> impl Iterator<Item = Act> {
-        let (script, since) = self.offered.get(&device).copied().unwrap_or_default();
-        script.iter().filter(move |(delay, _)| since + delay < self.secs).map(|(_, act)| *act)
-    }
-
-    fn is_updated(&self, device: usize) -> bool {
-        self.done(device).any(|act| matches!(act, Act::Report(Succeeded)))
-    }
-
-    fn check(&mut self, device: usize, is_offered: bool) {
-        let now = after(self.secs);
-        let sighting = Sighting {
-            product: os(),
-            device: key(&format!("d{device}")),
-            attributes: (device < self.rare).then(|| ("model".to_owned(), "corgi".to_owned())).into_iter().collect(),
-            tags: [].into(),
-            runs: Some(release_id(if self.is_updated(device) { self.release } else { "r0" })),
-            offered: is_offered.then(|| release_id(self.release)),
-            timing: Some(CheckTiming {
-                at: now,
-                interval: Some(Span::from_secs(if (self.is_regular)(device, self.secs) { self.interval } else { 0 })),
-            }),
-        };
-        let catalog = self.runner.state.catalog();
-        let refresh = Tracking::refresh_age(Tracking::of(catalog, self.runner.release(self.release)), Span::from_days(7), now);
-        if self.runner.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {
-            self.runner.health.record_sighting(&sighting, now);
-            self.logged_checks += 1;
-        }
-    }
-
-    fn held(&self) -> Option<HeldCause> {
-        self.runner.release(self.release).rollout.held().map(|held| held.cause)
-    }
-
-    fn succeeded_and_silent(&self) -> (u64, u64) {
-        let Runner { state, health, now, .. } = &self.runner;
-        let counts = count_outcomes(state.catalog(), health, &release_id(self.release), None, *now).unwrap().counts;
-        counts.iter().fold((0, 0), |sum, it| (sum.0 + it.succeeded, sum.1 + it.silent))
-    }
-
-    fn status(&self) -> String {
-        format!("{:?}", self.runner.explain(self.release))
-    }
-}
 
 #[test]
 fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries() {
@@ -297,127 +131,6 @@ fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
 }
 
 #[test]
-fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
-    let mut fleet =
-        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(100) };
-    fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-    assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
-    let (runner, id) = (&mut fleet.runner, release_id("r1"));
-    let counters =
-        runner.controller.counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now).remove(&id).unwrap();
-    let statuses = Statuses::new(&runner.state, runner.now);
-    for counters in [Some(&counters), None] {
-        let status = statuses.of(runner.release("r1"), counters);
-        assert!(
-            status.cause() == Cause::NoReports && status.held.is_some() && !status.to_string().contains("advance"),
-            "{status}"
-        );
-    }
-}
-
-#[test]
-fn a_held_waitlist_continues_when_its_devices_return() {
-    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
-    let mut fleet =
-        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) }.introduced();
-    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-    assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
-    assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
-    assert_eq!(fleet.runner.release("r1").rollout.flag, None);
-}
-
-#[test]
-fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() {
-    let mut fleet =
-        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(100) };
-    fleet.play(38, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-    crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
-    assert_eq!(fleet.succeeded_and_silent(), (60, 10));
-}
-
-/// The first 100 devices have checked only once when the rollout completes. The nodes measure them three hours after their return.
-fn with_unmeasured_waitlist(size: usize, rare: usize) -> Fleet {
-    let is_cut = |device, secs| device < 100 && (1..60 * HOUR).contains(&secs);
-    let is_regular = |device, secs| device >= 100 || secs >= 63 * HOUR;
-    let mut fleet = Fleet { rare, is_cut, is_regular, ..Fleet::continuous(size) }.polling().introduced();
-    assert_eq!(fleet.play(59, |_| SUCCEEDS).runner.shows("r1"), COMPLETED, "{}", fleet.status());
-    fleet
-}
-
-#[test]
-fn the_canaries_of_a_waitlist_must_check_if_the_devices_behind_them_do() {
-    // A model of their own, or a fault that nothing which they report explains.
-    for (size, rare, slots) in [(160, 100, 10), (104, 0, 18)] {
-        let mut fleet = with_unmeasured_waitlist(size, rare);
-        fleet.play(12, |_| IS_CUT_OFF);
-        let harmed = fleet.offered.range(..100).count();
-        assert!(harmed <= slots && fleet.held() == Some(HeldCause::NoReports), "{harmed}: {}", fleet.status());
-        assert_eq!(fleet.succeeded_and_silent(), (size as u64 - 100, harmed as u64));
-    }
-    let mut fleet = with_unmeasured_waitlist(160, 0);
-    (0..12).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
-    assert_eq!(fleet.offered.len(), 160);
-}
-
-#[test]
-fn devices_that_return_to_a_waitlist_one_at_a_time_are_not_all_proven_by_time() {
-    const fn returns_at(device: usize) -> u64 {
-        60 * HOUR + device as u64 * 2 * STEP
-    }
-    // Scripts that the nodes never measure all get the release.
-    let habits: [fn(usize, u64) -> bool; 2] =
-        [|device, secs| device >= 60 || secs >= returns_at(device) + HOUR, |device, _| device >= 60];
-    for (is_regular, expected) in habits.into_iter().zip([10..=30, 60..=60]) {
-        let is_cut = |device, secs| device < 60 && (1..returns_at(device)).contains(&secs);
-        let mut fleet = Fleet { is_cut, is_regular, ..Fleet::continuous(64) }.polling().introduced();
-        fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-        let reached = fleet.play(30, |_| IS_CUT_OFF).offered.range(..60).count();
-        assert!(expected.contains(&reached) && fleet.held().is_some() == (reached < 60), "{reached}: {}", fleet.status());
-    }
-}
-
-#[test]
-fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
-    let is_cut = |device, secs| device < 200 && (1..30 * HOUR).contains(&secs);
-    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::continuous(220) }.introduced();
-    fleet.play(29, |turn| if turn % 2 == 0 { SUCCEEDS } else { IS_CUT_OFF }).runner.expect("r1", COMPLETED);
-    (0..16).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status()));
-    assert_eq!(fleet.offered.len(), 220);
-}
-
-#[test]
-fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
-    let completed = || {
-        let mut fleet =
-            Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(5) }.introduced();
-        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-        assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
-        fleet
-    };
-    let mut fleet = completed();
-    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Paused all - MORE_SILENT");
-    assert_eq!(fleet.succeeded_and_silent(), (2, 3));
-    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
-    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Completed all - retired");
-
-    let mut fleet = completed();
-    fleet.play(4, |turn| if turn == 4 { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
-    assert!(fleet.status().contains("1 missing, 4 healthy") && fleet.succeeded_and_silent() == (4, 1), "{}", fleet.status());
-    let logged = fleet.logged_checks;
-    assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
-}
-
-#[test]
-fn a_report_stays_weaker_evidence_after_completion_until_its_device_checks() {
-    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (4 * HOUR, Act::GoOnline)];
-    let is_cut = |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs);
-    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 2, ..Fleet::continuous(5) }.introduced();
-    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-    assert!(fleet.play(3, |_| RETURNS).status().contains("weaker evidence: 3 of"), "{}", fleet.status());
-    assert!(!fleet.play(3, |_| RETURNS).status().contains("weaker evidence"), "{}", fleet.status());
-}
-
-#[test]
 fn a_first_release_stays_at_a_hundred_devices_once_its_own_installations_are_slow() {
     const IS_SLOW: Script = &[(0, Act::Report(Downloading)), (4 * HOUR, Act::Report(Succeeded))];
     const HANGS: Script = &[(0, Act::Report(Downloading))];
@@ -516,6 +229,15 @@ fn a_rollout_that_awaits_punctual_devices_is_not_held() {
     assert_eq!(fleet.offered.len(), 1);
     assert_eq!(fleet.play(10, |_| SUCCEEDS).held(), None);
     fleet.play(4, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+}
+
+#[test]
+fn deadlines_follow_the_measured_interval_while_the_rollout_stands_still() {
+    const DOWNLOADS_SLOWLY: Script = &[(0, Act::Report(Downloading)), (5 * HOUR, Act::Report(Succeeded))];
+    let told = Fleet { interval: STEP, is_regular: |_, secs| secs >= 4 * HOUR, ..Fleet::learning(300) }.polling();
+    let mut fleet = Fleet { interval: 2 * HOUR, ..told };
+    assert!(fleet.play(3, |_| DOWNLOADS_SLOWLY).held().is_some(), "{}", fleet.status());
+    assert_eq!(fleet.play(2, |_| DOWNLOADS_SLOWLY).held(), None, "{}", fleet.status());
 }
 
 #[test]

@@ -95,12 +95,13 @@ impl Learned {
         Weights::between(usual, usual + (1.0 - usual) * unacceptable).pass(tried.saturating_sub(succeeded), succeeded)
     }
 
+    /// Whether the nodes have measured a clearly different median check interval since.
+    pub(crate) fn is_outdated_by(&self, check_interval: Option<Span>) -> bool {
+        check_interval.is_some() && !is_near(self.check_interval, check_interval)
+    }
+
     /// `before`, unless this differs clearly. New values make the controller read all devices again.
     pub(crate) fn or_similar(self, before: Option<Self>) -> Self {
-        let is_near = |a: Option<Span>, b: Option<Span>| match a.zip(b) {
-            Some((a, b)) => a.max(b).times(2) <= a.min(b).times(3),
-            None => a == b,
-        };
         let is_similar = |before: &Self| {
             is_near(self.check_interval, before.check_interval)
                 && is_near(self.install, before.install)
@@ -110,6 +111,13 @@ impl Learned {
                 && self.attributes == before.attributes
         };
         before.filter(is_similar).unwrap_or(self)
+    }
+}
+
+fn is_near(a: Option<Span>, b: Option<Span>) -> bool {
+    match a.zip(b) {
+        Some((a, b)) => a.max(b).times(2) <= a.min(b).times(3),
+        None => a == b,
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Evidence, StepAction, pacing};
 
-use super::{Census, Slots};
+use super::{Census, Slots, WeakProof};
 use crate::batch;
 use crate::limits::ROSTER_KEYS_MAX;
 
@@ -25,7 +25,8 @@ impl<'a> Slots<'a> {
         let Uncovered { models: uncovered_models, traits: uncovered_traits, has_windowed } = self.uncovered();
         let (covers_windowed, covers_slices) = (!has_windowed, uncovered_models.is_empty() && uncovered_traits.is_empty());
         let covers_carried = self.covers(Some(&self.population.carried), &unstarted.carried);
-        let is_in_doubt = self.tests.is_suspect(admitted) || self.ledger.summary().contact.loses_proven;
+        let is_provisional = self.ledger.summary().weak_proof == WeakProof::Provisional;
+        let is_in_doubt = self.tests.is_suspect(admitted) || self.ledger.summary().contact.loses_proven || is_provisional;
         let is_covered = covers_all && covers_windowed && covers_carried && covers_slices && !is_in_doubt;
         if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };

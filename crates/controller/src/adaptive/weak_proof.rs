@@ -34,6 +34,8 @@ impl Habit {
 pub(crate) struct Regularity {
     updated: u64,
     checked: u64,
+    /// Those with a known interval that still soak.
+    awaited: u64,
     missing: u64,
     /// The updated devices without a known interval, and those of them that are overdue.
     unmeasured: Share,
@@ -50,7 +52,7 @@ impl Regularity {
             Standing::Soaking(Proof::Time { is_overdue }) | Standing::Proven(Proof::Time { is_overdue }) => {
                 self.unmeasured.add(devices, is_overdue);
             }
-            Standing::Soaking(Proof::Check) => {}
+            Standing::Soaking(Proof::Check) => self.awaited += devices,
             Standing::Missing => self.missing += devices,
             _ => return, // It does not run the release, or its check is not awaited.
         }
@@ -86,6 +88,8 @@ pub(crate) enum WeakProof {
     /// They are proven.
     #[default]
     Accepted,
+    /// They earn slots, so that a regular device can try the release, but they do not end a waitlist.
+    Provisional,
     /// They still soak, because they are expected to check.
     Doubted,
     /// The overdue ones are missing.
@@ -110,10 +114,24 @@ impl WeakProof {
             let [least, most] = part.irregular(has_checks);
             Self::after(differs(least, part.unmeasured.devices), differs(most, part.unmeasured.affected))
         };
-        // Devices that return one at a time would each find a free slot, so that none is ever measured. Let one of them wait.
-        let lacks_control =
-            has_checks && waitlist.checked == 0 && waitlist.has_unmeasured() && waitlist.sampled == waitlist.returned;
-        slices.iter().chain([waitlist]).map(of_part).fold(overall.max(Self::after(lacks_control, false)), Self::max)
+        let of_trickle = if has_checks { Self::of_trickle(waitlist) } else { Self::Accepted };
+        slices.iter().chain([waitlist]).map(of_part).fold(overall.max(of_trickle), Self::max)
+    }
+
+    /// Devices that return to a waitlist one at a time never form a sample. So one of them waits until the nodes have measured it.
+    /// If it is regular, it gets the release, and its check decides.
+    fn of_trickle(waitlist: &Regularity) -> Self {
+        if waitlist.checked > 0 || waitlist.irregular > 0 || !waitlist.has_unmeasured() {
+            Self::Accepted
+        } else if waitlist.awaited > 0 {
+            Self::Doubted
+        } else if waitlist.missing > 0 {
+            Self::Refuted
+        } else if waitlist.sampled > waitlist.returned {
+            Self::Provisional
+        } else {
+            Self::Doubted
+        }
     }
 
     const fn after(is_doubted: bool, is_refuted: bool) -> Self {

@@ -1,0 +1,147 @@
+//! Checks as evidence after the last stage: on a waitlist, and after completion.
+
+use tidegate_controller::EventKind::Succeeded;
+use tidegate_controller::status::{Cause, Statuses};
+use tidegate_model::{HeldCause, Verb};
+
+use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
+use crate::support::{HOUR, release_id};
+
+#[test]
+fn a_completed_release_that_cuts_off_its_waitlist_is_held_in_every_status() {
+    let mut fleet =
+        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(100) };
+    fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert_eq!(fleet.play(8, |_| SUCCEEDS).offered.len(), 70);
+    let (runner, id) = (&mut fleet.runner, release_id("r1"));
+    let counters =
+        runner.controller.counters(&runner.state, &runner.health, std::slice::from_ref(&id), runner.now).remove(&id).unwrap();
+    let statuses = Statuses::new(&runner.state, runner.now);
+    for counters in [Some(&counters), None] {
+        let status = statuses.of(runner.release("r1"), counters);
+        assert!(
+            status.cause() == Cause::NoReports && status.held.is_some() && !status.to_string().contains("advance"),
+            "{status}"
+        );
+    }
+}
+
+#[test]
+fn a_held_waitlist_continues_when_its_devices_return() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (9 * HOUR, Act::GoOnline)];
+    let mut fleet =
+        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::learning(200) }.introduced();
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert_eq!(fleet.play(8, |_| RETURNS).held(), Some(HeldCause::NoReports));
+    assert_eq!(fleet.play(24, |_| SUCCEEDS).offered.len(), 200);
+    assert_eq!(fleet.runner.release("r1").rollout.flag, None);
+}
+
+#[test]
+fn devices_that_a_completed_release_has_cut_off_are_silent_after_its_rollback() {
+    let mut fleet =
+        Fleet { rare: 40, is_cut: |device, secs| device < 40 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(100) };
+    fleet.play(38, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
+    assert_eq!(fleet.succeeded_and_silent(), (60, 10));
+}
+
+/// The first 100 devices have checked only once when the rollout completes. The nodes measure them three hours after their return.
+fn with_unmeasured_waitlist(size: usize, rare: usize) -> Fleet {
+    let is_cut = |device, secs| device < 100 && (1..60 * HOUR).contains(&secs);
+    let is_regular = |device, secs| device >= 100 || secs >= 63 * HOUR;
+    let mut fleet = Fleet { rare, is_cut, is_regular, ..Fleet::continuous(size) }.polling().introduced();
+    assert_eq!(fleet.play(59, |_| SUCCEEDS).runner.shows("r1"), COMPLETED, "{}", fleet.status());
+    fleet
+}
+
+#[test]
+fn the_canaries_of_a_waitlist_must_check_if_the_devices_behind_them_do() {
+    // A model of their own, or a fault that nothing which they report explains.
+    for (size, rare, slots) in [(160, 100, 10), (104, 0, 18)] {
+        let mut fleet = with_unmeasured_waitlist(size, rare);
+        fleet.play(12, |_| IS_CUT_OFF);
+        let harmed = fleet.offered.range(..100).count();
+        assert!(harmed <= slots && fleet.held() == Some(HeldCause::NoReports), "{harmed}: {}", fleet.status());
+        assert_eq!(fleet.succeeded_and_silent(), (size as u64 - 100, harmed as u64));
+    }
+    let mut fleet = with_unmeasured_waitlist(160, 0);
+    (0..12).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None));
+    assert_eq!(fleet.offered.len(), 160);
+}
+
+#[test]
+fn devices_that_return_to_a_waitlist_one_at_a_time_are_not_all_proven_by_time() {
+    const fn returns_at(device: usize) -> u64 {
+        60 * HOUR + device as u64 * 2 * STEP
+    }
+    // Scripts that the nodes never measure all get the release.
+    let habits: [fn(usize, u64) -> bool; 2] =
+        [|device, secs| device >= 60 || secs >= returns_at(device) + HOUR, |device, _| device >= 60];
+    for (is_regular, expected) in habits.into_iter().zip([10..=30, 60..=60]) {
+        let is_cut = |device, secs| device < 60 && (1..returns_at(device)).contains(&secs);
+        let mut fleet = Fleet { is_cut, is_regular, ..Fleet::continuous(64) }.polling().introduced();
+        fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        let reached = fleet.play(30, |_| IS_CUT_OFF).offered.range(..60).count();
+        assert!(expected.contains(&reached) && fleet.held().is_some() == (reached < 60), "{reached}: {}", fleet.status());
+    }
+}
+
+#[test]
+fn the_first_regular_device_on_a_waitlist_decides_if_few_wait_at_a_time() {
+    const fn returns_at(device: usize) -> u64 {
+        60 * HOUR + device as u64 * 4 * STEP
+    }
+    for (rare, expected) in [(30, 11..=13), (0, 30..=30)] {
+        let is_cut = |device, secs| device < 30 && (1..returns_at(device)).contains(&secs);
+        let is_regular = |device, secs| device >= 30 || secs >= returns_at(device) + HOUR;
+        let mut fleet =
+            Fleet { is_cut, is_regular, rare, ..Fleet::continuous(if rare > 0 { 36 } else { 32 }) }.polling().introduced();
+        fleet.play(59, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        let was_held = (0..30).filter(|_| fleet.play(1, |_| SUCCEEDS).held().is_some()).count() > 0;
+        let reached = fleet.offered.range(..30).count();
+        assert!(expected.contains(&reached), "{reached}: {}", fleet.status());
+        assert_eq!((was_held, fleet.held().is_some()), (rare > 0, rare > 0), "{}", fleet.status());
+    }
+}
+
+#[test]
+fn scripts_stay_proven_when_regular_devices_return_to_a_waitlist() {
+    let is_cut = |device, secs| device < 200 && (1..30 * HOUR).contains(&secs);
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 200, ..Fleet::continuous(220) }.introduced();
+    fleet.play(29, |turn| if turn % 2 == 0 { SUCCEEDS } else { IS_CUT_OFF }).runner.expect("r1", COMPLETED);
+    (0..16).for_each(|_| assert_eq!(fleet.play(1, |_| SUCCEEDS).held(), None, "{}", fleet.status()));
+    assert_eq!(fleet.offered.len(), 220);
+}
+
+#[test]
+fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
+    let completed = || {
+        let mut fleet =
+            Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(5) }.introduced();
+        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
+        fleet
+    };
+    let mut fleet = completed();
+    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Paused all - MORE_SILENT");
+    assert_eq!(fleet.succeeded_and_silent(), (2, 3));
+    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
+    fleet.play(4, |_| IS_CUT_OFF).runner.expect("r1", "Completed all - retired");
+
+    let mut fleet = completed();
+    fleet.play(4, |turn| if turn == 4 { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
+    assert!(fleet.status().contains("1 missing, 4 healthy") && fleet.succeeded_and_silent() == (4, 1), "{}", fleet.status());
+    let logged = fleet.logged_checks;
+    assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
+}
+
+#[test]
+fn a_report_stays_weaker_evidence_after_completion_until_its_device_checks() {
+    const RETURNS: Script = &[(0, Act::Report(Succeeded)), (0, Act::GoOffline), (4 * HOUR, Act::GoOnline)];
+    let is_cut = |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs);
+    let mut fleet = Fleet { is_cut, is_regular: |device, _| device < 2, ..Fleet::continuous(5) }.introduced();
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert!(fleet.play(3, |_| RETURNS).status().contains("weaker evidence: 3 of"), "{}", fleet.status());
+    assert!(!fleet.play(3, |_| RETURNS).status().contains("weaker evidence"), "{}", fleet.status());
+}

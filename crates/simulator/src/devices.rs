@@ -199,7 +199,9 @@ impl<'a> Devices<'a> {
             && !member.is_absent
             && self.devices.len() < HISTORY_DEVICES_MAX
         {
-            let took = fleet.resumes_at(first_check, random).since(first_check).plus(fleet.install_in.1);
+            // The previous release did not reach it at the same time of day as this one.
+            let offered_at = first_check.plus(random.between(Span::ZERO, Span::from_days(1)));
+            let took = fleet.resumes_at(offered_at, random).since(offered_at).plus(fleet.install_in.1);
             let outcome = match defect {
                 Some(Defect::Unwilling) => None,
                 Some(Defect::Permanent) => Some(EventKind::Failed),

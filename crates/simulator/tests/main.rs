@@ -161,6 +161,14 @@ fn prompt_successes_do_not_outvote_failures_that_take_days() {
 }
 
 #[test]
+fn late_failures_slow_the_growth_of_a_first_release() {
+    for (kind, seed) in [(Kind::Sensors, 123), (Kind::Phones, 119)] {
+        let report = typical_with(Release::SlowFailures, kind, 300, false, seed);
+        assert!(report.ending == stopped() && report.last().harmed <= 30, "{kind:?}, seed {seed}");
+    }
+}
+
+#[test]
 fn one_failure_does_not_stop_a_good_release_while_devices_wait_for_their_window() {
     // With this seed, a device fails once after a day's wait.
     assert_eq!(typical_with(Release::Good, Kind::Gateways, 5, true, 1_000_025).ending, Ending::Everybody);
@@ -168,9 +176,9 @@ fn one_failure_does_not_stop_a_good_release_while_devices_wait_for_their_window(
 
 #[test]
 fn transient_failures_after_an_unusually_long_wait_for_the_window_do_not_stop_a_good_release() {
-    // With these seeds, no earlier installation had to wait, and many devices fail once when the window opens.
+    // With these seeds, the canaries need not wait, and many later devices fail once when the window opens.
     for seed in [1_000_014, 1_000_016] {
-        assert_eq!(typical_with(Release::Good, Kind::Gateways, 300, true, seed).ending, Ending::Everybody);
+        assert_eq!(typical_with(Release::Good, Kind::Gateways, 300, false, seed).ending, Ending::Everybody);
     }
 }
 

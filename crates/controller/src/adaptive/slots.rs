@@ -217,7 +217,8 @@ impl<'a> Slots<'a> {
         let tried = limit.max(succeeded + admitted.unfinished() + admitted.deferred);
         let is_ruled_out = self.ledger.rules().learned().is_some_and(|learned| learned.succeeds_as_usual(succeeded, tried));
         let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
-        let is_undecided = self.slow_failures.is_some() && self.tests.may_stall_often(admitted);
+        let is_undecided =
+            self.slow_failures.is_some() && (self.tests.may_stall_often(admitted) || self.tests.looks_worse(admitted));
         let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
         early
             .into_iter()

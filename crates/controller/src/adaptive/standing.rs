@@ -180,6 +180,11 @@ impl Timing {
         (with_margin(self.learned?.install?) > self.configured.times(2)).then_some(self.deadline)
     }
 
+    /// The time for an update. The download and the installation have a deadline each, unless both were learned together.
+    fn stalled_after(&self) -> Span {
+        self.slow_install().unwrap_or(self.deadline.times(2))
+    }
+
     /// The deadline, if it is that long and a failure may take longer still to show: installations are slow, or nothing reports them.
     /// The release's `own` installations count too, because earlier ones may be unknown or may not have waited for a window.
     pub(crate) fn slow_failures(&self, own: Option<Span>) -> Option<Span> {
@@ -302,7 +307,7 @@ impl Timing {
         if faults.any(|at| Some(at) != fault) {
             return always(Standing::Failed);
         }
-        let is_late = self.slow_install().zip(trial.began_at).is_some_and(|(limit, at)| last.ingested.at > at.plus(limit));
+        let is_late = self.learned.and(trial.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
         let retrying = Standing::Retrying { is_late };
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
         let timeline = match fault {
@@ -342,10 +347,8 @@ impl Timing {
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
         let silent = (Some(silent_at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Silent });
-        // The download and the installation have a deadline each, unless both were learned together. Only a device that is not silent
-        // outlasts them.
-        let stalled =
-            (Some(end_of(began_at, self.slow_install().unwrap_or(self.deadline.times(2)))), Standing::Stalled(Stall::Other));
+        // Only a device that is not silent outlasts this.
+        let stalled = (Some(end_of(began_at, self.stalled_after())), Standing::Stalled(Stall::Other));
         let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), Standing::Deferred));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]

@@ -242,7 +242,7 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
     match ReasonCode::of(view.release()) {
         Some(ReasonCode::LateTrouble) => "devices of a passed stage are failing".to_owned(),
         Some(ReasonCode::MoreCrashes) => "its devices crash or restart more than similar devices".to_owned(),
-        Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices".to_owned(),
+        Some(ReasonCode::MoreSilent) => "too many of its devices have gone silent".to_owned(),
         Some(ReasonCode::QueryFailed) => "its Prometheus query is out of bounds".to_owned(),
         Some(ReasonCode::MetricFailed) => {
             "a metric of its devices is beyond its limit (to accept that, first raise `metrics` in its policy)".to_owned()
@@ -426,7 +426,7 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Share) => "failure rate above max_failure_percent",
             Self::Fail(Failure::Number) => "max_failures reached",
             Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",
-            Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
+            Self::Fail(Failure::Silence) => "too many devices have gone silent",
             Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
             Self::Fail(Failure::Model) => "too many devices of one model fail",
             Self::Fail(Failure::Slice) => "too many devices of one slice fail",

@@ -221,7 +221,7 @@ impl Status<'_> {
             Some(ReasonCode::GateFailed) => "its gate failed",
             Some(ReasonCode::NewProblem) => "devices report a failure code that is new to the product",
             Some(ReasonCode::MoreCrashes) => "its devices crash more than similar devices",
-            Some(ReasonCode::MoreSilent) => "its devices go silent more often than similar devices",
+            Some(ReasonCode::MoreSilent) => "too many of its devices have gone silent",
             Some(ReasonCode::QueryFailed) => match ReasonCode::split(&rollout.reason).1 {
                 "" => "its Prometheus query is out of bounds",
                 result => &format!("its Prometheus query returned {result}"),

@@ -2,6 +2,7 @@
 
 use tidegate_check::json_writer as json;
 use tidegate_controller::status::Status;
+use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{Digest, Timestamp};
 use tidegate_platform::escape;
 use tidegate_proto::device::v1::InstallEvent;
@@ -180,6 +181,9 @@ fn summary(event: RolloutEvent, status: &Status<'_>, stage: &str, last_failure: 
     if !reason.is_empty() {
         summary.push_str(&format!(" ({reason})"));
     }
+    if let (RolloutEvent::Failed, Some(Withdrawal::Rollback { is_halted, .. })) = (event, Withdrawal::of(&release.rollout)) {
+        summary.push_str(if is_halted { "; its rollback has halted" } else { "; its devices are being rolled back" });
+    }
     if let Some(held) = &status.held {
         summary.push_str(&format!("; {held}"));
     }
@@ -212,5 +216,15 @@ mod tests {
         assert!(data.contains(r#""status":{"state":"BLOCKED","cause":"NOT_UPLOADED","offered":false,"#), "{data}");
         let text = summary(RolloutEvent::Held, &status, "canary", None);
         assert!(text.ends_with(", stage canary; NO_OFFERS: 0 of 3 were offered it"), "{text}");
+    }
+
+    #[test]
+    fn a_message_about_a_failure_says_whether_devices_are_rolled_back() {
+        for (is_halted, end) in [(false, "; its devices are being rolled back"), (true, "; its rollback has halted")] {
+            let mut rollout = Rollout { state: RolloutState::RolledBack, gate_failed: true, ..Rollout::draft() };
+            Withdrawal::Rollback { since: Timestamp::from_millis(1), is_halted }.write(&mut rollout);
+            let text = summary(RolloutEvent::Failed, &statuses().of(&release(rollout), None), "canary", None);
+            assert!(text.ends_with(end), "{text}");
+        }
     }
 }

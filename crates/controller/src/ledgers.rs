@@ -154,11 +154,12 @@ impl Ledgers {
             let check_interval = health.check_intervals(product).and_then(|intervals| intervals.percentile(50));
             for view in rollouts {
                 let id = &view.release().id;
-                let learned = before.get(id).and_then(|tracked| tracked.ledger.rules().learned());
+                let timing = before.get(id).and_then(|tracked| tracked.ledger.rules().timing.as_ref());
+                let learned = timing.and_then(|timing| timing.learned);
                 let rules = || Rules::of(&new, &view, cluster_version, learned);
                 let mut later = continuous::successors(catalog, view.release());
-                let learns_interval = learned.is_some_and(|learned| learned.is_outdated_by(check_interval));
-                let is_stale = stale.contains(id) || learns_interval || later.any(|later| stale.contains(&later.id));
+                let is_outdated = timing.is_some_and(|timing| timing.is_outdated(health, id, check_interval));
+                let is_stale = stale.contains(id) || is_outdated || later.any(|later| stale.contains(&later.id));
                 let has_same_rules = |tracked: &Tracked| !is_stale || rules().as_ref() == Some(tracked.ledger.rules());
                 let table = |health: &Health| health.trials(id).map(|trials| trials.table);
                 let has_same_table = table(&previous.health).is_none_or(|old| Some(old) == table(health));

@@ -153,6 +153,10 @@ pub const USUAL_FAILURES_MAX: f64 = 0.05;
 pub const LEASE_INTERVALS: u64 = 2;
 /// Its devices may be silent for this many deadlines while they install, if earlier installations took that long or are unknown.
 pub const SILENT_DEADLINES_MAX: u64 = 6;
+/// A release installs promptly if this percentage of its successes take at most [`PROMPT_INTERVALS`].
+pub const PROMPT_PERCENTILE: u64 = 80;
+/// In check intervals.
+pub const PROMPT_INTERVALS: u64 = 2;
 /// If installations are slow, a roster is limited for up to this many deadlines.
 pub const EARLY_DEADLINES: u64 = 4;
 /// It then has at most this multiple of its first slots.

@@ -241,6 +241,19 @@ fn deadlines_follow_the_measured_interval_while_the_rollout_stands_still() {
 }
 
 #[test]
+fn devices_that_hang_hold_a_rollout_whose_other_installations_are_prompt() {
+    const HANGS_DOWNLOADING: Script = &[(0, Act::Report(Downloading))];
+    const HANGS_INSTALLING: Script = &[(0, Act::Report(Installing))];
+    const IS_PROMPT: Script = &[(0, Act::Report(Downloading)), (STEP, Act::Report(Succeeded))];
+    for (size, hangs) in [(5, HANGS_INSTALLING), (300, HANGS_INSTALLING), (300, HANGS_DOWNLOADING)] {
+        let mut fleet = Fleet::continuous(size);
+        fleet.play(48, |turn| if turn % 5 == 4 { hangs } else { IS_PROMPT });
+        assert!(fleet.offered.len() <= 150 && fleet.held() == Some(HeldCause::NoReports), "{}", fleet.status());
+        assert!(fleet.status().contains("stalled") && !fleet.status().contains("deferred"), "{}", fleet.status());
+    }
+}
+
+#[test]
 fn prompt_successes_do_not_outvote_slow_failures() {
     const FAILS_SLOWLY: Script = &[(0, Act::Report(Downloading)), (4 * HOUR, Act::Report(RolledBackLocally))];
     let mut fleet = Fleet::new(600);

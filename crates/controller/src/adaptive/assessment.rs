@@ -133,7 +133,7 @@ impl Tests {
             self.failure_after_completion(population)
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
-            let at_best = Census { proven: admitted.proven + admitted.deferred, deferred: 0, ..*admitted };
+            let at_best = Census { proven: admitted.proven + admitted.postponed(), deferred: 0, ..*admitted };
             let is_decided = is_exhausted && self.looks_worse(&at_best) || is_majority(admitted, admitted.total());
             self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
         };
@@ -158,7 +158,7 @@ impl Tests {
         let loses_contact = loses_proven || self.misses_many(admitted, 1) || self.loses_slice(population);
         let is_stalled = loses_contact
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
-            || is_exhausted && (is_worse && admitted.deferred > 0 || self.is_doubtful(admitted, admitted.missing));
+            || is_exhausted && (is_worse && admitted.postponed() > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
         let is_braked = !self.is_step && self.brakes(population);
         let waiting = admitted.in_progress + admitted.not_begun + admitted.deferred + outside.deferred + outside.not_begun;
@@ -237,7 +237,7 @@ impl Tests {
         // When a window opens, the first reports of the deferred devices are their transient failures. Crashes follow a success.
         let stops = |strikes: u64, of: u64| self.strikes.stop(strikes, of - strikes, false_alarms);
         let (strikes, trying) = (census.strikes(), self.trying(census));
-        (stops(strikes, trying + census.deferred) || stops(strikes - census.retrying, trying)).then_some(Failure::Strikes)
+        (stops(strikes, trying + census.postponed()) || stops(strikes - census.retrying, trying)).then_some(Failure::Strikes)
     }
 
     /// Devices that have an outcome, or may soon have one.
@@ -322,7 +322,8 @@ impl Tests {
 
     /// Whether some devices have not finished, and too few others have to rule out that this is common.
     pub(super) fn may_stall_often(&self, census: &Census) -> bool {
-        census.unfinished() > 0 && !self.stalls.pass(census.unfinished(), self.long_healthy(census))
+        let slow = census.unfinished() + census.failed_late;
+        slow > 0 && !self.stalls.pass(slow, self.long_healthy(census))
     }
 
     /// Whether too many devices do not finish, or are missing.

@@ -15,6 +15,8 @@ pub(crate) struct Census {
     /// Of these, devices that keep checking and have not begun.
     pub(crate) not_begun: u64,
     pub(crate) lost: u64,
+    /// Of these, devices that keep checking.
+    pub(crate) hanging: u64,
     /// Of the stalled and lost devices, those that reported a download error.
     pub(crate) download_errors: u64,
     pub(crate) retrying: u64,
@@ -46,6 +48,7 @@ impl Census {
             Standing::Stalled(Stall::DownloadError) => (&mut self.stalled, Some(&mut self.download_errors)),
             Standing::Stalled(Stall::Other) => (&mut self.stalled, None),
             Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
+            Standing::Hanging => (&mut self.lost, Some(&mut self.hanging)),
             Standing::Retrying { is_late } => (&mut self.retrying, is_late.then_some(&mut self.failed_late)),
             Standing::Soaking(Proof::Time { is_overdue: true }) => (&mut self.soaking, Some(&mut self.unchecked)),
             Standing::Soaking(_) => (&mut self.soaking, None),
@@ -85,6 +88,11 @@ impl Census {
     /// Devices that have not finished in time.
     pub(crate) const fn unfinished(&self) -> u64 {
         self.stalled + self.lost
+    }
+
+    /// Devices that may succeed much later.
+    pub(crate) const fn postponed(&self) -> u64 {
+        self.deferred + self.hanging
     }
 
     /// Devices that will be proven or failed within about one deadline.

@@ -26,6 +26,8 @@ pub(crate) struct Learned {
     pub(crate) failure_rate: f64,
     /// The share that was never finished, up to the unacceptable one.
     pub(crate) unfinished_rate: f64,
+    /// Whether there were enough earlier installations for these shares.
+    pub(crate) has_rates: bool,
     /// Whether its devices report that they have begun an update.
     pub(crate) reports_progress: bool,
     /// The attributes by which devices are sliced, besides the model.
@@ -53,7 +55,7 @@ impl Habits {
         let history = earlier.map(|id| {
             let mut total = Outcomes::default();
             health.outcomes(id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
-            (id.clone(), total, health.trials(id).and_then(|trials| trials.durations.percentile(INSTALL_PERCENTILE)))
+            (id.clone(), total, install_time(health, id, INSTALL_PERCENTILE))
         });
         let measured = health.check_intervals(&product.id).and_then(|intervals| intervals.percentile(50));
         let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
@@ -77,6 +79,7 @@ impl Habits {
             install: others().filter_map(|(.., install)| *install).max(),
             failure_rate: share(total.failed, total.failed + total.succeeded),
             unfinished_rate: share(total.running, total.attempted).min(STALL_RATES.1),
+            has_rates: total.attempted >= HISTORY_OUTCOMES_MIN,
             ..self.without_history
         }
     }
@@ -108,10 +111,15 @@ impl Learned {
                 && (self.failure_rate - before.failure_rate).abs() < 0.005
                 && (self.unfinished_rate - before.unfinished_rate).abs() < 0.02
                 && (self.leaves_unfinished(), self.reports_progress) == (before.leaves_unfinished(), before.reports_progress)
-                && self.attributes == before.attributes
+                && (self.has_rates, self.attributes) == (before.has_rates, before.attributes)
         };
         before.filter(is_similar).unwrap_or(self)
     }
+}
+
+/// The time within which this percentage of the successful installations of a release have ended.
+pub(crate) fn install_time(health: &Health, release: &ReleaseId, percent: u64) -> Option<Span> {
+    health.trials(release)?.durations.percentile(percent)
 }
 
 fn is_near(a: Option<Span>, b: Option<Span>) -> bool {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
 use super::assessment::Outlook;
+use super::learned::install_time;
 use super::{Census, Membership, Overtaken, Population, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
@@ -45,8 +46,7 @@ impl<'a> Slots<'a> {
     ) -> Option<Self> {
         let (stage, ledger) = (view.stage()?, ledgers.get(view.release())?);
         let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
-        let install = health.trials(&view.release().id).and_then(|trials| trials.durations.percentile(INSTALL_PERCENTILE));
-        let slow_failures = ledger.rules().timing?.slow_failures(install);
+        let slow_failures = ledger.rules().timing?.slow_failures(install_time(health, &view.release().id, INSTALL_PERCENTILE));
         Some(Self { catalog, view, stage, ledger, population, tests: ledger.tests(stage)?, overtaken, slow_failures, now })
     }
 
@@ -217,8 +217,8 @@ impl<'a> Slots<'a> {
         let tried = limit.max(succeeded + admitted.unfinished() + admitted.deferred);
         let is_ruled_out = self.ledger.rules().learned().is_some_and(|learned| learned.succeeds_as_usual(succeeded, tried));
         let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
-        let is_undecided =
-            self.slow_failures.is_some() && (self.tests.may_stall_often(admitted) || self.tests.looks_worse(admitted));
+        let may_fail_slowly = self.slow_failures.is_some() || admitted.hanging + admitted.failed_late > 0;
+        let is_undecided = may_fail_slowly && (self.tests.may_stall_often(admitted) || self.tests.looks_worse(admitted));
         let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
         early
             .into_iter()

@@ -1,15 +1,16 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Catalog, InstallMode, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
+use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
 
-use super::Learned;
+use super::learned::{Learned, install_time};
 use crate::bucket::end_of;
 use crate::contact::{Contact, next_logged_wait};
 use crate::event::Ending;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
 use crate::limits::{
-    LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, SIGHTING_LAG, SILENT_DEADLINES_MAX,
+    LOST_AFTER_DEADLINES, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
+    SIGHTING_LAG, SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -27,6 +28,8 @@ pub(crate) enum Standing {
     Stalled(Stall),
     /// It has been stalled for so long that the gate no longer waits for it.
     Lost { is_download_error: bool },
+    /// The same, but it has begun and keeps checking, in a fleet whose devices do not usually wait.
+    Hanging,
     /// One attempt has failed, and it still has time for another. It is late if the attempt took longer than successes do.
     Retrying { is_late: bool },
     /// It runs the release, and is not proven yet.
@@ -98,6 +101,8 @@ pub(crate) struct Timing {
     pub(crate) learned: Option<Learned>,
     /// Whether users decide when to install the release.
     needs_user: bool,
+    /// See [`Self::may_wait`].
+    expects_waits: bool,
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
@@ -147,12 +152,13 @@ impl Timing {
         let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
         let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
         let is_completed = gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none();
-        Some(Self {
+        let timing = Self {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
             configured,
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
+            expects_waits: true,
             is_completed,
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             silence: quota::silence_limit(catalog, view.release(), configured),
@@ -163,7 +169,27 @@ impl Timing {
             } else {
                 Some(view.opened_at().unwrap_or_default())
             },
-        })
+        };
+        Some(Self { expects_waits: timing.may_wait(health, &view.release().id), ..timing })
+    }
+
+    /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
+    pub(crate) fn is_outdated(&self, health: &Health, release: &ReleaseId, check_interval: Option<Span>) -> bool {
+        self.learned.is_some_and(|learned| learned.is_outdated_by(check_interval))
+            || self.expects_waits != self.may_wait(health, release)
+    }
+
+    /// Whether a device that has begun and does not finish may be waiting for a window, a lock or its user. It hangs instead if nearly
+    /// all earlier installations finished or, with few of those, if most of the release's own were prompt.
+    fn may_wait(&self, health: &Health, release: &ReleaseId) -> bool {
+        let Some(learned) = self.learned.filter(|it| !self.needs_user && !it.leaves_unfinished()) else { return true };
+        let own = install_time(health, release, PROMPT_PERCENTILE);
+        if learned.has_rates {
+            return own > Some(self.deadline);
+        }
+        let is_prompt =
+            own.or(learned.install).zip(learned.check_interval).is_some_and(|(it, check)| it <= check.times(PROMPT_INTERVALS));
+        !is_prompt || self.deadline > self.configured.times(2)
     }
 
     pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, contact: Contact, now: Timestamp) -> Standing {
@@ -180,9 +206,9 @@ impl Timing {
         (with_margin(self.learned?.install?) > self.configured.times(2)).then_some(self.deadline)
     }
 
-    /// The time for an update. The download and the installation have a deadline each, unless both were learned together.
+    /// The time for an update. The download and the installation have a deadline each, unless their joint time is known.
     fn stalled_after(&self) -> Span {
-        self.slow_install().unwrap_or(self.deadline.times(2))
+        self.deadline.times(if self.slow_install().is_some() || !self.expects_waits { 1 } else { 2 })
     }
 
     /// The deadline, if it is that long and a failure may take longer still to show: installations are slow, or nothing reports them.
@@ -350,7 +376,7 @@ impl Timing {
         // Only a device that is not silent outlasts this.
         let stalled = (Some(end_of(began_at, self.stalled_after())), Standing::Stalled(Stall::Other));
         let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
-        let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), Standing::Deferred));
+        let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), self.waiting(true)));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
         let missing = (missing_at < silent_at).then_some((Some(missing_at), Standing::Missing));
@@ -379,13 +405,18 @@ impl Timing {
         (checked_at?.since(began_at).times(2) >= wait).then(|| end_of(began_at, wait))
     }
 
+    /// Its standing from then on.
+    const fn waiting(&self, has_begun: bool) -> Standing {
+        if has_begun && !self.expects_waits { Standing::Hanging } else { Standing::Deferred }
+    }
+
     /// An attempt that began at `since`, and has not come to the installation.
     fn not_installing(&self, since: Timestamp, contact: Contact, has_begun: bool) -> Timeline {
         let stall = if !has_begun && contact.last_at > Some(since) { Stall::NotBegun } else { Stall::Other };
         let mut timeline = self.unfinished(Standing::InProgress, since, stall);
         if let Some(at) = self.deferred_at(since, contact.last_at) {
             timeline[1].take_if(|(from, _)| *from >= Some(at));
-            timeline[2] = Some((Some(at), Standing::Deferred));
+            timeline[2] = Some((Some(at), self.waiting(has_begun)));
         }
         // In a fleet that reports no progress, it may have installed the release.
         let is_unreported = self.learned.is_some_and(|learned| !learned.reports_progress) && !self.is_completed;
@@ -424,6 +455,7 @@ impl Standing {
             | Self::InProgress
             | Self::Stalled(_)
             | Self::Lost { .. }
+            | Self::Hanging
             | Self::Retrying { .. } => None,
         }
     }

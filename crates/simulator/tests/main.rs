@@ -185,7 +185,7 @@ fn transient_failures_after_an_unusually_long_wait_for_the_window_do_not_stop_a_
 #[test]
 fn a_rollout_to_phones_grows_beyond_a_hundred_as_soon_as_the_usual_share_has_succeeded() {
     let day_beyond = |release| {
-        let points = typical(release, Kind::Phones, 300, true).points;
+        let points = typical_with(release, Kind::Phones, 300, true, 6).points;
         points.iter().find(|point| point.reached > 120).map(|point| point.after.as_millis() / 86_400_000)
     };
     // Four deadlines take at least 16 days.

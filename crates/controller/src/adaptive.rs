@@ -10,6 +10,8 @@ mod overtaken;
 mod slots;
 mod standing;
 mod summary;
+mod timeline;
+mod timing;
 mod waitlist;
 mod weak_proof;
 
@@ -19,9 +21,11 @@ pub(crate) use self::crashes::Unsettled;
 pub(crate) use self::learned::{Habits, Learned};
 pub(crate) use self::overtaken::Overtaken;
 pub(crate) use self::slots::Slots;
-pub(crate) use self::standing::{End, Offer, Proof, Stall, Standing, Timing};
+pub(crate) use self::standing::{Proof, Stall, Standing};
 pub(crate) use self::summary::{
     crashes as crash_finding, findings, lost_proven as lost_proven_finding, lost_slice, outage as outage_finding, summary,
     weak_proof as weak_proof_finding,
 };
+pub(crate) use self::timeline::{End, Offer};
+pub(crate) use self::timing::Timing;
 pub(crate) use self::weak_proof::{Habit, Regularity, WeakProof};

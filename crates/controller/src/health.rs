@@ -40,7 +40,7 @@ use std::sync::Arc;
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::withdrawal::{DOWNGRADE_REFUSED, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{
-    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, Timestamp,
+    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, Span, Timestamp,
 };
 
 pub use self::attribution::Attribution;
@@ -320,9 +320,9 @@ impl Health {
         self.products.get(product)?.queued.get(cohort)
     }
 
-    /// The usual check intervals of a product's devices.
-    pub(crate) fn check_intervals(&self, product: &ProductId) -> Option<&Spans> {
-        self.products.get(product).map(|rows| &rows.intervals)
+    /// The median of the usual check intervals of a product's devices.
+    pub(crate) fn check_interval(&self, product: &ProductId) -> Option<Span> {
+        self.products.get(product)?.intervals.percentile(50)
     }
 
     /// The devices that were offered a release and have not tried it.

@@ -151,7 +151,7 @@ impl Ledgers {
                 .zip(changes.as_ref());
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
-            let check_interval = health.check_intervals(product).and_then(|intervals| intervals.percentile(50));
+            let check_interval = health.check_interval(product);
             for view in rollouts {
                 let id = &view.release().id;
                 let timing = before.get(id).and_then(|tracked| tracked.ledger.rules().timing.as_ref());

@@ -57,7 +57,7 @@ impl Habits {
             health.outcomes(id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
             (id.clone(), total, install_time(health, id, INSTALL_PERCENTILE))
         });
-        let measured = health.check_intervals(&product.id).and_then(|intervals| intervals.percentile(50));
+        let measured = health.check_interval(&product.id);
         let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
         let reports_progress = health.attempted_releases(&product.id).any(|id| {
             health.trials(id).is_some_and(|trials| trials.durations.percentile(100) > Some(Span::ZERO))

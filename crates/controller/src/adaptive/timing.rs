@@ -1,0 +1,167 @@
+//! The time limits of a stage, from its policy and from what the gate has learned about the fleet.
+
+use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
+
+use super::learned::{Learned, install_time};
+use crate::bucket::end_of;
+use crate::contact::Contact;
+use crate::health::Health;
+use crate::health::trial::{Baseline, Moment};
+use crate::limits::{
+    OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE, SILENT_DEADLINES_MAX,
+};
+use crate::quota;
+use crate::rollout_view::RolloutView;
+
+/// The time limits of a stage.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Timing {
+    pub(crate) soak: Span,
+    /// The time for a download or an installation.
+    pub(crate) deadline: Span,
+    /// The deadline in the policy. It is shorter if the gate has learned that the fleet is slow.
+    pub(super) configured: Span,
+    /// `None` unless the gate learns.
+    pub(crate) learned: Option<Learned>,
+    /// Whether users decide when to install the release.
+    pub(super) needs_user: bool,
+    /// See [`Self::may_wait`].
+    pub(super) expects_waits: bool,
+    /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
+    pub(crate) is_completed: bool,
+    /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
+    pub(super) was_stopped: bool,
+    /// The time for which an installing device may be silent; `None` while its reports may be refused.
+    pub(super) silence: Option<Span>,
+    /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
+    pub(crate) retry: Option<Span>,
+    pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
+    /// Since when checks after the soak are logged: the opening of the stage, or the rollback of a completed release.
+    pub(super) logged_since: Option<Timestamp>,
+}
+
+impl Timing {
+    /// `None` unless the current stage has an adaptive gate.
+    pub(crate) fn of(
+        catalog: &Catalog,
+        view: &RolloutView<'_>,
+        health: &Health,
+        learn: impl FnOnce() -> Learned,
+    ) -> Option<Self> {
+        let (stage, rollout) = (view.stage()?, view.rollout());
+        let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
+        let (configured, learned) = (gate.deadline?, gate.learn.then(learn));
+        let Learned { check_interval, install, .. } = learned.unwrap_or_default();
+        let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
+        let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
+        let is_completed = gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none();
+        let timing = Self {
+            soak: cadence::soak(view.release(), &view.policy)?,
+            deadline,
+            configured,
+            learned,
+            needs_user: view.release().install_mode != InstallMode::Auto,
+            expects_waits: true,
+            is_completed,
+            was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
+            silence: quota::silence_limit(catalog, view.release(), configured),
+            retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
+            acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
+            logged_since: if is_completed {
+                withdrawal::rollback_since(rollout)
+            } else {
+                Some(view.opened_at().unwrap_or_default())
+            },
+        };
+        Some(Self { expects_waits: timing.may_wait(health, &view.release().id), ..timing })
+    }
+
+    /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
+    pub(crate) fn is_outdated(&self, health: &Health, release: &ReleaseId, check_interval: Option<Span>) -> bool {
+        self.learned.is_some_and(|learned| learned.is_outdated_by(check_interval))
+            || self.expects_waits != self.may_wait(health, release)
+    }
+
+    /// Whether a device that has begun and does not finish may be waiting for a window, a lock or its user. It hangs instead if nearly
+    /// all earlier installations finished or, with few of those, if most of the release's own were prompt.
+    fn may_wait(&self, health: &Health, release: &ReleaseId) -> bool {
+        let Some(learned) = self.learned.filter(|it| !self.needs_user && !it.leaves_unfinished()) else { return true };
+        let own = install_time(health, release, PROMPT_PERCENTILE);
+        if learned.has_rates {
+            return own > Some(self.deadline);
+        }
+        let is_prompt =
+            own.or(learned.install).zip(learned.check_interval).is_some_and(|(it, check)| it <= check.times(PROMPT_INTERVALS));
+        !is_prompt || self.is_slow(self.deadline)
+    }
+
+    /// Whether a time is far beyond what the policy expects.
+    fn is_slow(&self, time: Span) -> bool {
+        time > self.configured.times(2)
+    }
+
+    /// The deadline, if earlier installations were [slow](Self::is_slow).
+    pub(crate) fn slow_install(&self) -> Option<Span> {
+        self.is_slow(with_margin(self.learned?.install?)).then_some(self.deadline)
+    }
+
+    /// The time for an update. The download and the installation have a deadline each, unless their joint time is known.
+    pub(super) fn stalled_after(&self) -> Span {
+        self.deadline.times(if self.slow_install().is_some() || !self.expects_waits { 1 } else { 2 })
+    }
+
+    /// The deadline, if it is that long and a failure may take longer still to show: installations are slow, or nothing reports them.
+    /// The release's `own` installations count too, because earlier ones may be unknown or may not have waited for a window.
+    pub(crate) fn slow_failures(&self, own: Option<Span>) -> Option<Span> {
+        let own = own.map(with_margin).filter(|own| self.is_slow(*own));
+        let is_unreported = !self.learned?.reports_progress && self.is_slow(self.deadline);
+        (self.slow_install().is_some() || is_unreported || own.is_some()).then(|| self.deadline.max(own.unwrap_or_default()))
+    }
+
+    /// For how long devices that keep checking may wait to begin, before that holds the rollout. Without an earlier installation that
+    /// they reported, they may as well have failed.
+    pub(crate) fn patience(&self) -> Option<Span> {
+        self.learned.filter(|learned| learned.reports_progress)?.install?;
+        Some(self.configured.times(PATIENCE_DEADLINES).min(PATIENCE_MAX))
+    }
+
+    /// For how long a device with the fleet's check interval may stay away.
+    pub(crate) fn usual_overdue_after(&self) -> Option<Span> {
+        Some(self.learned?.check_interval?.times(OVERDUE_INTERVALS))
+    }
+
+    /// When a device is missing whose check is awaited from `soaked_at` on.
+    pub(super) fn missing_at(&self, soaked_at: Timestamp, overdue_after: Span) -> Timestamp {
+        end_of(soaked_at, overdue_after.plus(cadence::repeat_interval(self.soak)).plus(PRESENCE_LAG))
+    }
+
+    /// When a device that succeeded at `since` would be missing, had the release cut it off during or after its installation.
+    pub(crate) fn loss_shows_at(&self, since: Timestamp, overdue_after: Span) -> Timestamp {
+        let (silence, _) =
+            self.silence_limits(self.configured, Contact { overdue_after: Some(overdue_after), ..Contact::default() });
+        self.missing_at(end_of(since, self.soak), overdue_after).max(end_of(since, silence))
+    }
+
+    pub(super) fn covers(&self, moment: Moment) -> bool {
+        self.acknowledged.is_some_and(|(_, baseline)| baseline.covers(moment))
+    }
+
+    /// After how long a silent device that installs is missing, and after how long it has failed.
+    pub(super) fn silence_limits(&self, silence: Span, contact: Contact) -> (Span, Span) {
+        let overdue = contact.overdue_after.or(self.usual_overdue_after()).unwrap_or_default().max(silence);
+        let longest = overdue.max(silence.times(SILENT_DEADLINES_MAX));
+        match self.learned.map(|learned| learned.install) {
+            None => (overdue, overdue),
+            Some(None) => (overdue, longest),
+            Some(Some(install)) => {
+                let limit = with_margin(install).clamp(overdue, longest);
+                (limit, limit)
+            }
+        }
+    }
+}
+
+/// Covers the rounding of a learned time, and installations that take longer than any before.
+fn with_margin(install: Span) -> Span {
+    Span::from_millis(install.as_millis() / 2).times(3)
+}

@@ -1,9 +1,13 @@
 # Every benchmark runs to its end with small sizes. The figures are not judged.
 . "$(dirname "$0")/../lib.sh"
 
+# A benchmark skips a row that it cannot measure. Only these may be: unselected ones, an optional peer, and CPU states that need root.
+optional='^skipped: (parts that --only|Unleash Edge is not installed|writes, )'
+
 # With this CARGO, a benchmark uses the binary beside it instead of building one.
 bench() {
-  CARGO=true quietly timeout 900 "$INTEROP_CACHE/release/tidegate-bench" "$@"
+  CARGO=true timeout 900 "$INTEROP_CACHE/release/tidegate-bench" "$@" > bench.log 2>&1 || fail "$*"$'\n'"$(cat bench.log)"
+  ! grep '^skipped: ' bench.log | grep -Ev "$optional" || fail "$* did not measure these rows"
   pass "$*"
 }
 

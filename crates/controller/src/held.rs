@@ -166,8 +166,11 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let stage = view.stage().map_or("", |stage| &stage.name);
     let (place, flag) =
         domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
+    let rollback = format!("`tidegate rollback {product} --version {release}`");
     let way_out = if are_missing {
-        format!(". If the release has cut them off, run `tidegate rollback {product} --version {release}`")
+        format!(". If the release has cut them off, run {rollback}")
+    } else if census.strikes() + census.hanging > 0 {
+        format!(". If the release is at fault, run {rollback}")
     } else {
         format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")
     };

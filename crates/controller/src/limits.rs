@@ -65,6 +65,8 @@ pub const VERSION_DAYS: u32 = 90;
 pub const FALSE_ALARMS: f64 = 0.001;
 /// The fewest failures that stop a release by being the majority of a small fleet. Over time, any fleet has one or two.
 pub const MAJORITY_FAILURES_MIN: u64 = 3;
+/// Final failures from which a gate that cannot pass fails at once. A single device may still recover while the others update.
+pub const EARLY_VERDICT_FAILURES_MIN: u64 = 2;
 /// Probability that it passes a release that fails at the stop rate.
 pub const MISSED_FAILURES: f64 = 0.05;
 /// False-positive budget for late failures, divided among the devices of the rollout.

@@ -10,8 +10,8 @@ use super::{Census, Population, Timing, Unsettled};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
 use crate::limits::{
-    FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES,
-    UNCLEAR_LOSS_DEVICES, UNCLEAR_LOSS_FACTOR,
+    EARLY_VERDICT_FAILURES_MIN, FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES,
+    STRIKE_RATES, UNCLEAR_LOSS_DEVICES, UNCLEAR_LOSS_FACTOR,
 };
 use crate::sequential::{Weights, fraction};
 
@@ -48,6 +48,8 @@ pub(crate) struct Outlook {
     pub(crate) are_others_absent: bool,
     /// Devices that are down hold all update slots, so no other can get the release.
     pub(crate) is_stuck: bool,
+    /// All known targets, present or not, if the gate learns and the population is a whole stage.
+    pub(crate) targets: Option<u64>,
 }
 
 /// Whether so many of a few devices have reported trouble that the outcomes of the others no longer matter.
@@ -134,7 +136,9 @@ impl Tests {
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
             let at_best = Census { proven: admitted.proven + admitted.postponed(), deferred: 0, ..*admitted };
-            let is_decided = is_exhausted && self.looks_worse(&at_best) || is_majority(admitted, admitted.total());
+            let is_decided = is_exhausted && self.looks_worse(&at_best)
+                || is_majority(admitted, admitted.total())
+                || outlook.targets.is_some_and(|targets| self.cannot_pass(admitted, targets));
             self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
         };
         let slices = population.slice_count();
@@ -176,6 +180,14 @@ impl Tests {
             is_braked,
             census: *admitted,
         }
+    }
+
+    /// Whether the reported failures would be too many even if all other targets succeeded, so that another round can only do harm.
+    fn cannot_pass(&self, census: &Census, targets: u64) -> bool {
+        let reported = census.without_silent().failed;
+        reported >= EARLY_VERDICT_FAILURES_MIN
+            && census.pending() == 0
+            && self.failures.sum(reported, targets.max(census.total()) - reported) > 0.0
     }
 
     /// The failure that remains even if devices are still to be added: at most `offered_max` with an offer or an attempt, and
@@ -310,7 +322,8 @@ impl Tests {
     pub(super) fn brakes(&self, population: &Population) -> bool {
         let census = &population.admitted;
         let awaits_stalled = self.is_doubtful(census, census.stalled + census.failed_late)
-            || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
+            || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0
+            || self.awaits_hanging(census);
         let loses_contact = self.contact.loses_proven || self.may_lose_contact(census) || self.loses_slice(population);
         self.is_suspect(census)
             || self.awaits_crashes
@@ -318,6 +331,13 @@ impl Tests {
             || loses_contact
             || awaits_stalled
             || self.stalls_often(census, 1)
+    }
+
+    /// Whether the outcomes so far look bad, and the hanging devices can decide the test without another round.
+    fn awaits_hanging(&self, census: &Census) -> bool {
+        census.hanging > 0
+            && self.looks_worse(census)
+            && self.failures.stop(census.failed + census.hanging, census.healthy(), FALSE_ALARMS)
     }
 
     /// Whether some devices have not finished, and too few others have to rule out that this is common.
@@ -337,9 +357,8 @@ impl Tests {
 mod tests {
     use super::*;
 
-    #[test]
-    fn first_failures_are_weighed_against_deferred_devices_that_have_yielded_their_slot() {
-        let tests = Tests {
+    fn tests() -> Tests {
+        Tests {
             failures: Weights::between(0.01, 0.1),
             strikes: Weights::between(STRIKE_RATES.0, STRIKE_RATES.1),
             stalls: Weights::between(STALL_RATES.0, STALL_RATES.1),
@@ -351,10 +370,36 @@ mod tests {
             has_roster: true,
             is_step: false,
             is_completed: false,
+        }
+    }
+
+    #[test]
+    fn the_roster_waits_for_hanging_devices_that_can_decide_a_bad_start() {
+        let brakes = |(failed, hanging, proven)| {
+            let admitted = Census { failed, hanging, lost: hanging, proven, ..Census::default() };
+            tests().brakes(&Population { admitted, ..Population::default() })
         };
+        assert_eq!([(3, 2, 15), (1, 3, 16)].map(brakes), [true; 2]);
+        assert_eq!([(3, 0, 17), (1, 1, 18), (3, 45, 952)].map(brakes), [false; 3]);
+    }
+
+    #[test]
+    fn a_small_fleet_is_spared_a_round_that_cannot_change_the_verdict() {
+        let failure = |admitted, targets| {
+            let outlook = Outlook { expects_offers: true, are_others_absent: false, is_stuck: false, targets };
+            tests().assess(&Population { admitted, ..Population::default() }, outlook).failure
+        };
+        let half = Census { failed: 2, proven: 2, ..Census::default() };
+        assert_eq!([5, 50].map(|targets| failure(half, Some(targets))), [Some(Failure::SmallSample); 2]);
+        assert_eq!([Some(51), None].map(|targets| failure(half, targets)), [None; 2]);
+        assert_eq!(failure(Census { silent: 1, ..half }, Some(5)), None, "a silent device may return");
+    }
+
+    #[test]
+    fn first_failures_are_weighed_against_deferred_devices_that_have_yielded_their_slot() {
         let failure = |current, deferred| {
             let outside = Census { deferred, ..Census::default() };
-            tests.significant_failure(&Population { current, outside, ..Population::default() })
+            tests().significant_failure(&Population { current, outside, ..Population::default() })
         };
         let healthy = Census { proven: 10, ..Census::default() };
         assert_eq!(failure(Census { retrying: 9, ..healthy }, 119), None);

@@ -178,6 +178,8 @@ impl<'a> Slots<'a> {
             expects_offers: has_slot_to_fill || is_widening || self.has_lease() || !self.view.is_stage_open(),
             are_others_absent: self.absent_at(domain).is_some_and(|at| at <= self.now),
             is_stuck,
+            targets: (domain.is_none() && self.ledger.rules().learned().is_some())
+                .then(|| self.ledger.summary().counts.stage.known),
         }
     }
 

@@ -169,7 +169,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let rollback = format!("`tidegate rollback {product} --version {release}`");
     let way_out = if are_missing {
         format!(". If the release has cut them off, run {rollback}")
-    } else if census.strikes() + census.hanging > 0 {
+    } else if census.strikes() > 0 || census.unfinished() > census.not_begun + census.download_errors {
         format!(". If the release is at fault, run {rollback}")
     } else {
         format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")

@@ -8,7 +8,7 @@ use crate::contact::Contact;
 use crate::fleet::Loaded;
 use crate::gate_counts::StageCounts;
 use crate::grace::Grace;
-use crate::health::Health;
+use crate::health::{Health, Seen};
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
 use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
@@ -127,6 +127,7 @@ impl DeviceReports<'_> {
         let Census { missing, silent, .. } = summary.population.admitted;
         lines
             .extend((missing + silent > 0 || summary.contact.loses_proven).then(|| self.name_missing(rollout, ledger)).flatten());
+        lines.extend((summary.population.admitted.unfinished() > 0).then(|| self.name_stalled(rollout, ledger)).flatten());
         lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
@@ -142,20 +143,40 @@ impl DeviceReports<'_> {
         }
     }
 
-    /// Names some of the missing and silent devices, from the roster if there is one.
-    fn name_missing(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
-        let (timing, loses_proven) = (ledger.rules().timing?, ledger.summary().contact.loses_proven);
+    /// The first few devices that match, from the roster if there is one.
+    fn examples(
+        &self,
+        rollout: &RolloutView<'_>,
+        ledger: &Ledger,
+        matches: impl Fn(&DeviceKey, Option<&Seen>, Standing) -> bool,
+    ) -> Vec<DeviceKey> {
+        let Some(timing) = ledger.rules().timing else { return Vec::new() };
         let (release, roster) = (rollout.release(), &rollout.rollout().admitted);
         let attempted = self.health.attempts(&release.id).take_while(|_| roster.is_empty()).map(|(key, _)| key);
-        let is_missing = |key: &DeviceKey| {
+        let is_example = |key: &DeviceKey| {
             let (seen, trial) = (self.health.device(&release.product, key), self.health.trial(&release.id, key));
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };
             let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
-            matches!(ledger.summary().weak_proof.apply(standing), Standing::Missing | Standing::Silent)
-                || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, &seen, self.now))
+            matches(key, seen.as_deref(), ledger.summary().weak_proof.apply(standing))
         };
-        let found = roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_missing);
-        let found: Vec<_> = found.take(MISSING_NAMES_MAX).collect();
+        roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_example).take(MISSING_NAMES_MAX).collect()
+    }
+
+    fn name_stalled(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
+        let found = self.examples(rollout, ledger, |_, _, standing| {
+            matches!(standing, Standing::Stalled(_) | Standing::Lost { .. } | Standing::Hanging)
+        });
+        let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
+        (!found.is_empty()).then(|| format!("stalled devices include {names}"))
+    }
+
+    /// Names some of the missing and silent devices.
+    fn name_missing(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
+        let (release, loses_proven) = (rollout.release(), ledger.summary().contact.loses_proven);
+        let found = self.examples(rollout, ledger, |key, seen, standing| {
+            matches!(standing, Standing::Missing | Standing::Silent)
+                || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, seen, self.now))
+        });
         let has_succeeded = |key| self.health.trial(&release.id, key).is_some_and(|trial| trial.healthy_since().is_some());
         let after = if found.iter().all(has_succeeded) { "; they went missing after they had reported success" } else { "" };
         let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");

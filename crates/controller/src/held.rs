@@ -138,6 +138,8 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
     let slice = adaptive::lost_slice(&summary.population).map(|slice| format!("{slice}: ")).unwrap_or_default();
     let lost = format!("{slice}devices have stopped checking since they began to update");
+    let is_hanging = census.unfinished() > census.not_begun + census.download_errors;
+    let is_unconfirmed = census.healthy() == 0 && (is_hanging || census.deferred > 0);
     let (cause, problem, command) = if counts.known == 0 {
         (HeldCause::NoDevices, "no known device matches it", devices)
     } else if summary.barred > 0 && view.stage().is_some_and(pacing::is_paced) {
@@ -153,6 +155,11 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         (HeldCause::NoReports, lost.as_str(), outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
+    } else if counts.adaptive.is_worse && census.unfinished() + census.deferred > 0 {
+        (HeldCause::TooFewSuccesses, "devices have failed, and the verdict depends on others that have not finished", outcomes)
+    } else if is_unconfirmed {
+        let problem = "no device has finished; they may wait for a window, their user, a restart or `tidegate-agent confirm`";
+        (HeldCause::NoReports, problem, outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
         (HeldCause::NoReports, "admitted devices report no outcome", outcomes)
     } else {
@@ -169,7 +176,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let rollback = format!("`tidegate rollback {product} --version {release}`");
     let way_out = if are_missing {
         format!(". If the release has cut them off, run {rollback}")
-    } else if census.strikes() > 0 || census.unfinished() > census.not_begun + census.download_errors {
+    } else if census.strikes() > 0 || is_hanging || is_unconfirmed {
         format!(". If the release is at fault, run {rollback}")
     } else {
         format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")

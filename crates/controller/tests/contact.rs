@@ -249,7 +249,11 @@ fn devices_that_hang_hold_a_rollout_whose_other_installations_are_prompt() {
         let mut fleet = Fleet::continuous(size);
         fleet.play(48, |turn| if turn % 5 == 4 { hangs } else { IS_PROMPT });
         assert!(fleet.offered.len() <= 150 && fleet.held() == Some(HeldCause::NoReports), "{}", fleet.status());
-        assert!(fleet.status().contains("stalled") && !fleet.status().contains("deferred"), "{}", fleet.status());
+        assert!(
+            fleet.status().contains("stalled devices include d") && !fleet.status().contains("deferred"),
+            "{}",
+            fleet.status()
+        );
         let advice = &fleet.runner.release(fleet.release).rollout.held().expect("it is held").message;
         assert!(advice.contains("tidegate rollback") && !advice.contains("advance"), "{advice}");
     }

@@ -33,6 +33,8 @@ pub(crate) struct Assessment {
     pub(crate) awaits_crashes: bool,
     /// Whether most devices without an outcome are on time or only wait, as for a window, and the others show no trouble.
     pub(crate) is_waiting: bool,
+    /// Whether the failures so far are likelier for a bad release than for a good one.
+    pub(crate) is_worse: bool,
     /// Whether proof earns no slots for now, because the outcomes so far look bad.
     pub(crate) is_braked: bool,
     /// The admitted devices.
@@ -177,6 +179,7 @@ impl Tests {
             loses_contact,
             loses_proven,
             awaits_crashes,
+            is_worse,
             is_braked,
             census: *admitted,
         }

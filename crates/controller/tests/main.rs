@@ -32,6 +32,7 @@ mod scans;
 mod status;
 mod support;
 mod targets;
+mod unfinished;
 mod update_slots;
 mod verdicts;
 mod waitlist;

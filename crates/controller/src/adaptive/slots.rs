@@ -221,7 +221,7 @@ impl<'a> Slots<'a> {
         let early = self.early_until().filter(|until| self.now < *until && !is_ruled_out).map(|_| limit.saturating_sub(own));
         let may_fail_slowly = self.slow_failures.is_some() || admitted.hanging + admitted.failed_late > 0;
         let is_undecided = may_fail_slowly && (self.tests.may_stall_often(admitted) || self.tests.looks_worse(admitted));
-        let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(first) };
+        let round = if admitted.in_progress > 0 { 0 } else { (admitted.started() / ROUND_PART).max(self.canaries(proven.first)) };
         early
             .into_iter()
             .chain(self.tests.unclear_loss_limit(admitted))
@@ -262,16 +262,20 @@ impl<'a> Slots<'a> {
     /// The slots of a `proven` exposure, free or not.
     pub(super) fn allowance(&self) -> Option<u64> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
-        let known = self.live_devices(u64::from(proven.first) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
         // The proof of inherited devices has already opened the release to the rest of their stage.
         let Population { admitted, inherited, .. } = self.population;
-        let (own, first_max) = (known.saturating_sub(inherited.total()), proven.first.max(1).into());
+        Some(earned(self.canaries(proven.first), proven.factor, admitted.proven - inherited.proven) + inherited.total())
+    }
+
+    /// The slots that need no proof: as many as `configured`, or fewer in a small fleet.
+    fn canaries(&self, configured: u32) -> u64 {
+        let known = self.live_devices(u64::from(configured) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);
+        let Population { admitted, inherited, .. } = self.population;
+        let (own, first_max) = (known.saturating_sub(inherited.total()), configured.max(1).into());
         let first = (own / FIRST_KNOWN_PART).clamp(1, first_max);
         // The few canaries of a small fleet may all have users who never agree.
         let has_spare = self.ledger.rules().learned().is_some() && admitted.deferred >= first;
-        let first =
-            if has_spare { own.div_ceil(SPARE_KNOWN_PART).max(own.div_ceil(3).min(2)).clamp(first, first_max) } else { first };
-        Some(earned(first, proven.factor, admitted.proven - inherited.proven) + inherited.total())
+        if has_spare { own.div_ceil(SPARE_KNOWN_PART).max(own.div_ceil(3).min(2)).clamp(first, first_max) } else { first }
     }
 
     /// Slots that no device occupies.

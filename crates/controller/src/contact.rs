@@ -2,7 +2,9 @@
 //!
 //! Unchanged checks are rarely logged. [`Health::awaits_check`] names the few that a gate needs.
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist};
+use tidegate_model::{
+    Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist, withdrawal,
+};
 
 use crate::bucket::end_of;
 use crate::event::Sighting;
@@ -14,6 +16,7 @@ use crate::limits::{
     CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, CONTROL_OVERDUE_INTERVALS, OVERDUE_INTERVALS,
     ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS, SIGHTING_LAG,
 };
+use crate::rollbacks::installing_since;
 use crate::rollout_view::RolloutView;
 
 /// What a device's checks say about its attempt at one release.
@@ -160,6 +163,11 @@ impl Health {
         let installing = seen.open_attempts.iter().filter(|open| open.phase == Phase::Installing && !open.is_deferred);
         let signs_of_life = installing.filter_map(|open| {
             let stored = catalog.releases().get(&open.release)?;
+            if withdrawal::rollback_since(&stored.body.rollout).is_some() {
+                let patience = withdrawal::patience(catalog, &stored.body);
+                let reported_at = installing_since(&*self.trial(&open.release, device)?, || Some(seen.at), patience);
+                return Some(last_at.unwrap_or_default().max(reported_at?).plus(ROLLBACK_INSTALL_MIN));
+            }
             // After completion, only silence after a restart counts.
             let has_restarted = || self.trial(&open.release, device).is_some_and(|trial| trial.rebooted_at.is_some());
             (waitlist::is_watched(catalog, &stored.body) || has_restarted() && continuous::is_on(catalog, &stored.body))

@@ -383,6 +383,21 @@ fn a_device_is_not_back_while_an_installation_has_no_outcome() {
 }
 
 #[test]
+fn a_device_that_checks_while_its_installation_hangs_is_not_silent() {
+    let mut runner = completed();
+    (0..2).for_each(|device| checks(&mut runner, device, "r1", Some("r2")));
+    checks(runner.reported(0..2, "r2", Installing).at(120), 1, "r1", Some("r2"));
+    checks(runner.at(1_700), 0, "r1", Some("r2"));
+    roll_back(runner.at(1_800), "r2", None, false).unwrap();
+    let is_awaited = |runner: &Runner| runner.health.awaits_check(runner.state.catalog(), &os(), &key("d0")).is_some();
+    assert_eq!((progress(&runner, "r2").as_str(), is_awaited(&runner)), ("PENDING 1, UNFINISHED 1", true));
+    assert_eq!(progress(runner.at(HOUR), "r2"), "UNFINISHED 1, SILENT 1");
+    assert_eq!(progress(runner.at(3 * HOUR), "r2"), "SILENT 2");
+    checks(&mut runner, 0, "r1", None);
+    assert_eq!((progress(&runner, "r2").as_str(), is_awaited(&runner)), ("BACK 1, SILENT 1", false));
+}
+
+#[test]
 fn a_repeated_plan_has_the_releases_of_the_first() {
     let plan = |runner: &Runner| {
         let plan = rollback::plan(runner.state.catalog(), runner.release("r2"), Target::Default, false).unwrap();

@@ -13,7 +13,7 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
-use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
+use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
 use crate::rollbacks::{has_failed_since, installing_since};
 
 named_enum! {
@@ -32,6 +32,8 @@ named_enum! {
         NoSlot = "NO_SLOT",
         /// It has stopped checking.
         Offline = "OFFLINE",
+        /// It began to install the release long ago, and still checks with its old version.
+        Unfinished = "UNFINISHED",
         /// It began to install the release or the old version, and has reported no outcome. It may be broken.
         Silent = "SILENT",
         /// The old version failed on it, or it refused that.
@@ -87,6 +89,12 @@ impl Return {
         matches!(self, Self::Pending | Self::Window | Self::Queued)
     }
 
+    /// Whether it may still go back without help, at a time that nobody can tell.
+    #[must_use]
+    pub fn is_delayed(self) -> bool {
+        matches!(self, Self::Offline | Self::Unfinished)
+    }
+
     /// Why a device is not expected to go back, as the rest of a sentence about it.
     #[must_use]
     pub fn obstacle<'a>(self) -> Option<&'a str> {
@@ -96,6 +104,9 @@ impl Return {
                 Some("gets no update slot, because devices that are down hold them all; `rollout status` names those")
             }
             Self::Offline => Some("is offline"),
+            Self::Unfinished => {
+                Some("still checks with its old version, but has not finished installing the release; it goes back if it does")
+            }
             Self::Silent => Some("has reported no outcome since it began to install; it may be broken, or wait for a restart"),
             Self::Failed => Some("has failed on the old version, or refused it"),
             Self::NotStarted => Some("was offered the old version and has not begun; its protocol may not allow a downgrade"),
@@ -179,13 +190,16 @@ impl Subject {
         }
         let is_target_unhealthy = known.attribute(UNHEALTHY_ATTRIBUTE).is_some_and(|id| self.targets.contains(id));
         let needs_target = bad.is_some() || seen.runs.as_ref().is_none_or(|runs| self.targets.contains(runs));
+        let limit = silence_limit(self.patience, seen, trials.iter().map(|it| &**it));
         let attempt = match self.installing_since(health, known.key, seen) {
             // A device that has moved on to a fix no longer needs the target.
             _ if needs_target && self.has_failed(health, known.key, now) => Some(Return::Failed),
             // It reports that only once, also if the rollback starts again.
             _ if bad.is_some() && seen.history.has_refused && !self.is_retrying(health, known.key, now) => Some(Return::Failed),
-            Some(at) if at.plus(silence_limit(self.patience, seen, trials.iter().map(|it| &**it))) < now => Some(Return::Silent),
-            Some(_) => Some(Return::Pending),
+            Some(at) if now <= at.plus(limit) => Some(Return::Pending),
+            Some(at) if bad.is_none() && self.still_checks(seen, at, limit, now) => Some(Return::Unfinished),
+            Some(_) if bad.is_none() && self.awaits_first_check(seen, limit, now) => Some(Return::Pending),
+            Some(_) => Some(Return::Silent),
             None => is_target_unhealthy.then_some(Return::Failed),
         };
         let Some(bad) = bad else {
@@ -249,6 +263,24 @@ impl Subject {
         let is_repair = |at| self.since.is_some_and(|since| at >= since);
         let is_open = |at: &Timestamp| installed_at < Some(*at) || installed_at == Some(*at) && is_repair(*at);
         reports.filter(is_open).max()
+    }
+
+    /// Whether the device has survived the installation that it reported. Once the release is withdrawn, nodes may pass on only one of
+    /// its checks an hour.
+    fn still_checks(&self, seen: &Seen, reported_at: Timestamp, limit: Span, now: Timestamp) -> bool {
+        let checked_at = seen.checks.map_or(seen.at, |checks| checks.last_at);
+        let silent_at = checked_at.plus(limit);
+        checked_at >= reported_at.plus(ROLLBACK_INSTALL_MIN)
+            && silent_at >= self.since.unwrap_or(now)
+            && silent_at.plus(ROLLBACK_INSTALL_MAX) >= now
+    }
+
+    /// Whether only its first check after the rollback can tell that. After completion, those before a restart were not logged.
+    fn awaits_first_check(&self, seen: &Seen, limit: Span, now: Timestamp) -> bool {
+        let was_completed = |id| self.snapshot.catalog().releases().get(id).is_some_and(|it| it.body.rollout.was_completed);
+        let mut attempts = seen.open_attempts.iter().filter(|open| self.releases.contains(&open.release));
+        self.since.is_some_and(|since| seen.at < since && now <= since.plus(limit))
+            && attempts.any(|open| !open.has_rebooted && was_completed(&open.release))
     }
 
     /// Whether the gate had waited that long for its check after the soak. Other unchanged checks are not logged before a rollback.

@@ -27,10 +27,10 @@ impl Progress {
         response.progress.clone().map(Self)
     }
 
-    /// Whether no device is expected to go back any more. With a deadline, offline devices are, unless the rollback has failed anyway.
+    /// Whether no device is expected to go back any more. With a deadline, delayed devices are, unless the rollback has failed anyway.
     pub fn is_finished(&self, has_deadline: bool) -> bool {
-        let awaits_offline = has_deadline && self.stuck() == 0 && self.count(|state| state == Some(Return::Offline)) > 0;
-        !self.0.is_partial && !awaits_offline && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
+        let awaits_delayed = has_deadline && self.stuck() == 0 && self.delayed() > 0;
+        !self.0.is_partial && !awaits_delayed && self.count(|state| state.is_some_and(Return::is_awaited)) == 0
     }
 
     /// How long failed devices may need to retry by themselves.
@@ -46,13 +46,17 @@ impl Progress {
 
     /// Whether all devices that are not back are expected to go back.
     pub fn is_on_track(&self) -> bool {
-        self.stuck() + self.count(|state| state == Some(Return::Offline)) == 0
+        self.stuck() + self.delayed() == 0
     }
 
     /// The result of a finished rollback.
     pub fn outcome(&self) -> Outcome {
-        match (self.stuck(), self.count(|state| state == Some(Return::Offline))) {
+        match (self.stuck(), self.delayed()) {
             (0, 0) => Ok(()),
+            (0, delayed) if self.count(|state| state == Some(Return::Unfinished)) > 0 => Err(Failure::TimedOut(format!(
+                "the rollback continues for {}; each is offered the old version if it checks with the release",
+                plural(delayed as usize, "device")
+            ))),
             (0, offline) => Err(Failure::TimedOut(format!(
                 "the rollback continues for {}; each is offered the old version when it checks",
                 plural(offline as usize, "offline device")
@@ -63,9 +67,11 @@ impl Progress {
 
     /// The devices that need help.
     fn stuck(&self) -> u64 {
-        self.count(|state| {
-            !matches!(state, Some(Return::Back | Return::Pending | Return::Window | Return::Queued | Return::Offline))
-        })
+        self.count(|state| !state.is_some_and(|state| state == Return::Back || state.is_awaited() || state.is_delayed()))
+    }
+
+    fn delayed(&self) -> u64 {
+        self.count(|state| state.is_some_and(Return::is_delayed))
     }
 
     /// Prints those that are not expected to go back to `target`, and why.

@@ -19,6 +19,7 @@ use crate::limits::{FLEET_DIGESTS_TIMEOUT, VERIFY_RETRY_DELAY};
 type Digests = Result<BTreeMap<u64, u64>, &'static str>;
 
 const NO_RESPONSE: &str = "no response";
+const UNUSABLE: &str = "cannot use its fleet store now";
 const LAGGING: &str = "no recent entry in common";
 
 impl Backends {
@@ -54,6 +55,7 @@ impl Backends {
             Ok(Some(answer::Kind::FleetDigests(answer))) if answer.digests.is_empty() => Err("loading, or no entry applied yet"),
             Ok(Some(answer::Kind::FleetDigests(answer))) => Ok(answer.digests.into_iter().collect()),
             Err(RpcError::Refused { refused: RpcRejection::Invalid { .. }, .. }) => Err("older build"),
+            Err(RpcError::Refused { refused: RpcRejection::Busy, .. }) => Err(UNUSABLE),
             Ok(_) | Err(_) => Err(NO_RESPONSE),
         }
     }
@@ -72,6 +74,10 @@ fn compare(nodes: &mut [NodeDigest], all: &[Digests]) -> bool {
             Ok(digests) => digests.get(&index).filter(|_| is_comparable).ok_or(reason),
             Err(error) => Err(*error),
         };
+        // Like a node that is loading, it does not count for the quorum of the event log.
+        if digest == Err(UNUSABLE) {
+            (node.digest, node.error) = (String::new(), UNUSABLE.to_owned());
+        }
         distinct.extend(digest.ok());
         (node.fleet_index, node.fleet_digest, node.fleet_error) = match digest {
             Ok(digest) => (index, format!("{digest:016x}"), String::new()),
@@ -104,6 +110,13 @@ mod tests {
         check(&[ahead(), ahead(), Ok(node(&[(1, 10), (2, 20)]))], true, &[Ok(2), Ok(2), Ok(2)]);
         check(&[ahead(), ahead(), Ok(node(&[(1, 10), (2, 21)]))], false, &[Ok(2), Ok(2), Ok(2)]);
         check(&[ahead()], true, &[Ok(3)]);
+    }
+
+    #[test]
+    fn only_a_node_with_an_unusable_store_fails_the_verification() {
+        let mut nodes = vec![NodeDigest::default(); 2];
+        assert!(compare(&mut nodes, &[Err(UNUSABLE), Err("older build")]), "they have not diverged");
+        assert_eq!([&nodes[0].error, &nodes[1].error], [UNUSABLE, ""]);
     }
 
     #[test]

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use tidegate_controller::Health;
 use tidegate_platform::Platform;
 use tidegate_store::{IsGarbage, SortedStore, SortedView};
+use tokio::sync::watch;
 
 use crate::archive::EventArchive;
 use crate::availability::RunFault;
@@ -48,6 +49,7 @@ pub(crate) struct FleetStore {
     /// The [`buffer_usage`] at which the rows are written.
     flush_at: AtomicUsize,
     is_compacting: Arc<AtomicBool>,
+    is_verifying: watch::Sender<bool>,
     is_closed: AtomicBool,
     is_referenced: AtomicBool,
 }
@@ -108,9 +110,9 @@ impl FleetStores {
     }
 
     fn store_at(&self, path: PathBuf) -> Arc<FleetStore> {
-        let (files, writes, is_compacting, is_closed, is_referenced) = Default::default();
+        let (files, writes, is_compacting, is_verifying, is_closed, is_referenced) = Default::default();
         let (stores, flush_at) = (self.clone(), AtomicUsize::new(self.write_buffer_bytes()));
-        Arc::new(FleetStore { stores, path, files, writes, flush_at, is_compacting, is_closed, is_referenced })
+        Arc::new(FleetStore { stores, path, files, writes, flush_at, is_compacting, is_verifying, is_closed, is_referenced })
     }
 
     fn write_buffer_bytes(&self) -> usize {
@@ -182,11 +184,24 @@ impl FleetStore {
         self.files().map_or(Ok(()), |files| files.files()?.verify(|| !files.is_closed()))
     }
 
-    /// Does that on another thread. Damage ends the run, before a query finds it.
+    /// Does that on another thread, unless one is at it. Damage ends the run, before a query finds it.
     pub(crate) fn start_verification(self: &Arc<Self>) {
+        if self.files().is_none() || self.is_verifying.send_replace(true) {
+            return;
+        }
         let store = Arc::clone(self);
-        let verify = move || store.verify().unwrap_or_else(|error| report(&store.stores.fault, "verify", &error));
+        let verify = move || {
+            store.verify().unwrap_or_else(|error| report(&store.stores.fault, "verify", &error));
+            store.is_verifying.send_replace(false);
+        };
         self.stores.platform.spawner.spawn_blocking("fleet store verification", Box::new(verify));
+    }
+
+    /// Verifies the files, and waits for the result.
+    pub(crate) async fn is_damaged(self: &Arc<Self>) -> bool {
+        self.start_verification();
+        drop(self.is_verifying.subscribe().wait_for(|is_verifying| !is_verifying).await);
+        self.stores.fault.is_raised()
     }
 
     /// Ends all writes, so that a later run can open the files.

@@ -70,6 +70,7 @@ mod tests;
 mod transfers;
 mod unnamed;
 mod usage;
+mod verification;
 
 pub use downgrades::{Downgrade, SignedDowngrades};
 pub use erasures::Erasures;

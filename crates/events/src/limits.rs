@@ -64,6 +64,10 @@ pub const REMOVAL_DEVICES_MAX: usize = 1_000;
 pub const UNMATCHED_ERASURES_MAX: usize = 100_000;
 /// How long an erasure is remembered for the nodes that have not yet deleted its events.
 pub const ERASURE_LIFETIME: Span = Span::from_days(90);
+/// How often a node reads its whole fleet store to find damage.
+pub const STORE_VERIFY_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
+/// How long a request for the fleet digests waits for that. Its sender gives up after a second.
+pub const STORE_VERIFY_WAIT: Duration = Duration::from_millis(400);
 /// How often a purge of the fleet store looks whether the readers of older versions have finished.
 pub const PURGE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a purge waits for them. Then it fails, and is repeated.

@@ -54,6 +54,9 @@ pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::
         question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.ingest_in_memory(evidence).map_err(peer::invalid)?),
         question::Kind::FleetDigests(_) => {
             let digests = if events.is_loaded() { events.fleet_digests() } else { Vec::new() };
+            if !digests.is_empty() && events.finds_store_damage().await {
+                return Err(RpcRejection::Busy.into());
+            }
             answer::Kind::FleetDigests(wire::FleetDigestsAnswer { digests: digests.into_iter().collect() })
         }
         question::Kind::StoreFiles(request) => answer::Kind::StoreFiles(events.offer_store(request).await?),

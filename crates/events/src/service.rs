@@ -24,7 +24,7 @@ use crate::records::Records;
 use crate::store_transfer::{self, Wanted};
 use crate::{
     admission, archive, backfill, compaction, control_loop, discards, expiry, forward, handover, indexing, members, monitoring,
-    outages, peer_requests, propose, retention, scrub, status, usage,
+    outages, peer_requests, propose, retention, scrub, status, usage, verification,
 };
 
 /// The directory of the event log, within a node's data directory.
@@ -135,6 +135,7 @@ impl EventsBuilder {
         tasks.spawn("event log snapshots", compaction::run(handle()));
         tasks.spawn("fleet store fetching", store_transfer::receive(handle(), wanted_stores));
         tasks.spawn("fleet store transfers", store_transfer::expire(handle()));
+        tasks.spawn("fleet store checksums", verification::run(handle()));
         tasks.spawn("leader handover", handover::run(handle()));
         tasks.spawn("event backfill", restart_with_fleet_state(handle(), backfill::run));
         tasks.spawn("event retention", retention::run(handle()));

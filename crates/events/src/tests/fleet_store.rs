@@ -103,6 +103,17 @@ async fn a_damaged_store_stays_until_a_whole_one_replaces_it() {
 }
 
 #[tokio::test]
+async fn damage_is_found_in_an_open_store() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut table = files_of(&written(&stores(directory.path()))).remove(3);
+    let (_, store) = stores(directory.path()).open(directory.path().join("1")).unwrap();
+    assert!(!store.is_damaged().await);
+    table[100] ^= 1;
+    std::fs::write(directory.path().join("1/tables/0"), table).unwrap();
+    assert!(store.is_damaged().await);
+}
+
+#[tokio::test]
 async fn the_event_ids_of_a_small_fleet_are_written_at_an_eighth_of_the_buffer_and_a_failed_write_waits_for_as_many() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut health) = (stores(directory.path()).empty(), Health::new());

@@ -64,19 +64,17 @@ impl SightingIntervals {
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
-        let mut in_rollout = BTreeMap::new();
+        // The software of a device does not tell its cohort, and may have no release at all.
         for release in releases().filter(|it| waitlist::is_watched(catalog, it)) {
             let control = catalog.policies().get(&release.id).and_then(|it| cadence::control_interval(release, &it.body));
-            let interval = in_rollout.entry((&release.product, &release.cohort)).or_insert(SIGHTING_REPEAT_SHORT);
-            *interval = control.map_or(*interval, |control| control.min(*interval));
+            let Some(ProductIntervals { default, .. }) = products.get_mut(&release.product) else { continue };
+            default.interval = control.into_iter().fold(default.interval.min(SIGHTING_REPEAT_SHORT), Span::min);
         }
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
-            let watched = in_rollout.get(&(&release.product, &release.cohort)).copied();
-            let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release));
-            let contact = contact.chain(watched).min();
+            let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
             let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| continuous::is_on(catalog, release));
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);

@@ -97,6 +97,8 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
         Request { release: Some("held-r0"), ..unnamed("d1") },
         Request { release: Some("no-such-release"), bundle: Some("held-b1"), ..unnamed("d2") },
         Request { version: Some("1.0.0"), ..unnamed("d3") },
+        Request { version: Some("0.0.1-factory"), ..unnamed("d4") },
+        unnamed("d5"),
     ] {
         assert_eq!(process.minutes_recorded(&named, 14).await, [0, 3, 8, 13], "{named:?}");
     }

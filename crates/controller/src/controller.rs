@@ -86,12 +86,13 @@ impl Controller {
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
         let mut commands = quota::holds_due(state, health, self.is_log_full, now);
         commands.extend(self.backoffs.due(state.catalog(), health, now));
-        let heard_since = (!self.is_log_full).then(|| self.outage.map(Outage::end).unwrap_or_default());
-        commands.extend(self.rollbacks.due(state.catalog(), health, heard_since, now));
+        commands.extend(self.rollbacks.due(state.catalog(), health, self.outage, self.is_log_full, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
         commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
         // Without reports, no slot can be known to be free.
-        commands.extend(heard_since.into_iter().flat_map(|_| self.update_slots.due(state.catalog(), health, &self.ledgers, now)));
+        if !self.is_log_full {
+            commands.extend(self.update_slots.due(state.catalog(), health, &self.ledgers, now));
+        }
         // Stopping a bad release must not wait for the steps of other rollouts.
         commands.sort_by_key(|command| !is_gate_failure(command));
         commands.truncate(limits::COMMANDS_MAX);

@@ -432,7 +432,7 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Slice) => "too many devices of one slice fail",
             Self::Fail(Failure::Windowed) => "too many devices with a maintenance window fail",
             Self::Fail(Failure::Strikes) => "too many devices fail their first attempt or crash",
-            Self::Fail(Failure::SmallSample) => "too many of the few devices that could be tried have failed",
+            Self::Fail(Failure::SmallSample) => "too many devices have failed for the remaining ones to change the result",
             Self::Fail(Failure::Age) => "too many devices fail some time after installing",
             Self::Unsettled => "waiting for more outcomes",
             Self::Baking => "baking",

@@ -29,9 +29,11 @@ pub(crate) struct Grace {
 }
 
 impl Outage {
-    /// When all agents have sent the reports that it delayed.
-    pub(crate) fn end(self) -> Timestamp {
-        self.resent_by
+    /// The grace period of a stage or rollback that began at `began_at`. What came before that has delayed none of its reports.
+    pub(crate) fn grace(self, began_at: Timestamp) -> Option<Grace> {
+        let since = self.from.max(began_at);
+        let length = Some(self.to.since(since)).filter(|length| *length >= OUTAGE_MIN)?;
+        Some(Grace { since, until: self.resent_by.min(resent_by(self.to, length)) })
     }
 
     /// The last `length` before `to`; `None` if that is too short to have lost reports.
@@ -79,11 +81,7 @@ impl Grace {
             return None;
         }
         // A clock that was set back must not prolong it.
-        let after_outage = outage.filter(|outage| outage.to <= now).and_then(|outage| {
-            let since = outage.from.max(rollout.stage_opened_at?);
-            let length = Some(outage.to.since(since)).filter(|length| *length >= OUTAGE_MIN)?;
-            Some(Self { since, until: outage.resent_by.min(resent_by(outage.to, length)) })
-        });
+        let after_outage = outage.filter(|outage| outage.to <= now).and_then(|outage| outage.grace(rollout.stage_opened_at?));
         let after_hold = quota::awaits_resends_since(catalog, view.release()).map(|lifted_at| {
             // When the hold began is not stored, but it is a part of the time for which the stage stood still.
             let since = before(rollout.frozen_since.unwrap_or(lifted_at).min(lifted_at), rollout.stage_paused);

@@ -8,7 +8,6 @@ use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
-use crate::grace::Outage;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
@@ -120,7 +119,8 @@ fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTar
     let unblocked_at = reports.ledgers.get(view.release()).filter(|_| target.gate.adaptive).and_then(Ledger::unblocked_at);
     let since = quiet_since(reports, view, target)?;
     let pace = reports.ledgers.get(view.release()).map_or(view.period(), |ledger| ledger.rules().pace());
-    let resent_at = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn).map(Outage::end);
+    let outage = reports.ledgers.outage.filter(|_| rollout.held().is_none() && target.gate.learn);
+    let resent_at = outage.and_then(|outage| outage.grace(rollout.stage_opened_at?)).map(|grace| grace.until);
     // Devices whose hold has just ended need one bake to check, and one to install. So do those that an outage has kept waiting.
     let resumed = unblocked_at.max(resent_at).map(|at| at.plus(pace.times(2)));
     Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(resumed)
@@ -158,8 +158,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     } else if counts.adaptive.is_worse && census.unfinished() + census.deferred > 0 {
         (HeldCause::TooFewSuccesses, "devices have failed, and the verdict depends on others that have not finished", outcomes)
     } else if is_unconfirmed {
-        let problem = "no device has finished; they may wait for a window, their user, a restart or `tidegate-agent confirm`";
-        (HeldCause::NoReports, problem, outcomes)
+        (HeldCause::NoReports, adaptive::NONE_FINISHED, outcomes)
     } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
         (HeldCause::NoReports, "admitted devices report no outcome", outcomes)
     } else {

@@ -9,6 +9,7 @@ use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, R
 use crate::contact::silence_limit;
 use crate::event::Ending;
 use crate::fleet::Loaded;
+use crate::grace::Outage;
 use crate::health::Health;
 use crate::health::index::{Term, min_key};
 use crate::health::trial::Trial;
@@ -49,17 +50,20 @@ impl Sample {
 }
 
 impl Rollbacks {
-    /// The halts that are due, and their ends. Silence counts from `heard_since`; `None` while the cluster takes no reports.
+    /// The halts that are due, and their ends. Silence does not count while the cluster takes no reports, or devices resend them.
     pub(crate) fn due(
         &mut self,
         catalog: &Catalog,
         health: &Health,
-        heard_since: Option<Timestamp>,
+        outage: Option<Outage>,
+        is_log_full: bool,
         now: Timestamp,
     ) -> Vec<Command> {
         let (mut samples, mut commands) = (std::mem::take(&mut self.samples), Vec::new());
         for stored in catalog.releases().values() {
             let Some(rollback) = InProgress::of(health, &stored.body) else { continue };
+            let resent_at = outage.and_then(|outage| outage.grace(rollback.since)).map(|grace| grace.until);
+            let heard_since = (!is_log_full).then(|| resent_at.unwrap_or_default());
             let last = samples.remove(&stored.body.id).filter(|it| it.subject == rollback.subject() && now < it.valid_until);
             let is_needed =
                 (rollback.is_halted || rollback.running() > 0) && health.last_report_at(rollback.target) > Some(rollback.since);

@@ -100,3 +100,20 @@ fn a_long_outage_does_not_hold_a_rollout_whose_devices_had_to_wait() {
     assert_eq!(held(outage(&mut runner, 10, 8 * HOUR).at(resent_at + 1)), None);
     assert!(held(runner.at(resent_at + 12 * HOUR)).is_some());
 }
+
+#[test]
+fn an_outage_that_ended_before_the_stage_opened_delays_no_hold() {
+    let minutes_until_held = |outage| {
+        let mut policy = built_in();
+        for gate in policy.stages.iter_mut().flat_map(|stage| &mut stage.gate) {
+            (gate.learn, gate.bake, gate.deadline) = (true, Span::from_secs(60), Some(Span::from_secs(60)));
+        }
+        if let tidegate_model::Exposure::Proven(proven) = &mut policy.stages[0].exposure {
+            proven.soak = Span::from_secs(60);
+        }
+        let mut runner = with_fleet(policy, 100);
+        runner.controller.outage = outage;
+        (1..50).find(|minute| runner.at(60 * minute).release("r1").rollout.held().is_some()).expect("it is held")
+    };
+    assert_eq!(minutes_until_held(Outage::ending(after(0), Span::from_days(9))), minutes_until_held(None));
+}

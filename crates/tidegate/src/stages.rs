@@ -57,7 +57,7 @@ fn reports(stage: &StageProgress) -> String {
 fn outcomes(stage: &StageProgress) -> String {
     let counts = stage.counts.unwrap_or_default();
     if counts.attempted == 0 {
-        return "no install attempts".to_owned();
+        return "no outcomes".to_owned();
     }
     // Without a bound, some of them may have crashed since.
     let state = if stage.excluded_ppm.is_some() { "healthy" } else { "succeeded" };

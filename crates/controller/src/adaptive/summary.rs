@@ -11,6 +11,10 @@ const MODELS_NAMED_MAX: usize = 3;
 /// If devices outside a slice are harmed too, chance must explain the difference with less than this probability.
 const NAMING_FALSE_ALARMS: f64 = 0.03;
 
+/// The likely reasons, if the devices keep checking.
+pub(crate) const NONE_FINISHED: &str =
+    "no device has finished; they may wait for a window, their user, a restart or `tidegate-agent confirm`";
+
 /// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy if that `is_in_doubt`.
 pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
     let listed = |parts: &[(u64, &str)]| {
@@ -67,6 +71,9 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     }
     if population.carried.total() > 0 && is_notable(&population.carried) {
         lines.push(format!("devices from the waitlist of an earlier stage: {}", summary(&population.carried)));
+    }
+    if population.admitted.deferred > 0 && population.admitted.healthy() == 0 && !is_withdrawn {
+        lines.push(NONE_FINISHED.to_owned());
     }
     lines.extend(weak_proof(&population.admitted).filter(|_| !is_withdrawn));
     if population.outside.strikes() > 0 {

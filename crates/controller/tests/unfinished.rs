@@ -1,9 +1,10 @@
 //! Installations without an outcome, on devices that keep checking.
 
-use tidegate_controller::EventKind::{Deferred, Downloading, Installing, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{Deferred, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Held, HeldCause};
 
 use crate::fleet::{Act, Fleet, STEP, Script};
+use crate::support::HOUR;
 
 const HANGS: Script = &[(0, Act::Report(Installing))];
 const IS_PROMPT: Script = &[(0, Act::Report(Downloading)), (STEP, Act::Report(Succeeded))];
@@ -41,4 +42,30 @@ fn a_hold_without_any_success_mentions_confirmation_and_does_not_suggest_skippin
         let message = hold(Fleet::continuous(5).play(24 * 10, |_| script)).message;
         assert!(message.contains("tidegate-agent confirm") && !message.contains("advance"), "{message}");
     }
+}
+
+#[test]
+fn the_start_of_a_late_retry_does_not_end_a_hold() {
+    use Act::Report;
+    const FAILS: Script = &[(0, Report(Installing)), (STEP, Report(Failed))];
+    const RETRIES: Script = &[FAILS[0], FAILS[1], (40 * HOUR, Report(Installing)), (40 * HOUR + 4 * STEP, Report(Failed))];
+    let script = |turn| match turn {
+        30 => FAILS,
+        31 => RETRIES,
+        32..36 => HANGS,
+        _ => IS_PROMPT,
+    };
+    let mut fleet = Fleet::continuous(300);
+    let offered = fleet.play(30, script).offered.len();
+    assert_eq!(hold(&fleet).cause, HeldCause::TooFewSuccesses);
+    assert_eq!(fleet.play(30, script).offered.len(), offered, "{}", fleet.status());
+}
+
+#[test]
+fn a_rollback_does_not_turn_hanging_devices_into_failures() {
+    let mut fleet = Fleet::continuous(20);
+    fleet.play(48, |turn| if turn < 2 { IS_PROMPT } else { HANGS });
+    crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
+    let counts = fleet.runner.at(60 * HOUR).explain("r1").counts;
+    assert_eq!((counts.failed, counts.running), (0, 4));
 }

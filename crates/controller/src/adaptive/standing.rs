@@ -17,7 +17,7 @@ pub(crate) enum Standing {
     Lost { is_download_error: bool },
     /// The same, but it has begun and keeps checking, in a fleet whose devices do not usually wait.
     Hanging,
-    /// One attempt has failed, and it still has time for another. It is late if the attempt took longer than successes do.
+    /// One attempt has failed, and it still has time for another. It is late if the attempt took longer than successes do, or its retry is overdue.
     Retrying { is_late: bool },
     /// It runs the release, and is not proven yet.
     Soaking(Proof),

@@ -142,8 +142,10 @@ impl Timing {
             return always(Standing::Failed);
         }
         let is_late = self.learned.and(trial.began_at).is_some_and(|at| last.ingested.at > at.plus(self.stalled_after()));
-        let retrying = Standing::Retrying { is_late };
         let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
+        // It has counted as failed until this retry, whose mere start must not let the rollout grow.
+        let retries_late = self.learned.and(self.retry).is_some_and(|retry| reported_at > last.ingested.at.plus(retry));
+        let retrying = Standing::Retrying { is_late: is_late || retries_late };
         let timeline = match fault {
             None if trial.is_installing() => return self.without_outcome(trial, Some(reported_at), contact),
             None => {
@@ -187,6 +189,9 @@ impl Timing {
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), self.waiting(true)));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]
             .map(|step| step.filter(|(from, _)| *from < Some(missing_at)));
+        if checked_at.is_some() && self.rolled_back_at.is_some_and(|at| at < missing_at) {
+            return [Some((None, Standing::InProgress)), stalled, deferred, None, None];
+        }
         let missing = (missing_at < silent_at).then_some((Some(missing_at), Standing::Missing));
         [Some((None, Standing::InProgress)), stalled, deferred, missing, Some(silent)]
     }

@@ -31,6 +31,8 @@ pub(crate) struct Timing {
     pub(crate) is_completed: bool,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
     pub(super) was_stopped: bool,
+    /// Since when it is rolled back, so that nodes pass on few checks of the devices that are still installing it.
+    pub(super) rolled_back_at: Option<Timestamp>,
     /// The time for which an installing device may be silent; `None` while its reports may be refused.
     pub(super) silence: Option<Span>,
     /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
@@ -64,6 +66,7 @@ impl Timing {
             expects_waits: true,
             is_completed,
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
+            rolled_back_at: withdrawal::rollback_since(rollout),
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),

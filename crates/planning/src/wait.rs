@@ -26,6 +26,16 @@ pub enum Until {
 }
 
 impl Until {
+    /// The condition for a wait that began when the policy had this many stages. Those added since for other targets do not concern it.
+    #[must_use]
+    pub fn within(&self, stages: usize, policy: &Policy) -> Self {
+        let last = stages.saturating_sub(1);
+        match policy.stages.get(last..) {
+            Some([own, added, ..]) if *self == Self::Finished && own.selector != added.selector => Self::Passed(last),
+            _ => self.clone(),
+        }
+    }
+
     /// Evaluates the condition. Fails if the policy has no such stage.
     pub fn is_reached(&self, view: &RolloutView<'_>) -> Result<bool, Invalid> {
         let rollout = &view.release.rollout;
@@ -118,6 +128,14 @@ mod tests {
         assert!(is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Passed));
         assert!(!is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Open));
         assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", false, StageState::Passed));
+    }
+
+    #[test]
+    fn stages_that_are_added_for_other_targets_are_not_awaited() {
+        let policy = policy("{name: a, selector: {attributes: {env: [test]}}}, {name: b}, {name: c}");
+        let awaited = [1, 2, 3, 4].map(|stages| Until::Finished.within(stages, &policy));
+        assert_eq!(awaited, [Until::Passed(0), Until::Finished, Until::Finished, Until::Finished]);
+        assert_eq!(Until::Completed.within(1, &policy), Until::Completed);
     }
 
     /// Whether the wait goes on after each poll of 100 targets: its time, the successes, the installing devices and the causes.

@@ -63,14 +63,15 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
     let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
-    let mut was_awaited = false;
+    let (mut was_awaited, mut stages) = (false, None);
     loop {
         let now = match fetch::one(client, release).await {
             Ok((summary, read)) => {
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
+                let until = until.within(*stages.get_or_insert(view.policy().stages.len()), &view.policy());
                 let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
-                if is_reached && !(*until == Until::Finished && is_moving) {
+                if is_reached && !(until == Until::Finished && is_moving) {
                     return Ok(Reached {
                         release: view.release.clone(),
                         policy: view.policy().into_owned(),

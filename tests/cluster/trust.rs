@@ -84,6 +84,22 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_reviewer_of_a_retention_rule_sees_what_it_deletes() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2 3 4; do echo $n > f; tidegate deploy f --product app --version $n.0.0 --no-wait && tidegate rollout complete app-$n.0.0 --reason test || exit; done
+        ...";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a release retention -p app --keep 3 > out 2>&1; echo $?
+        6
+        $ tidegate --token-file b change show $(grep -o 'change approve [0-9]*' out | cut -d' ' -f3) 2>&1 | grep -o 'it deletes.*'
+        it deletes 1 release (app-1.0.0) now, and others as they age";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_default_target() {
     let cluster = start().await;
     let steps = "

@@ -66,3 +66,5 @@ pub const SCAN_REFRESH_FACTOR: u32 = 50;
 pub const REASON_CHARS_MAX: usize = 240;
 /// How often the leader applies the retention rules of releases.
 pub const PRUNE_INTERVAL: Duration = Duration::from_secs(5);
+/// Releases that the reviewer of a retention rule sees by name.
+pub const PRUNE_NAMES_MAX: usize = 20;

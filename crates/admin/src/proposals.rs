@@ -48,6 +48,7 @@ impl Admin {
             return Ok(response);
         };
         response.effects = command.parts().iter().flat_map(|part| caveats(&published.state, part, caller.role)).collect();
+        response.effects.extend(crate::pruning::preview_rule(replica, &node.events, command).await);
         let is_unneeded = crate::pruning::require_unneeded(replica, &node.events, command).await;
         match is_unneeded.and_then(|()| replica.preview_proposal(&published, proposal.proposer.clone(), command.clone())) {
             Ok(run) if run.changes.is_empty() => {}
@@ -186,6 +187,9 @@ fn caveats(state: &State, command: &Command, role: Role) -> Vec<String> {
             let revert = revert_to.map(|to| format!("it reverts the devices of {} to {to}", transition.release));
             revert.into_iter().chain(transition.reason.as_ref().map(|reason| format!("reason: {reason}"))).collect()
         }
+        (Command::Retention(change), _) => Vec::from_iter(state.trust().retention.get(&change.product).map(|old| {
+            format!("it replaces the rule that keeps the {} newest releases and those of the last {}", old.keep, old.min_age)
+        })),
         _ if role != Role::Admin => Vec::new(),
         (Command::Token(change), _) => {
             change.grant.map(|(hash, role)| secret(&grant(&change.name, role), hash)).unwrap_or_default()

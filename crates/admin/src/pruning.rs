@@ -6,11 +6,12 @@ use std::sync::Arc;
 use tidegate_controller::plan_pruning;
 use tidegate_events::Events;
 use tidegate_machine::retention::{self, Plan};
-use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionRule, Span};
+use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionChange, RetentionRule, Span};
+use tidegate_planning::plural;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{Published, Replica, RequestError, Result};
 
-use crate::limits::PRUNE_INTERVAL;
+use crate::limits::{PRUNE_INTERVAL, PRUNE_NAMES_MAX};
 
 /// What can be deleted at one instant.
 pub(crate) struct Planned {
@@ -56,6 +57,24 @@ pub(crate) async fn require_unneeded(replica: &Replica, events: &Events, command
     let Some((id, kept)) = releases.iter().find_map(|id| Some((id, (*plan.get(id)?)?))) else { return Ok(()) };
     let (code, message) = ("CONFLICT".to_owned(), format!("{id} is needed now ({}), so nothing can be deleted", kept.as_str()));
     Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })))
+}
+
+/// What the command would delete at once, if it sets a rule.
+pub(crate) async fn preview_rule(replica: &Replica, events: &Events, command: &Command) -> Option<String> {
+    let Command::Retention(RetentionChange { product, rule: Some(rule) }) = command else { return None };
+    Some(match plan_now(replica, events, product.clone(), *rule, BTreeSet::new()).await {
+        Ok(Planned { plan, .. }) => describe_rule(&plan),
+        Err(error) => format!("cannot tell which releases it deletes: {error}"),
+    })
+}
+
+fn describe_rule(plan: &Plan) -> String {
+    let mut unneeded = Vec::from_iter(plan.iter().filter(|(_, kept)| kept.is_none()).map(|(id, _)| id.as_str()));
+    let count = unneeded.len();
+    unneeded.truncate(PRUNE_NAMES_MAX);
+    unneeded.extend((count > PRUNE_NAMES_MAX).then_some("…"));
+    let names = if count > 0 { format!(" ({})", unneeded.join(", ")) } else { String::new() };
+    format!("it deletes {}{names} now, and others as they age", plural(count, "release"))
 }
 
 /// Plans with everything that devices have reported so far.

@@ -97,7 +97,11 @@ fn select(catalog: &Catalog, product: &ProductId, names: &[String]) -> Result<BT
         }
     }
     match wanted.difference(&found).next() {
-        Some(unknown) => Err(RequestError::field("releases", *unknown, format!("must be a published release of {product}"))),
+        Some(unknown) => Err(RequestError::field(
+            "releases",
+            *unknown,
+            format!("must be a published release of {product} that is not deleted yet"),
+        )),
         None => Ok(selected),
     }
 }

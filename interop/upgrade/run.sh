@@ -20,7 +20,7 @@ write_devices() {
   local number=0
   until [ -e stop ]; do
     echo "{kind: device, id: writes-$((++number)), product: load}" > device.yaml
-    quietly tidegate apply -f device.yaml
+    quietly tidegate --token-file writer.token apply -f device.yaml
     echo "writes-$number"
     sleep 0.1
   done
@@ -78,6 +78,8 @@ create_fleet_products
 start_edge "$old"
 start_agent "$old"
 for load in checks events downloads; do spawn $load python3 "$suite/load.py" $load load.bin https://127.0.0.{1,2,3}:7400; done
+# A later step changes the token `ops`, which refuses its requests in flight.
+change cluster token create writer --role admin --secret-file writer.token
 spawn writes write_devices
 exercise "three old nodes"
 mkdir backups

@@ -234,9 +234,14 @@ async fn webhooks(client: &Client, output: Output) -> Outcome {
 /// Compares the digests. Waits up to `--timeout` for nodes that are starting or catching up.
 async fn verify(client: &Client, output: Output) -> Outcome {
     let deadline = Instant::now() + client.options().deadline;
-    let mut throttle = progress::Throttle::new();
+    let (mut throttle, mut warned) = (progress::Throttle::new(), std::collections::BTreeSet::new());
     let response = loop {
         let response = client.cluster_verify().await?;
+        // The node may have replaced its store before the next request.
+        let has_store_error = |node: &&admin::NodeDigest| !node.error.is_empty() && node.error == node.fleet_error;
+        for node in response.nodes.iter().filter(has_store_error).filter(|node| warned.insert(node.node)) {
+            note(format!("warning: node {} {}; its log names any damaged file", node.node, node.error));
+        }
         let has_diverged = diverged_pair(&response.nodes).or_else(|| diverged_fleet_pair(&response.nodes)).is_some();
         if response.agree || has_diverged || Instant::now() >= deadline {
             break response;

@@ -105,7 +105,13 @@ fn automatic_targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
 
 /// When the stage last made progress.
 fn quiet_since(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
-    let last_success = reports.last_success(view).map(|at| at.plus(view.rollout().stage_paused));
+    // A pause that came before the success extends nothing. Its end is not stored, but it has changed the rules of the ledger.
+    let resumed_by = reports.ledgers.get(view.release()).filter(|_| target.gate.learn).map(|ledger| ledger.built_at);
+    let last_success = reports.last_success(view).map(|at| match resumed_by {
+        Some(_) if view.rollout().held().is_some() => at,
+        Some(resumed_by) => resumed_by.clamp(at, at.plus(view.rollout().stage_paused)),
+        None => at.plus(view.rollout().stage_paused),
+    });
     Some(target.begins_at(view)?).max(last_success).max(view.rollout().acknowledged_at)
 }
 

@@ -37,6 +37,8 @@ pub(crate) enum Change {
 #[derive(Clone, Debug)]
 pub(crate) struct Ledger {
     rules: Rules,
+    /// Since when it has had these rules.
+    pub(crate) built_at: Timestamp,
     labels: Labels,
     entries: Entries,
     candidates: Candidates,
@@ -141,6 +143,7 @@ impl Ledger {
         };
         Self {
             rules,
+            built_at: now,
             labels: Labels::default(),
             entries,
             candidates: Candidates::default(),

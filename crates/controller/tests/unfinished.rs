@@ -1,7 +1,7 @@
 //! Installations without an outcome, on devices that keep checking.
 
 use tidegate_controller::EventKind::{Deferred, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
-use tidegate_model::{Held, HeldCause};
+use tidegate_model::{Held, HeldCause, Verb};
 
 use crate::fleet::{Act, Fleet, STEP, Script};
 use crate::support::HOUR;
@@ -30,7 +30,7 @@ fn one_hanging_canary_does_not_keep_a_good_release_from_the_others() {
 #[test]
 fn a_hold_says_that_devices_have_failed() {
     const FAILS: Script = &[(0, Act::Report(Installing)), (STEP, Act::Report(RolledBackLocally))];
-    let mut fleet = Fleet::continuous(300);
+    let mut fleet = Fleet::continuous(100);
     let Held { cause, message } = hold(fleet.play(48, |turn| [FAILS, HANGS, HANGS, IS_PROMPT, IS_PROMPT][turn % 5]));
     assert!(cause == HeldCause::TooFewSuccesses && message.contains("devices have failed"), "{cause:?}: {message}");
 }
@@ -57,8 +57,9 @@ fn the_start_of_a_late_retry_does_not_end_a_hold() {
     };
     let mut fleet = Fleet::continuous(300);
     let offered = fleet.play(30, script).offered.len();
-    assert_eq!(hold(&fleet).cause, HeldCause::TooFewSuccesses);
-    assert_eq!(fleet.play(30, script).offered.len(), offered, "{}", fleet.status());
+    for _ in 0..20 {
+        assert_eq!((fleet.play(1, script).offered.len(), hold(&fleet).cause), (offered, HeldCause::TooFewSuccesses));
+    }
 }
 
 #[test]
@@ -68,4 +69,14 @@ fn a_rollback_does_not_turn_hanging_devices_into_failures() {
     crate::rollback::roll_back(&mut fleet.runner, "r1", None, false).unwrap();
     let counts = fleet.runner.at(60 * HOUR).explain("r1").counts;
     assert_eq!((counts.failed, counts.running), (0, 4));
+}
+
+#[test]
+fn a_pause_before_the_last_success_does_not_delay_a_hold() {
+    let script = |turn| if turn < 2 { IS_PROMPT } else { HANGS };
+    let mut fleet = Fleet::continuous(20);
+    fleet.runner.act("r1", Verb::Pause);
+    fleet.play(100, script).runner.act("r1", Verb::Resume { acknowledge: false });
+    assert_eq!(fleet.play(2, script).held(), None);
+    assert_eq!(hold(fleet.play(46, script)).cause, HeldCause::NoReports);
 }

@@ -179,7 +179,7 @@ impl Tests {
             loses_contact,
             loses_proven,
             awaits_crashes,
-            is_worse,
+            is_worse: is_worse || self.is_doubtful(admitted, admitted.failed_late),
             is_braked,
             census: *admitted,
         }

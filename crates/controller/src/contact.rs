@@ -14,9 +14,8 @@ use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
 use crate::limits::{
     CANARY_GROUPS, CONTACT_CONTROL_DEVICES, CONTACT_CONTROL_PART, CONTROL_OVERDUE_INTERVALS, OVERDUE_INTERVALS,
-    ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS, SIGHTING_LAG,
+    ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_SILENCE_INSTALLS, SIGHTING_LAG,
 };
-use crate::rollbacks::installing_since;
 use crate::rollout_view::RolloutView;
 
 /// What a device's checks say about its attempt at one release.
@@ -201,6 +200,12 @@ impl Health {
 pub(crate) fn next_logged_wait(deadline: Span, offered_at: Timestamp, last_at: Option<Timestamp>) -> Timestamp {
     let last_at = last_at.map_or(offered_at, |at| at.max(offered_at));
     last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2))
+}
+
+/// The last report of an installation that may still finish. A device that was seen long after it has given up.
+pub(crate) fn installing_since(trial: &Trial, seen_at: impl FnOnce() -> Option<Timestamp>, patience: Span) -> Option<Timestamp> {
+    let at = trial.reported_at.filter(|_| trial.is_installing() && !trial.is_deferred)?;
+    (seen_at() < Some(at.plus(ROLLBACK_INSTALL_MAX.max(patience)))).then_some(at)
 }
 
 /// For how long a device may be silent while it installs, judging by its check interval and its earlier installations.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
 use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
 
-use crate::contact::silence_limit;
+use crate::contact::{installing_since, silence_limit};
 use crate::event::Ending;
 use crate::fleet::Loaded;
 use crate::grace::Outage;
@@ -14,8 +14,7 @@ use crate::health::Health;
 use crate::health::index::{Term, min_key};
 use crate::health::trial::Trial;
 use crate::limits::{
-    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX,
-    STRIKE_RATES,
+    FALSE_ALARMS, ROLLBACK_CRASH_GAP_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_SAMPLE_MAX, STRIKE_RATES,
 };
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -106,12 +105,6 @@ pub(crate) fn has_failed_since(health: &Health, target: &ReleaseId, device: &Dev
     };
     let failure = last.filter(|last| last.ending.is_failure() && !last.is_download_error);
     is_looping || failure.is_some_and(|failure| fell_back_at(health, target, device).is_none_or(|at| at <= failure.ingested.at))
-}
-
-/// The last report of an installation that may still finish. A device that was seen long after it has given up.
-pub(crate) fn installing_since(trial: &Trial, seen_at: impl FnOnce() -> Option<Timestamp>, patience: Span) -> Option<Timestamp> {
-    let at = trial.reported_at.filter(|_| trial.is_installing() && !trial.is_deferred)?;
-    (seen_at() < Some(at.plus(ROLLBACK_INSTALL_MAX.max(patience)))).then_some(at)
 }
 
 /// When the device fell back to `target` by itself, if that is how it came to run it.

@@ -8,13 +8,13 @@ use tidegate_model::withdrawal::{self, UNHEALTHY_ATTRIBUTE};
 use tidegate_model::{CohortId, DeviceFacts as _, DeviceKey, Release, ReleaseId, Span, Timestamp, cadence, named_enum};
 
 use super::{Cursor, Inputs, Scan};
-use crate::contact::silence_limit;
+use crate::contact::{installing_since, silence_limit};
 use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
 use crate::known_devices::{DeviceFilter, to_known_device};
 use crate::limits::{ROLLBACK_FOLLOW_UP, ROLLBACK_INSTALL_MAX, ROLLBACK_INSTALL_MIN, ROLLBACK_NAMES_MAX, ROLLBACK_RETRY_CHECKS};
-use crate::rollbacks::{has_failed_since, installing_since};
+use crate::rollbacks::has_failed_since;
 
 named_enum! {
     /// Where a device stands that has installed or attempted a release which is rolled back.

@@ -12888,7 +12888,7 @@ pub struct RollbackProgress {
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RollbackDevices {
-    /// BACK, PENDING, WINDOW, QUEUED, NO_SLOT, OFFLINE, SILENT, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
+    /// BACK, PENDING, WINDOW, QUEUED, NO_SLOT, OFFLINE, SILENT, UNFINISHED, FAILED, NOT_STARTED, EPOCH or BLOCKED; more may be added.
     #[prost(string, tag = "1")]
     pub state: ::prost::alloc::string::String,
     #[prost(uint64, tag = "2")]

@@ -4,9 +4,11 @@ use tidegate_machine::Impact;
 use tidegate_machine::promotion::admits_all_at_once;
 use tidegate_machine::stages::is_opened_by_urgency;
 use tidegate_model::pacing::current_exposure;
-use tidegate_model::{CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Trigger, continuous};
+use tidegate_model::{
+    CellState, Domains, Exposure, Ppm, Release, RolloutState, Selector, Stage, StageState, Trigger, continuous,
+};
 
-use crate::{RolloutView, plural};
+use crate::{RolloutView, plural, targeting};
 
 /// The devices that the current stage of a rollout admits.
 #[derive(Debug, PartialEq, Eq)]
@@ -100,6 +102,15 @@ impl Reach {
             (Some(known), Some(admitted)) => format!("about {admitted} of {}", plural(known, "known device")),
         }
     }
+}
+
+/// What these targets wait for, if the rollout has not reached a stage for them.
+pub fn awaited_stage(view: &RolloutView<'_>, targets: &Selector) -> Option<String> {
+    let (policy, current) = (view.policy(), view.stage_index());
+    let is_for_targets = |stage: &Stage| stage.exposure != targeting::SKIPPED && stage.selector.covers(targets);
+    let first = policy.stages.iter().position(is_for_targets).filter(|first| *first > current)?;
+    let place = |index: usize| format!("stage {} ({})", index + 1, policy.stages[index].name);
+    Some(format!("these targets wait for {}; the rollout is in {}", place(first), place(current)))
 }
 
 /// The confirmation prompt for a change that newly admits the entire cohort at once; `None` for any other.

@@ -59,6 +59,19 @@ fn the_summary_names_the_audience_and_its_size() {
 }
 
 #[test]
+fn added_targets_wait_for_their_own_stage() {
+    let stages =
+        "{name: test, selector: {attributes: {env: [test]}}}, {name: prod, selector: {attributes: {env: [prod]}}}, {name: all}";
+    let awaited = |current, targets: usize| {
+        let rollout = status(stages, RolloutState::Active, current, None, None);
+        awaited_stage(&rollout.view(), &policy(stages).stages[targets].selector)
+    };
+    assert_eq!(awaited(0, 1).unwrap(), "these targets wait for stage 2 (prod); the rollout is in stage 1 (test)");
+    assert_eq!(awaited(1, 2).unwrap(), "these targets wait for stage 3 (all); the rollout is in stage 2 (prod)");
+    assert_eq!([awaited(1, 1), awaited(1, 0), awaited(2, 2)], [None, None, None]);
+}
+
+#[test]
 fn an_inserted_release_ignores_its_policy() {
     let mut inserted = status(STAGES, RolloutState::Active, 0, Some(1_000_000), Some(2));
     inserted.release.next = Some(ReleaseId::new("r2").unwrap());

@@ -114,7 +114,7 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
         apply::print_effects(output, &done.written, false);
     }
     let created = Created::of(done)?;
-    print_next_step(client, &created.release, preview.plan.action(), arguments, caller).await;
+    print_next_step(client, &created, preview.plan.action(), arguments, caller).await;
     Ok(created)
 }
 
@@ -193,12 +193,18 @@ fn print_dry_run(preview: &Planned, documents: &[Document], contents: &Contents)
     }
 }
 
-async fn print_next_step(client: &Client, release: &ReleaseId, action: DeployAction, arguments: &ReleaseCreate, caller: Caller) {
+async fn print_next_step(client: &Client, created: &Created, action: DeployAction, arguments: &ReleaseCreate, caller: Caller) {
+    let Created { release, selector, .. } = created;
     match action {
         DeployAction::Draft => note(format!("created a draft; to publish it: tidegate rollout publish {release}")),
-        DeployAction::Keep if caller == Caller::ApprovedDeploy => note(rollout::reach_summary(client, release).await),
+        DeployAction::Keep if caller == Caller::ApprovedDeploy => {
+            note(rollout::reach_summary_for(client, release, selector).await)
+        }
         DeployAction::Publish | DeployAction::Widen if arguments.publish => {
-            note(rollout::reach_summary(client, release).await);
+            note(match action {
+                DeployAction::Widen => rollout::reach_summary_for(client, release, selector).await,
+                _ => rollout::reach_summary(client, release).await,
+            });
             rollout::ramp::warn_without_evidence(client, release).await;
             note(format!("watch it: tidegate rollout watch {release}"));
         }

@@ -14,7 +14,7 @@ use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, 
 use tidegate_machine::Impact;
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, StoredBody as _,
+    CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, Selector, StoredBody as _,
     Transition, Verb,
 };
 use tidegate_planning::deployment::Intent;
@@ -218,6 +218,15 @@ async fn revert_target(client: &Client, withdrawn: &Release) -> Outcome<Option<R
 /// Describes which devices a release is offered to now.
 pub async fn reach_summary(client: &Client, release: &ReleaseId) -> String {
     summary_of(fetch_reach(client, release).await)
+}
+
+/// The same for a release that may have been widened, whose current stage can be for other devices.
+pub async fn reach_summary_for(client: &Client, release: &ReleaseId, targets: &Selector) -> String {
+    let status = fetch_status(client, release).await;
+    match status.and_then(|status| reach::awaited_stage(&view(&status).ok()?, targets)) {
+        Some(awaited) => awaited,
+        None => reach_summary(client, release).await,
+    }
 }
 
 fn summary_of(reach: Option<Reach>) -> String {

@@ -259,12 +259,13 @@ impl<'a> Round<'a> {
         // Other causes are not judged during a freeze, so clearing one would announce progress that was not made.
         let recorded = view.rollout().held().map(|held| held.cause);
         let recorded = recorded.filter(|cause| !is_frozen || *cause == HeldCause::ReportsRefused);
-        let is_recorded = held.as_ref().map(|held| held.cause) == recorded;
+        let is_recorded = held.as_ref().map(held::Finding::cause) == recorded;
         let can_be_held = match waitlist::of(view.release(), &view.policy) {
             Some(_) => self.cluster_version >= EXPOSURE_RULES && !is_frozen && view.rollout().frozen_since.is_none(),
             None => self.cluster_version >= ADAPTIVE_GATES && view.is_stage_open(),
         };
-        (can_be_held && !is_recorded).then_some(StepAction::SetHeld(held))
+        (can_be_held && !is_recorded)
+            .then(|| StepAction::SetHeld(held.map(|held| held.with_advice(self.catalog, view.release()))))
     }
 
     fn open(&self, view: &RolloutView<'_>, counted: &StageCounts, tokens: &mut Tokens) -> Option<StepAction> {

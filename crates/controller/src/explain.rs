@@ -61,7 +61,7 @@ pub struct StageProgress {
     pub name: String,
     /// Outcomes of the devices that started in it.
     pub outcomes: Counts,
-    /// Upper bound of the failure rate in percent, at 95% confidence; `None` unless all devices that tried have succeeded.
+    /// Upper bound of the failure rate in percent, at 95% confidence; `None` unless all devices that tried have succeeded and baked.
     pub excluded_percent: Option<f64>,
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         state: view.rollout().state,
         sub_status: sub_status(view.release(), now),
         stage: view.stage().map(|stage| stage.name.clone()),
-        counts: counted.stage.all,
+        counts: counted.stage.outcomes(),
         verdict: verdict_of(None),
         known: counted.stage.known,
         cells,
@@ -161,13 +161,13 @@ pub(crate) fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &Rol
     let is_under_way = view.is_watched() && view.rollout().stage_state != StageState::Pending;
     let mut counted = if is_under_way { reports.counted(view) } else { round.counted(view) };
     if !evidence.is_empty() {
-        counted.stage.all = evidence.of(None);
+        counted.stage.set_outcomes(evidence.of(None));
         let cells = view.rollout().cells.keys();
-        cells.for_each(|domain| counted.cells.entry(domain.clone()).or_default().all = evidence.of(Some(domain)));
+        cells.for_each(|domain| counted.cells.entry(domain.clone()).or_default().set_outcomes(evidence.of(Some(domain))));
     } else if needs_counts(view) && evicted(reports.health, view) > 0 {
-        counted.stage.all = from_totals(reports.health, view, counted.stage.all.silent);
+        counted.stage.set_outcomes(from_totals(reports.health, view, counted.stage.outcomes().silent));
         // Cells have no totals.
-        counted.cells.values_mut().for_each(|cell| cell.all = Counts::default());
+        counted.cells.values_mut().for_each(|cell| cell.set_outcomes(Counts::default()));
     }
     counted
 }
@@ -201,7 +201,7 @@ fn cells(
     let cell = |value: &String| CellProgress {
         domain: value.clone(),
         state: view.rollout().cells.get(value).map_or(CellState::Closed, |cell| cell.state),
-        counts: counted.of(Some(value)).all,
+        counts: counted.of(Some(value)).outcomes(),
         verdict: verdict_of(Some(value)),
     };
     domains.values.iter().map(cell).collect()
@@ -223,7 +223,10 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
     // A device that has crashed, or has no outcome, may yet fail.
     let has_trouble = |summary: &Summary| summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0;
     let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|ledger| has_trouble(ledger.summary()));
+    // So may one that is still baking: a release that cuts devices off looks like that until they are overdue.
+    let is_baking = ledger.is_some_and(|ledger| ledger.summary().population.admitted.soaking > 0);
     let stage = |(index, stage): (u32, &Stage)| {
+        let is_in_doubt = is_in_doubt || is_baking && index >= view.rollout().stage_index;
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
         let excludes = outcomes.failed + outcomes.running == 0 && outcomes.succeeded > 0 && !is_in_doubt;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
@@ -349,9 +352,8 @@ fn stage_waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, c
             end.filter(|end| *end > round.now && verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
         end.map(|end| format!(" until {end}")).unwrap_or_default()
     };
-    waits.extend(
-        progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict, counts), until(None, verdict))),
-    );
+    let describe = |verdict| describe(verdict, counts, progress.held.is_some());
+    waits.extend(progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict), until(None, verdict))));
     waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, counts)));
     waits.extend(stage.gate.as_ref().and_then(|gate| missing_approvals(gate, view)));
     for cell in &progress.cells {
@@ -390,7 +392,7 @@ fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
     Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))
 }
 
-fn describe(verdict: Verdict, counts: &GateCounts) -> String {
+fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
     match verdict {
         Verdict::Unsettled | Verdict::Baking if counts.adaptive.awaits_crashes => {
             "devices have crashed, so it neither grows nor passes until it is clear whether that recurs".to_owned()
@@ -401,6 +403,7 @@ fn describe(verdict: Verdict, counts: &GateCounts) -> String {
         Verdict::Unsettled if counts.is_growing && (counts.adaptive.is_braked || counts.adaptive.is_stalled) => {
             "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
         }
+        Verdict::Unsettled if counts.is_growing && is_held => "does not grow while it is held".to_owned(),
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
         Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),
         Verdict::Unsettled => format!("waits for the outcome of {} of {} known devices", counts.awaited, counts.known),

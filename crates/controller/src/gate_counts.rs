@@ -21,6 +21,8 @@ pub(crate) struct GateCounts {
     pub(crate) own: Counts,
     /// Under an adaptive gate, `all` with devices on a strike as failed.
     pub(crate) with_strikes: Option<Counts>,
+    /// Under an adaptive gate, the admitted devices that have postponed the installation. No limit counts them as attempts.
+    pub(crate) deferred: u64,
     /// Failures that are due to a missed deadline.
     pub(crate) overdue: u64,
     /// Devices without an outcome that reported progress recently. Failures are reported sooner than successes, so these count
@@ -64,9 +66,24 @@ impl GateCounts {
         self.query.is_some_and(|query| query != QueryState::Holds) && self.all.succeeded + self.adaptive.census.healthy() > 0
     }
 
-    /// The outcomes on which a failure rests.
+    /// The outcomes that status reports. A deferred device has tried, and has no outcome yet.
+    pub(crate) fn outcomes(&self) -> Counts {
+        self.with_deferred(self.all)
+    }
+
+    /// The same with devices on a strike as failed: the outcomes on which a failure rests.
     pub(crate) fn against(&self) -> Counts {
-        self.with_strikes.map_or(self.all, |counts| Counts { silent: self.all.silent, ..counts })
+        self.with_deferred(self.with_strikes.unwrap_or(self.all))
+    }
+
+    /// Replaces the live outcomes with stored ones.
+    pub(crate) fn set_outcomes(&mut self, outcomes: Counts) {
+        (self.all, self.deferred) = (outcomes, 0);
+    }
+
+    fn with_deferred(&self, counts: Counts) -> Counts {
+        let (attempted, running) = (counts.attempted + self.deferred, counts.running + self.deferred);
+        Counts { attempted, running, silent: self.all.silent.saturating_sub(self.deferred), ..counts }
     }
 }
 
@@ -124,7 +141,7 @@ impl StageCounts {
 
     /// The evidence to store with a verdict. Strikes can fail an adaptive gate, so a failure includes them.
     pub(crate) fn evidence(&self, has_failed: bool) -> Evidence {
-        let of = |counts: &GateCounts| if has_failed { counts.against() } else { counts.all };
+        let of = |counts: &GateCounts| if has_failed { counts.against() } else { counts.outcomes() };
         let cells = self.cells.iter().map(|(domain, counts)| (domain.clone(), of(counts)));
         Evidence { stage: of(&self.stage), cells: cells.filter(|(_, counted)| *counted != Counts::default()).collect() }
     }

@@ -1,7 +1,10 @@
 //! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time, or
 //! its reports are refused.
 
-use tidegate_model::{Held, HeldCause, Lack, RolloutState, StageState, Timestamp, continuous, pacing, waitlist};
+use tidegate_machine::rollback;
+use tidegate_model::{
+    Catalog, Held, HeldCause, Lack, Release, RolloutState, StageState, Timestamp, continuous, pacing, waitlist,
+};
 
 use crate::adaptive;
 use crate::adaptive::control::Share;
@@ -16,8 +19,43 @@ use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
 
+/// Why a rollout is held.
+pub(crate) struct Finding {
+    /// The problem, and how to investigate it.
+    held: Held,
+    /// What the release may have done, if the operator should consider stopping it.
+    suspicion: Option<&'static str>,
+}
+
+impl Finding {
+    pub(crate) fn cause(&self) -> HeldCause {
+        self.held.cause
+    }
+
+    /// Adds the command that stops a suspect release. This reads all releases.
+    pub(crate) fn with_advice(self, catalog: &Catalog, release @ Release { id, product, .. }: &Release) -> Held {
+        let Some(suspicion) = self.suspicion else { return self.held };
+        let advice = match rollback::plan(catalog, release, rollback::Target::Default, false) {
+            Ok(_) => format!("run `tidegate rollback {product} --version {id}`"),
+            Err(_) => format!("withdraw it with `tidegate rollout undo {id}`"),
+        };
+        Held { message: format!("{}. If the release {suspicion}, {advice}", self.held.message), ..self.held }
+    }
+}
+
+impl From<Held> for Finding {
+    fn from(held: Held) -> Self {
+        Self { held, suspicion: None }
+    }
+}
+
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
-pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts, is_frozen: bool) -> Option<Held> {
+pub(crate) fn held(
+    reports: &DeviceReports<'_>,
+    view: &RolloutView<'_>,
+    counted: &StageCounts,
+    is_frozen: bool,
+) -> Option<Finding> {
     let now = reports.now;
     if view.rollout().stage_state == StageState::Passed && !is_frozen {
         return held_waitlist(reports, view, &counted.stage);
@@ -26,12 +64,12 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
         return None;
     }
     if is_frozen {
-        return quota::held(reports.catalog, &view.release().id);
+        return quota::held(reports.catalog, &view.release().id).map(Finding::from);
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
         let message = format!("stage {stage}: {result}. Check the query with `tidegate get policy {release}`");
-        return Some(Held { cause: HeldCause::NoReports, message });
+        return Some(Held { cause: HeldCause::NoReports, message }.into());
     }
     // More samples end that by themselves.
     if counted.stage.metrics == MetricVerdict::InDoubt {
@@ -65,7 +103,7 @@ pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted:
 }
 
 /// After the last stage, only a waitlist can be held: by the devices that have lost contact.
-fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Held> {
+fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Finding> {
     waitlist::of(view.release(), &view.policy).filter(|_| view.rollout().state != RolloutState::Paused)?;
     let summary = reports.ledgers.get(view.release())?.summary();
     counts.adaptive.loses_contact.then(|| describe(view, None, counts, summary))
@@ -132,7 +170,7 @@ fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTar
     Some(since.plus(pace.plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS))).max(resumed)
 }
 
-fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, summary: &Summary) -> Held {
+fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, summary: &Summary) -> Finding {
     let (release, product) = (&view.release().id, &view.release().product);
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
@@ -152,7 +190,8 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         let problem = "unregistered devices cannot join registered ones on the roster until you raise cluster_version to 8";
         (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
-        (HeldCause::NoOffers, "no admitted device has been offered the release; each must check within one bake", devices)
+        let problem = "no admitted device has been offered the release; each must check within one bake, and report what it runs";
+        (HeldCause::NoOffers, problem, format!("tidegate check --product {product} --device KEY --explain"))
     } else if let Some(problem) = &lost_proven {
         (HeldCause::NoReports, problem.as_str(), outcomes)
     } else if are_missing && summary.contact.overdue.explains(missing) {
@@ -178,16 +217,17 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let stage = view.stage().map_or("", |stage| &stage.name);
     let (place, flag) =
         domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
-    let rollback = format!("`tidegate rollback {product} --version {release}`");
-    let way_out = if are_missing {
-        format!(". If the release has cut them off, run {rollback}")
-    } else if census.strikes() > 0 || is_hanging || is_unconfirmed {
-        format!(". If the release is at fault, run {rollback}")
-    } else {
-        format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")
+    let is_suspect = census.strikes() > 0 || is_hanging || is_unconfirmed;
+    let suspicion = are_missing.then_some("has cut them off").or(is_suspect.then_some("is at fault"));
+    let skip = match suspicion {
+        None if cause != HeldCause::NoOffers => {
+            format!(", or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`")
+        }
+        // No device has tried the release, or it may be at fault.
+        None | Some(_) => String::new(),
     };
     let known = counts.known;
     let message =
-        format!("stage {stage}{place}: {problem} ({known} known devices; {numbers}). Investigate with `{command}`{way_out}");
-    Held { cause, message }
+        format!("stage {stage}{place}: {problem} ({known} known devices; {numbers}). Investigate with `{command}`{skip}");
+    Finding { held: Held { cause, message }, suspicion }
 }

@@ -353,7 +353,6 @@ fn crashes_on_most_of_a_small_fleet_stop_a_release_while_others_still_soak() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 5);
     take(&mut runner, 0..5, &[Succeeded]);
     let bound = |runner: &Runner| runner.explain("r1").stages[0].excluded_percent;
-    assert!(bound(&runner).is_some());
     runner.at(60).reported(0..2, "r1", Crashed).expect("r1", "Active canary BAKING");
     assert_eq!(bound(&runner), None);
     runner.reported(2..3, "r1", Crashed).expect("r1", PAUSED);

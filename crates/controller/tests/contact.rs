@@ -10,6 +10,17 @@ use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
 use crate::support::{HOUR, PUBLISH, Runner, after, bundle, key, os, release, release_id};
 
 #[test]
+fn devices_are_healthy_only_once_they_are_proven() {
+    let bound = |fleet: &Fleet| fleet.runner.explain("r1").stages[0].excluded_percent;
+    let mut fleet = Fleet::new(300);
+    fleet.play(1, |_| IS_CUT_OFF);
+    assert!(fleet.status().contains("admitted devices: 10 still baking") && bound(&fleet).is_none(), "{}", fleet.status());
+    let mut fleet = Fleet::new(5);
+    fleet.play(24, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert!(bound(&fleet).is_some(), "{}", fleet.status());
+}
+
+#[test]
 fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries() {
     for (size, canaries) in [(5, 1), (300, 10)] {
         let mut fleet = Fleet::new(size);

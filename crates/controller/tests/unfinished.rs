@@ -45,6 +45,26 @@ fn a_hold_without_any_success_mentions_confirmation_and_does_not_suggest_skippin
 }
 
 #[test]
+fn deferred_devices_have_tried_and_their_held_stage_does_not_grow() {
+    const DEFERS: Script = &[(0, Act::Report(Installing)), (0, Act::Report(Deferred))];
+    let mut fleet = Fleet::continuous(100);
+    hold(fleet.play(24, |_| DEFERS));
+    let (progress, offered) = (fleet.runner.explain("r1"), fleet.offered.len() as u64);
+    for counts in [progress.counts, progress.stages[0].outcomes] {
+        assert_eq!((counts.attempted, counts.running, counts.silent), (offered, offered, 0), "{}", fleet.status());
+    }
+    assert!(fleet.status().contains("does not grow while it is held"), "{}", fleet.status());
+}
+
+#[test]
+fn a_hold_suggests_a_rollback_only_if_devices_can_go_back() {
+    let mut fleet = Fleet::continuous(5);
+    assert!(hold(fleet.play(24 * 10, |_| HANGS)).message.ends_with("run `tidegate rollback os --version r1`"));
+    let message = fleet.runner.act("r0", tidegate_model::Verb::Disable).explain("r1").held.unwrap().message;
+    assert!(message.ends_with("withdraw it with `tidegate rollout undo r1`"), "{message}");
+}
+
+#[test]
 fn the_start_of_a_late_retry_does_not_end_a_hold() {
     use Act::Report;
     const FAILS: Script = &[(0, Report(Installing)), (STEP, Report(Failed))];

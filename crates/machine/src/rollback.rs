@@ -36,7 +36,9 @@ pub struct Plan {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum Refusal {
-    #[error("no earlier release is healthy and on offer. Name one with --to, resume or enable one, or deploy a fix")]
+    #[error(
+        "no earlier release is healthy and on offer. Deploy a fix or, if there is an earlier release, name it with --to, or resume or enable it"
+    )]
     NoTarget,
     #[error("{0} is no published version of this cohort")]
     Unknown(String),

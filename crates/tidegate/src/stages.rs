@@ -51,7 +51,7 @@ fn bar(stage: &StageProgress, current: Option<&RolloutProgress>) -> String {
 /// While a rollout is held, or once it is withdrawn, a reported success says little about health or the failure rate.
 fn reports(stage: &StageProgress) -> String {
     let counts = stage.counts.unwrap_or_default();
-    format!("{} succeeded, {} failed, {} in progress or missing", counts.succeeded, counts.failed, counts.running)
+    format!("{} succeeded, {} failed, {} without an outcome", counts.succeeded, counts.failed, counts.running)
 }
 
 fn outcomes(stage: &StageProgress) -> String {
@@ -59,11 +59,9 @@ fn outcomes(stage: &StageProgress) -> String {
     if counts.attempted == 0 {
         return "no outcomes".to_owned();
     }
-    // Without a bound, some of them may have crashed since.
-    let state = if stage.excluded_ppm.is_some() { "healthy" } else { "succeeded" };
-    let mut summary = format!("{} {state}, {} failed", counts.succeeded, counts.failed);
+    let mut summary = format!("{} succeeded, {} failed", counts.succeeded, counts.failed);
     if counts.running > 0 {
-        summary.push_str(&format!(", {} in progress", counts.running));
+        summary.push_str(&format!(", {} without an outcome", counts.running));
     }
     if let Some(bound) = stage.excluded_ppm {
         summary.push_str(&format!("; failure rate below {:.1}% (95% confidence)", (f64::from(bound) / 1e4).max(0.1)));
@@ -94,7 +92,7 @@ mod tests {
 
     #[test]
     fn the_summary_bounds_the_failure_rate() {
-        assert_eq!(outcomes(&stage("canary", 10, 0, 0)), "10 healthy, 0 failed; failure rate below 25.9% (95% confidence)");
-        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 succeeded, 2 failed, 1 in progress");
+        assert_eq!(outcomes(&stage("canary", 10, 0, 0)), "10 succeeded, 0 failed; failure rate below 25.9% (95% confidence)");
+        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 succeeded, 2 failed, 1 without an outcome");
     }
 }

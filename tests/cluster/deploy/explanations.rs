@@ -17,7 +17,7 @@ async fn withdrawn_releases_show_their_cause_and_a_rollback_names_all_that_it_co
     for (release, cause) in [("app-2.0.0", "SUPERSEDED"), ("app-3.0.0", "WITHDRAWN")] {
         assert!(list.lines().any(|line| line.contains(release) && line.contains(cause)), "{list}");
     }
-    assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["0 succeeded, 0 failed, 0 in progress or missing"]);
+    assert_has(&site.run("rollout status app-3.0.0", 0).await.0, &["0 succeeded, 0 failed, 0 without an outcome"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,7 +51,7 @@ async fn status_and_outcomes_say_why_devices_crash_and_how_far_the_rollback_is()
     fleet::agree(&site.cluster).await;
     let causes = "2 recent crashes, such as on d1: SEGV\n1 recent crash, such as on d3: OOM\nrollback: ";
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &[causes]);
-    assert_has(&site.run("rollout outcomes app-2.0.0", 0).await.0, &["INSTALLED", causes]);
+    assert_has(&site.run("rollout outcomes app-2.0.0", 0).await.0, &["SUCCEEDED", causes]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,7 +14,7 @@ const NAMING_FALSE_ALARMS: f64 = 0.03;
 /// The likely reasons, if the devices keep checking.
 pub(crate) const NONE_FINISHED: &str = "no device has finished; they may wait for a window, their user, a restart, a passing health probe or `tidegate-agent confirm`";
 
-/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`. None is called healthy if that `is_in_doubt`.
+/// The devices by standing, such as `1 failed, 4 healthy, 3 still baking`. Only proven devices are healthy, and none if that `is_in_doubt`.
 pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
     let listed = |parts: &[(u64, &str)]| {
         let parts = parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
@@ -24,15 +24,14 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
         details if details.is_empty() => what.to_owned(),
         details => format!("{what} ({details})"),
     };
+    let (succeeded, baking) = if is_in_doubt { (census.healthy(), 0) } else { (census.proven, census.soaking) };
     let text = listed(&[
         (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
         (census.missing, "missing"),
         (census.crashed, "crashed"),
         (census.retrying, "failed once and may retry"),
-        (
-            census.healthy(),
-            &if is_in_doubt { "succeeded at first".to_owned() } else { detailed("healthy", &[(census.soaking, "still baking")]) },
-        ),
+        (succeeded, if is_in_doubt { "succeeded at first" } else { "healthy" }),
+        (baking, "still baking"),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
         (census.deferred, "deferred"),
@@ -84,17 +83,18 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
 /// Says so if only time has proven some devices.
 pub(crate) fn weak_proof(census: &Census) -> Option<String> {
     let weak = Some(census.unchecked).filter(|weak| *weak > 0)?;
-    Some(format!("weaker evidence: {weak} of the healthy devices have no known check interval yet, so their own report counts"))
+    Some(format!("weaker evidence: {weak} of the updated devices have no known check interval yet, so their own report counts"))
 }
 
-/// The slice that explains why devices have lost contact, if one does.
+/// The slice that explains why most of the lost devices have lost contact, if one does.
 pub(crate) fn lost_slice(population: &Population) -> Option<String> {
     let models = population.models.iter().filter(|(model, _)| !model.is_empty());
     let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
     let windowed = population.is_partly_windowed().then(|| ("maintenance window".to_owned(), &population.windowed));
     let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
     let lost = |census: &Census| census.missing + census.silent;
-    let causes = slices.filter(|(_, census)| lost(census) > census.healthy().max(1) && !is_bystander(census, population));
+    let has_most = |census: &Census| lost(census) > census.healthy().max(1) && 2 * lost(census) > lost(&population.admitted);
+    let causes = slices.filter(|(_, census)| has_most(census) && !is_bystander(census, population));
     causes.min_by_key(|(_, census)| (std::cmp::Reverse(lost(census)), census.healthy())).map(|(name, _)| name)
 }
 
@@ -169,6 +169,16 @@ mod tests {
         let traits = slices.iter().map(|(name, failed, proven)| ((*name).to_owned(), census(*failed, *proven))).collect();
         let population = Population { admitted: census(all.0, all.1), traits, ..Population::default() };
         population.traits.iter().filter(|(_, it)| !is_bystander(it, &population)).map(|(name, _)| name.clone()).collect()
+    }
+
+    #[test]
+    fn a_hold_names_no_model_that_has_a_minority_of_the_lost_devices() {
+        let census = |missing, proven| Census { missing, proven, ..Census::default() };
+        let named = |others| {
+            let models = [("akita".to_owned(), census(others, 51)), ("corgi".to_owned(), census(4, 2))].into();
+            lost_slice(&Population { admitted: census(others + 4, 53), models, ..Population::default() })
+        };
+        assert_eq!([named(1), named(7)], [Some("model corgi".to_owned()), None]);
     }
 
     #[test]

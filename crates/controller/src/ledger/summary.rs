@@ -66,7 +66,8 @@ pub(super) fn of(
                 let may_recur = crashes == Counted::Unexcused && state.is_crashing && state.has_crashed_once();
                 sums.summary.unsettled.crashed += devices * u64::from(may_recur && scope != Scope::Outside);
                 let site_hour = site_hour.filter(|_| standing.ending().is_some_and(Ending::is_failure));
-                let tried = devices * u64::from(!standing.is_uncounted());
+                let has_deferred = standing == Standing::Deferred && scope != Scope::Outside;
+                let tried = devices * u64::from(!standing.is_uncounted() || has_deferred);
                 add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 add_outcomes(
                     sums.summary.by_stage_with_strikes.entry(began_in).or_default(),
@@ -315,6 +316,7 @@ impl Sums<'_> {
             counts.awaited += awaited * u64::from(ending.is_none());
             counts.all.silent += awaited * u64::from(is_uncounted);
             counts.own.silent += awaited * u64::from(is_uncounted);
+            counts.deferred += awaited * u64::from(standing == Standing::Deferred);
         });
         if is_uncounted {
             return;

@@ -62,8 +62,9 @@ impl Counters {
         // The stored evidence ends at the verdict, but the devices that were installing then can still fail.
         let has_failed = view.rollout().gate_failed && view.stage().is_some_and(Stage::is_adaptive);
         let held = held::held(round.reports, view, counted, round.is_suspended(view));
+        let held = held.map(|held| held.with_advice(round.catalog, view.release()));
         Self {
-            stage: if has_failed { round.reports.counted(view).stage.against() } else { stage.all },
+            stage: if has_failed { round.reports.counted(view).stage.against() } else { stage.outcomes() },
             targets: stage.known,
             blocked: stage.blocked,
             online: ledger.map_or(0, |ledger| ledger.summary().present),

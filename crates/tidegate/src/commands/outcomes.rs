@@ -3,7 +3,7 @@
 use tidegate_client::admin::v1::{CodeCount, CountOutcomesResponse, OutcomeCounts};
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Release, ReleaseId, RolloutState};
+use tidegate_model::{Release, ReleaseId};
 use tidegate_planning::plural;
 
 use super::rollout::status::{print_crashes, rollback_progress};
@@ -27,7 +27,6 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
     }
     let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
     let stored = &lookup::downcast::<Release>(&status.release)?.body;
-    let is_withdrawn = stored.rollout.state == RolloutState::RolledBack;
     let mut columns = vec![("stage", "stage")];
     columns.extend(by.map(|by| (by, "value")));
     columns.extend([
@@ -35,7 +34,7 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         ("offered", "offered"),
         ("downloading", "downloading"),
         ("installing", "installing"),
-        (if is_withdrawn { "installed" } else { "healthy" }, "succeeded"),
+        ("succeeded", "succeeded"),
         ("failed", "failed"),
         ("went back", "rolled_back"),
         ("silent", "silent"),

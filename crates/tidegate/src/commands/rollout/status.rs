@@ -209,7 +209,7 @@ fn progress_lines(progress: &RolloutProgress, has_ended: bool) -> Vec<String> {
         let counts = counts.unwrap_or_default();
         let verdict = if verdict.is_empty() || has_ended { String::new() } else { format!("; gate: {verdict}") };
         format!(
-            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} without an outcome, {} not started or deferred{verdict}",
+            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} without an outcome, {} not started{verdict}",
             counts.attempted, counts.succeeded, counts.failed, counts.rolled_back, counts.running, counts.silent
         )
     };

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Command, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, Release, Role, RolloutState,
-    TrustChange,
+    Command, Document, Entry, Object, ObjectRef, Permit, Principal, ProductChange, Proposal, ProposalState, Release, Role,
+    RolloutState, Spec, TrustChange,
 };
 
 use crate::audit::Description;
@@ -183,11 +183,28 @@ pub(crate) fn lapse_with_objects(edit: &mut Edit) {
         let is_progress = |before, after| {
             edit.principal.as_str() == CONTROLLER && position(before).is_some() && position(before) == position(after)
         };
-        let matters = |before, after| !is_progress(before, after) && !is_followed_by_fix(edit, proposal, before, after);
+        let matters = |before, after| {
+            !is_progress(before, after)
+                && !is_followed_by_fix(edit, proposal, before, after)
+                && !precedes_added_stages(edit, proposal, before, after)
+        };
         let (name, ..) =
             edit.changed().find(|(name, before, after)| proposal.objects.contains(name) && matters(*before, *after))?;
         Some(format!("because {} changed {name}", edit.principal))
     });
+}
+
+/// Whether the controller has advanced a rollout to which the proposal only appends stages. Those follow all others either way, and a
+/// reviewer may well wait for the result of the earlier ones.
+fn precedes_added_stages(edit: &Edit, proposal: &Proposal, before: Option<&Object>, after: Option<&Object>) -> bool {
+    let (Some(Object::Release(before)), Some(Object::Release(after))) = (before, after) else { return false };
+    let Some(Command::Apply(documents)) = &proposal.command else { return false };
+    let [Document { spec: Spec::Policy(wanted), .. }] = documents.as_slice() else { return false };
+    edit.principal.as_str() == CONTROLLER
+        && edit.settings.cluster_version >= EXPOSURE_RULES
+        && [before, after].iter().all(|release| release.body.rollout.state == RolloutState::Active)
+        && wanted.release == after.body.id
+        && wanted.stages.starts_with(&edit.policy_of(&after.body).body.stages)
 }
 
 /// Whether a withdrawn release has only got a successor. Its devices still need the rollback, because the fix reaches them in stages.

@@ -230,6 +230,33 @@ fn a_permit_serves_its_owner_for_a_short_time() {
 }
 
 #[test]
+fn a_proposal_that_only_appends_stages_outlasts_an_advance_but_not_a_failure() {
+    let gated = |name, share| {
+        let gate = Gate { bake: Span::ZERO, ..Gate::default() };
+        Stage { gate: Some(gate), ..stage(name, crate::world::share(share)) }
+    };
+    let policy = |stages: &[Stage]| put(Spec::Policy(Policy { stages: stages.to_vec(), ..Policy::implicit(release_id(2)) }));
+    let (first, second, added) = (gated("a", 10), gated("b", 20), gated("c", 50));
+    let (appended, edited) = ([first.clone(), second.clone(), added.clone()], [first.clone(), added]);
+    let pass = StepAction::Pass { domain: None, evidence: Evidence::default() };
+    let fail = StepAction::Fail { domain: None, reason: "GATE_FAILED".to_owned(), evidence: Evidence::default() };
+    for (stages, verdict, expected) in
+        [(&appended[..], &pass, Ok(())), (&appended, &fail, Err(Code::Conflict)), (&edited, &pass, Err(Code::Conflict))]
+    {
+        let mut team = Team::under_review(Vec::new());
+        team.send("ci", policy(&[first.clone(), second.clone()])).unwrap();
+        for command in [guard(ProductChange::Identity(IdentityMode::Reports)).into(), transition(2, PUBLISH)] {
+            let approval = team.propose("alice", command);
+            team.send("bob", approval).unwrap();
+        }
+        let approval = team.propose("alice", policy(stages));
+        step(&mut team, 2, StepAction::Settle { domain: None }).unwrap();
+        step(&mut team, 2, verdict.clone()).unwrap();
+        assert_eq!(team.send("bob", approval), expected, "{verdict:?}");
+    }
+}
+
+#[test]
 fn a_gate_passes_by_itself_only_with_proven_devices() {
     let mut team = Team::under_review(Vec::new());
     let stages = vec![Stage { gate: Some(Gate { bake: Span::ZERO, ..Gate::default() }), ..stage("a", Exposure::All) }];

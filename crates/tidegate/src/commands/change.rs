@@ -71,6 +71,10 @@ pub async fn approved(client: &Client, id: u64) -> Outcome {
     loop {
         match find(client, id).await {
             Ok(now) if now.state == ProposalState::Approved.as_str() => return Ok(()),
+            Ok(now) if now.state == ProposalState::Lapsed.as_str() => {
+                let cause = format!("change {id} lapsed {}", now.note);
+                return Err(Failure::Refused(format!("{}; repeat the command to propose it again", cause.trim_end())));
+            }
             Ok(now) if now.state != OPEN => return Err(Failure::Refused(format!("change {id} is {} {}", now.state, now.note))),
             Ok(_) | Err(Failure::Unreachable(_)) => tokio::time::sleep(POLL_INTERVAL).await,
             Err(failure) => return Err(failure),

@@ -6,6 +6,7 @@ use tidegate_model::{Catalog, CatalogChange, Command, ObjectRef};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::storage::v1::HistoryRow;
 use tidegate_proto::types::v1 as types;
+use tidegate_replica::limits::PAGE_BYTES_MAX;
 use tidegate_replica::{RequestError, Result, codec};
 
 use crate::access::{Action, Admin};
@@ -57,8 +58,9 @@ impl Admin {
         node.replica.journal.wait_for(through, node.replica.config.read_timeout).await?;
         let journal = node.replica.journal.clone();
         let mut rows = node.replica.blocking("history read", move || journal.history(&reference, below, limit + 1)).await??;
-        let next_page_token = if rows.len() > limit {
-            rows.truncate(limit);
+        let page_len = history_page_len(&rows, limit);
+        let next_page_token = if rows.len() > page_len {
+            rows.truncate(page_len);
             rows.last().map_or_else(String::new, |row| row.index.to_string())
         } else {
             String::new()
@@ -128,4 +130,26 @@ fn retain_own(rows: &mut Vec<HistoryRow>, caller: &Caller, catalog: &Catalog) {
         is_own
     });
     rows.reverse();
+}
+
+/// How many rows fit in one page, at least one. The row of a release has its roster, which may take megabytes.
+fn history_page_len(rows: &[HistoryRow], limit: usize) -> usize {
+    let mut bytes = 0;
+    let fits = |row: &&HistoryRow| {
+        bytes += row.encoded_len();
+        bytes <= PAGE_BYTES_MAX
+    };
+    rows.iter().take(limit).take_while(fits).count().max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_of_history_is_bounded_by_rows_and_by_bytes() {
+        let rows = |bytes: usize| vec![HistoryRow { principal: "x".repeat(bytes), ..HistoryRow::default() }; 5];
+        let sizes = [10, PAGE_BYTES_MAX / 3 + 1, PAGE_BYTES_MAX + 1];
+        assert_eq!(sizes.map(|bytes| history_page_len(&rows(bytes), 4)), [4, 2, 1]);
+    }
 }

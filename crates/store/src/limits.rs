@@ -176,6 +176,9 @@ pub const SORTED_TABLE_BYTES: u64 = 8 * 1024 * 1024;
 pub const SORTED_RUNS_MERGED: u8 = 6;
 /// Rows of a block that a lookup decodes at most. Only the first of them stores its whole key.
 pub const SORTED_RESTART_ROWS: u8 = 4;
+/// Bits per key in the Bloom filters of the first two levels, and of the others. Every new event id is looked up in each run, and a
+/// false positive reads a block into the cache. The first levels have most of the runs, and few of the keys.
+pub const SORTED_FILTER_BITS: [f32; 3] = [16.0, 16.0, 10.0];
 /// Writes to a sorted store that are not compacted yet. Every read may consult each of them, so the writer then waits.
 pub const SORTED_RUNS_MAX: usize = 16;
 /// Files that a sorted store keeps open. It reopens others as needed.

@@ -13,13 +13,15 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, Weak};
 
 use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
-use lsm_tree::config::{PinningPolicy, RestartIntervalPolicy};
+use lsm_tree::config::{BloomConstructionPolicy, FilterPolicy, FilterPolicyEntry, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{AbstractTree as _, AnyTree, Cache, Config, DescriptorTable, Guard as _, SeqNo, SequenceNumberCounter};
 use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
 use self::files::TABLES;
 pub use self::files::{IncomingStore, Manifest, SortedFiles};
-use crate::limits::{SORTED_OPEN_FILES_MAX, SORTED_RESTART_ROWS, SORTED_RUNS_MAX, SORTED_RUNS_MERGED, SORTED_TABLE_BYTES};
+use crate::limits::{
+    SORTED_FILTER_BITS, SORTED_OPEN_FILES_MAX, SORTED_RESTART_ROWS, SORTED_RUNS_MAX, SORTED_RUNS_MERGED, SORTED_TABLE_BYTES,
+};
 
 /// Tells by key and value whether a row may be deleted. If so, older values of the key must be garbage too.
 pub type IsGarbage = Arc<dyn Fn(&[u8], &[u8]) -> bool + Send + Sync>;
@@ -71,12 +73,14 @@ impl SortedStore {
             return Err(io::Error::new(io::ErrorKind::WouldBlock, format!("{} is still in use", path.display())));
         }
         let (next, visible, filter) = (SequenceNumberCounter::default(), SequenceNumberCounter::default(), Arc::default());
+        let bloom = |bits| FilterPolicyEntry::Bloom(BloomConstructionPolicy::BitsPerKey(bits));
         let tree = Config::new(path, next.clone(), visible.clone())
             .use_cache(Arc::new(Cache::with_capacity_bytes(cache_bytes)))
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(SORTED_OPEN_FILES_MAX))))
             // Otherwise one cache miss reads the filter or index of a whole file.
             .filter_block_partitioning_policy(PinningPolicy::all(true))
             .index_block_partitioning_policy(PinningPolicy::all(true))
+            .filter_policy(FilterPolicy::new(SORTED_FILTER_BITS.map(bloom)))
             .data_block_restart_interval_policy(RestartIntervalPolicy::all(SORTED_RESTART_ROWS))
             .with_compaction_filter_factory(Some(Arc::new(Filters(Arc::clone(&filter)))))
             .open()

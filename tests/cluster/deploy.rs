@@ -652,6 +652,9 @@ async fn old_releases_are_deleted_on_request_or_by_a_rule_unless_a_device_runs_t
 
     site.run("release prune -p app 2.0.0", 0).await;
     assert_eq!(left().await, "134567");
+    let history: Vec<Value> =
+        serde_json::from_str(&site.run("-o json history release app-2.0.0", 0).await.0).expect("it is JSON");
+    assert_eq!(Vec::from_iter(history.iter().map(|row| row["deleted"].as_bool())), [Some(true)]);
     assert_has(&site.run("release retention -p app --keep 3", 0).await.0, &["app keeps the 3 newest"]);
     wait::until("the rule is applied", TIMEOUT, || async { (left().await == "1567").then_some(()) }).await;
     assert_has(&site.run("release retention -p app --off", 0).await.0, &["app keeps all releases"]);

@@ -26,7 +26,7 @@ use crate::{review, scope};
 pub struct Applied {
     /// The response for the caller.
     pub result: Result<Outcome, Rejection>,
-    /// One change per object, in an order in which they can be applied to a catalog. They are also the history rows.
+    /// One change per object, in an order in which they can be applied to a catalog.
     pub changes: Arc<[CatalogChange]>,
     /// The previous state of each changed object.
     pub replaced: Vec<Replaced>,
@@ -187,9 +187,9 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
     review::lapse_with_objects(&mut edit);
     drop_rosters(&mut edit, state.settings.cluster_version);
-    let config_version = edit.config_version;
+    let (config_version, is_prune) = (edit.config_version, edit.is_prune);
     let done = edit.finish();
-    let replaced = done.changes.iter().map(|change| Replaced::by(&state.catalog, change)).collect();
+    let replaced = done.changes.iter().map(|change| Replaced::by(&state.catalog, change, is_prune)).collect();
     if !done.changes.is_empty() {
         state.config_version = config_version;
         for change in &done.changes {

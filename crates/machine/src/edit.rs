@@ -32,6 +32,8 @@ pub(crate) struct Edit {
     warnings: Vec<Warning>,
     /// The products in which it clears the failures of a device. Those are kept outside this state.
     pub(crate) cleared: BTreeSet<ProductId>,
+    /// Whether it deletes old releases.
+    pub(crate) is_prune: bool,
     /// Log time of the entry.
     pub(crate) now: Timestamp,
     /// The config version of the entry, if it changes the catalog.
@@ -86,6 +88,7 @@ impl Edit {
             is_named: BTreeSet::new(),
             warnings: Vec::new(),
             cleared: BTreeSet::new(),
+            is_prune: false,
             now: state.log_time.max(entry.proposed_at),
             config_version,
             principal: entry.principal.clone(),

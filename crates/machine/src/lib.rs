@@ -55,7 +55,7 @@ pub use outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};
 pub use precautions::Precautions;
 pub use reason_code::ReasonCode;
 pub use rejection::{Code, FieldError, Rejection};
-pub use replaced::Replaced;
+pub use replaced::{HistoryEffect, Replaced};
 pub use requests::{RequestEntry, RequestKey, RequestRecord, RequestTable};
 pub use reserve::may_use_reserve;
 pub use review::split::describe_stops;

@@ -1,6 +1,6 @@
 //! What a change replaced.
 
-use tidegate_model::{BundleState, Catalog, CatalogChange, DeviceState, Object, ProductId};
+use tidegate_model::{BundleState, Catalog, CatalogChange, DeviceState, Object, ProductId, Release, Rollout, Stored};
 
 /// An object's state before a change. It saves callers from retaining the old catalog, which would force copy-on-write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,10 +11,25 @@ pub struct Replaced {
     pub product: Option<ProductId>,
     /// Whether it was a recalled bundle or a decommissioned device.
     pub is_retired: bool,
+    /// What the change does to its history.
+    pub history: HistoryEffect,
+}
+
+/// What a change does to the history of its object.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum HistoryEffect {
+    /// It adds a row.
+    #[default]
+    Append,
+    /// Nothing, because only a roster has changed. A rollout takes thousands of such steps, and each row would repeat all its devices.
+    Skip,
+    /// The object is pruned, so the row of its deletion replaces all others.
+    Truncate,
 }
 
 impl Replaced {
-    pub(crate) fn by(before: &Catalog, change: &CatalogChange) -> Self {
+    /// `is_prune` tells whether the command deletes old releases.
+    pub(crate) fn by(before: &Catalog, change: &CatalogChange, is_prune: bool) -> Self {
         let Some(object) = before.get(&change.reference()) else { return Self::default() };
         let is_retired = match &object {
             Object::Bundle(bundle) => bundle.body.state == BundleState::Recalled,
@@ -22,6 +37,21 @@ impl Replaced {
             // No other kind has such a state.
             _ => false,
         };
-        Self { version: object.version(), product: before.product_of(&object), is_retired }
+        let history = match (&object, change) {
+            (Object::Release(old), CatalogChange::Put(Object::Release(new))) if is_roster_step(old, new) => HistoryEffect::Skip,
+            (_, CatalogChange::Remove(_)) if is_prune => HistoryEffect::Truncate,
+            (_, CatalogChange::Put(_) | CatalogChange::Remove(_)) => HistoryEffect::Append,
+        };
+        Self { version: object.version(), product: before.product_of(&object), is_retired, history }
     }
+}
+
+/// Whether two states of a release differ only in their lists of devices. A step that empties a held waitlist also ends the hold.
+fn is_roster_step(old: &Stored<Release>, new: &Stored<Release>) -> bool {
+    let Rollout { admitted, dismissed, admitted_max, .. } = &old.body.rollout;
+    let with_old_roster = || {
+        let (admitted, dismissed, admitted_max) = (admitted.clone(), dismissed.clone(), *admitted_max);
+        Release { rollout: Rollout { admitted, dismissed, admitted_max, ..new.body.rollout.clone() }, ..new.body.clone() }
+    };
+    old.version == new.version && with_old_roster() == old.body && old.body.rollout.held() == new.body.rollout.held()
 }

@@ -1,7 +1,7 @@
 //! Past changes of the catalog, for watches, edges and webhooks.
 //!
 //! The newest changes are in memory. Older ones are named by the replicated change table, and their content is in the history. Anything
-//! else is `COMPACTED`: a reader never sees a gap, nor the content of another config version.
+//! else is `COMPACTED`: a reader never sees a gap unless it asks for that, nor the content of another config version.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use tidegate_model::CatalogChange;
 use tidegate_platform::Spawner;
 
 use crate::error::{RequestError, Result};
-use crate::journal::JournalReader;
+use crate::journal::{JournalReader, is_omitted};
 use crate::limits::{HISTORY_SCAN_MAX, JOURNAL_LINGER, WATCH_CATCH_UP_MAX};
 use crate::published::SnapshotStore;
 
@@ -25,22 +25,38 @@ pub struct ChangeFeed {
     pub spawner: Arc<dyn Spawner>,
 }
 
+/// What a read does about a change that the history [omits](is_omitted).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OnOmitted {
+    Fail,
+    Skip,
+}
+
 impl ChangeFeed {
     /// Changes after `from`, oldest first: all of them if they are in memory, otherwise the next page from the history.
     pub async fn since(&self, from: u64) -> Result<Vec<Batch>> {
+        self.read(from, OnOmitted::Fail).await
+    }
+
+    /// The same for a reader that keeps no copy of the catalog. It may miss roster steps, and the changes of pruned objects.
+    pub async fn retained_since(&self, from: u64) -> Result<Vec<Batch>> {
+        self.read(from, OnOmitted::Skip).await
+    }
+
+    async fn read(&self, from: u64, on_omitted: OnOmitted) -> Result<Vec<Batch>> {
         match self.snapshots.recent_since(from) {
             Some(batches) => Ok(batches),
-            None => self.older_changes(from).await,
+            None => self.older_changes(from, on_omitted).await,
         }
     }
 
     /// Reads changes that are no longer in memory from the history.
-    async fn older_changes(&self, from: u64) -> Result<Vec<Batch>> {
+    async fn older_changes(&self, from: u64, on_omitted: OnOmitted) -> Result<Vec<Batch>> {
         let published = self.snapshots.load();
         let floor = self.snapshots.recent_floor();
         let journal = self.journal.clone();
         // The journal lags slightly behind. Rows still missing after this wait yield `COMPACTED`.
-        let _is_written = journal.wait_for(published.state.applied_index(), JOURNAL_LINGER * 4).await.is_ok();
+        let is_written = journal.wait_for(published.state.applied_index(), JOURNAL_LINGER * 4).await.is_ok();
         let read = move || {
             let compacted = || RequestError::Compacted { from, floor };
             let rows = published.state.changes().since(from);
@@ -50,6 +66,9 @@ impl ChangeFeed {
                 let mut changes = Vec::with_capacity(names.len());
                 for name in names.iter() {
                     let versions = journal.history(name, None, HISTORY_SCAN_MAX)?;
+                    if on_omitted == OnOmitted::Skip && is_written && is_omitted(&versions, config_version) {
+                        continue;
+                    }
                     let row = versions.into_iter().find(|row| row.config_version == config_version);
                     let change = row.and_then(|row| row.change).ok_or_else(compacted)?;
                     changes.push(CatalogChange::try_from(change).map_err(|_| RequestError::Journal)?);

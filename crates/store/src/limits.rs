@@ -82,9 +82,12 @@ pub const SNAPSHOTS_RETAINED: usize = 2;
 /// Bytes of one snapshot received from a peer, 64 GiB. A longer one is refused and its bytes are dropped.
 pub const SNAPSHOT_INCOMING_BYTES_MAX: u64 = 64 * 1024 * 1024 * 1024;
 
-/// Bytes of one stored value in the journal: the embedded database wants values under 64 KiB, so a longer row is kept
-/// in parts of this size.
-pub const ROW_PART_BYTES: usize = 48 * 1024;
+/// A longer row of the journal is stored in parts of this size. The embedded database keeps a page of up to 16 values in each of
+/// the 256 shards of its cache, whatever [`JOURNAL_CACHE_BYTES`] says, so this bounds its memory.
+pub const ROW_PART_BYTES: usize = 8 * 1024;
+
+/// Bytes of a part that can be read. Released builds write parts of this size. A longer one counts as damaged.
+pub const ROW_PART_BYTES_MAX: usize = 48 * 1024;
 
 /// Bytes of a journal row that may share a stored value with others. A longer one has its own.
 pub const PACKED_ROW_BYTES_MAX: usize = 1024;

@@ -8,6 +8,7 @@ use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
 use tidegate_proto::types::v1::change;
+use tidegate_replica::journal::is_omitted;
 use tidegate_replica::limits::HISTORY_SCAN_MAX;
 use tidegate_replica::{RequestError, Result};
 
@@ -59,7 +60,7 @@ impl Dispatcher {
     }
 
     async fn rollout_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
-        let batches = match self.replica.changes.since(due.config_version).await {
+        let batches = match self.replica.changes.retained_since(due.config_version).await {
             Ok(batches) => batches,
             Err(RequestError::Compacted { from, floor }) => {
                 tracing::warn!(webhook = webhook.id, from, floor, "undelivered changes were compacted");
@@ -77,7 +78,7 @@ impl Dispatcher {
                 if webhook.product.as_deref().is_some_and(|product| product != release.product.as_str()) {
                     continue;
                 }
-                let Version { at, former } = self.version(release, batch.config_version).await?;
+                let Some(Version { at, former }) = self.version(release, batch.config_version).await? else { continue };
                 let (before, status) = (former.as_ref().map(|former| statuses.of(former, None)), statuses.of(release, None));
                 let Some(event) = changes(before.as_ref(), &status).filter(|event| webhook.events.contains(event)) else {
                     continue;
@@ -92,8 +93,8 @@ impl Dispatcher {
         Ok(())
     }
 
-    /// The time of the release's change at this config version, and the release before that.
-    async fn version(&self, release: &Release, config_version: u64) -> Result<Version> {
+    /// The time of the release's change at this config version, and the release before that; `None` if it has been pruned since.
+    async fn version(&self, release: &Release, config_version: u64) -> Result<Option<Version>> {
         let reference = ObjectRef::Release(release.id.clone());
         // Rows are written a little later than entries are applied.
         self.replica
@@ -105,7 +106,11 @@ impl Dispatcher {
             let rows = journal.history(&reference, None, HISTORY_SCAN_MAX)?;
             let own = rows.iter().find(|row| row.config_version == config_version);
             let at = Timestamp::from_millis(own.map_or(now_ms, |row| row.at_ms));
+            let is_omitted = is_omitted(&rows, config_version);
             let former = rows.into_iter().find(|row| row.config_version < config_version);
+            if former.is_none() && is_omitted {
+                return Ok(None);
+            }
             let former = match former.and_then(|row| row.change).and_then(|change| change.kind) {
                 Some(change::Kind::Put(object)) => Object::try_from(object).ok(),
                 Some(change::Kind::Remove(_)) | None => None,
@@ -114,7 +119,7 @@ impl Dispatcher {
                 Some(Object::Release(stored)) => Some(stored.body.clone()),
                 _ => None, // Deleted earlier, or created at this version.
             };
-            Ok(Version { at, former })
+            Ok(Some(Version { at, former }))
         };
         self.replica.blocking("webhook history", read).await?
     }

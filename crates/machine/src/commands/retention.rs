@@ -41,6 +41,7 @@ pub(super) fn prune(edit: &mut Edit, PruneReleases { product, releases }: &Prune
         }
     }
     objects.iter().for_each(|object| edit.remove(object));
+    edit.is_prune = true;
     Ok(())
 }
 

@@ -16,11 +16,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use prost::Message as _;
-use tidegate_machine::{Applied, AuditRecord, Replaced, Settings};
+use tidegate_machine::{Applied, AuditRecord, HistoryEffect, Replaced, Settings};
 use tidegate_model::{CatalogChange, ObjectRef};
 use tidegate_platform::Spawner;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1 as storage;
+use tidegate_proto::types::v1::change::Kind;
 use tidegate_store::journal::{Order, Query, Row, RowKey, Rows as RowsOf};
 use tidegate_store::{Journal, JournalError};
 use tokio::sync::{broadcast, watch};
@@ -46,7 +47,7 @@ pub struct Rows {
 enum Content {
     /// From the state machine. The writer thread encodes them, which keeps the work off the apply path and frees most memory on
     /// the thread that allocated it.
-    Applied { audit: AuditRecord, changes: Arc<[CatalogChange]>, versions: Vec<u64>, config_version: u64 },
+    Applied { audit: AuditRecord, changes: Arc<[CatalogChange]>, replaced: Vec<Replaced>, config_version: u64 },
     /// Backfilled from a peer.
     Received { audit: storage::AuditRow, history: Vec<(ObjectRef, storage::HistoryRow)> },
 }
@@ -63,21 +64,16 @@ impl Rows {
     #[must_use]
     pub fn of(applied: Applied, config_version: u64, settings: Settings) -> Self {
         let Applied { changes, replaced, audit, .. } = applied;
-        let version = |(change, replaced): (&CatalogChange, &Replaced)| match change {
-            CatalogChange::Put(object) => object.version(),
-            CatalogChange::Remove(_) => replaced.version,
-        };
-        let versions = changes.iter().zip(&replaced).map(version).collect();
         let retention = Retention {
             history_versions_max: settings.history_versions_max.into(),
             audit_records_max: settings.audit_records_max,
         };
-        Self { content: Content::Applied { audit, changes, versions, config_version }, retention: Some(retention) }
+        Self { content: Content::Applied { audit, changes, replaced, config_version }, retention: Some(retention) }
     }
 
     /// The rows of an entry that changed no object.
     pub(crate) fn audit_only(audit: AuditRecord) -> Self {
-        let content = Content::Applied { audit, changes: Arc::new([]), versions: Vec::new(), config_version: 0 };
+        let content = Content::Applied { audit, changes: Arc::new([]), replaced: Vec::new(), config_version: 0 };
         Self { content, retention: None }
     }
 
@@ -98,21 +94,46 @@ impl Rows {
     /// Encodes the rows for the store.
     fn stored(&self) -> Vec<Row> {
         let mut rows: Vec<Row> = match &self.content {
-            Content::Applied { audit, changes, versions, config_version } => {
-                let row = |(change, version): (&CatalogChange, &u64)| {
-                    stored_revision(&change.reference(), &codec::history_row(audit, *config_version, change, *version))
+            Content::Applied { audit, changes, replaced, config_version } => {
+                let row = |(change, replaced): (&CatalogChange, &Replaced)| {
+                    let version = match change {
+                        CatalogChange::Put(object) => object.version(),
+                        CatalogChange::Remove(_) => replaced.version,
+                    };
+                    stored_revision(&change.reference(), &codec::history_row(audit, *config_version, change, version))
                 };
-                changes.iter().zip(versions).map(row).collect()
+                changes.iter().zip(replaced).filter(|(_, replaced)| replaced.history != HistoryEffect::Skip).map(row).collect()
             }
             Content::Received { history, .. } => history.iter().map(|(object, row)| stored_revision(object, row)).collect(),
         };
         rows.push(Row { key: RowKey::Audit { index: self.index(), seq: 0 }, body: self.audit().encode_to_vec().into() });
         rows
     }
+
+    /// The objects whose earlier rows are deleted. Backfilled rows name none, because the peer has deleted those.
+    fn pruned(&self) -> Vec<(String, String)> {
+        let Content::Applied { changes, replaced, .. } = &self.content else { return Vec::new() };
+        let pruned = changes.iter().zip(replaced).filter(|(_, replaced)| replaced.history == HistoryEffect::Truncate);
+        pruned.map(|(change, _)| stored_name(&change.reference())).collect()
+    }
+}
+
+/// Whether an object's `rows` lack a change by design: it was a roster step after an earlier row, or the object has been pruned since.
+#[must_use]
+pub fn is_omitted(rows: &[storage::HistoryRow], config_version: u64) -> bool {
+    let is_deletion =
+        |row: &storage::HistoryRow| matches!(row.change.as_ref().and_then(|it| it.kind.as_ref()), Some(Kind::Remove(_)));
+    rows.iter().all(|row| row.config_version != config_version)
+        && rows.iter().any(|row| row.config_version < config_version || is_deletion(row))
+}
+
+/// The kind and id under which the store has an object's history.
+fn stored_name(object: &ObjectRef) -> (String, String) {
+    (object.kind().as_str().to_owned(), object.id())
 }
 
 fn stored_revision(object: &ObjectRef, row: &storage::HistoryRow) -> Row {
-    let (kind, id) = (object.kind().as_str().to_owned(), object.id());
+    let (kind, id) = stored_name(object);
     Row { key: RowKey::History { kind, id, version: row.version, index: row.index }, body: row.encode_to_vec().into() }
 }
 
@@ -314,7 +335,7 @@ impl JournalReader {
 
     /// Revisions of one object from entries before `below`, newest first. Blocks on the disk.
     pub fn history(&self, reference: &ObjectRef, below: Option<u64>, limit: usize) -> Result<Vec<storage::HistoryRow>> {
-        let (kind, id) = (reference.kind().as_str().to_owned(), reference.id());
+        let (kind, id) = stored_name(reference);
         // The store orders rows by revision, which restarts when an object is recreated. There are few, so sort them by log
         // index.
         let mut rows: Vec<storage::HistoryRow> =

@@ -1,6 +1,8 @@
 //! The journal as readers see it, including after gaps and disk failures.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod releases;
+
 use tidegate_consensus::Frozen as _;
 use tidegate_machine::{Genesis, State};
 use tidegate_model::{
@@ -26,9 +28,10 @@ impl Log {
 
     fn rows(&mut self, command: Command) -> Rows {
         self.index += 1;
+        let is_step = matches!(command, Command::ControllerStep(_));
         let entry = Entry {
             proposed_at: Timestamp::from_secs(1_700_000_000),
-            principal: Principal::new("anonymous").unwrap(),
+            principal: Principal::new(if is_step { tidegate_machine::settings::CONTROLLER } else { "anonymous" }).unwrap(),
             auth_epoch: 0,
             request_id: RequestId::new(&format!("q{}", self.index)).unwrap(),
             seed: Seed([7; 32]),

@@ -200,6 +200,7 @@ impl Writer {
         if let Err(error) = self.store(&entries) {
             return self.block(error);
         }
+        self.truncate_pruned();
         let published = *self.shared.through.borrow();
         self.publish();
         if let Some(retention) = self.retention {
@@ -251,6 +252,16 @@ impl Writer {
             self.flushed_to = self.through;
         }
         Ok(())
+    }
+
+    /// Deletes the history of the objects that the batch has pruned. A failure only wastes disk space.
+    fn truncate_pruned(&self) {
+        let pruned = self.batch.iter().filter_map(|(_, rows)| rows.as_deref()).map(Rows::pruned);
+        for objects in pruned.filter(|objects| !objects.is_empty()) {
+            if let Err(error) = self.shared.journal.truncate_history(&objects) {
+                tracing::warn!(%error, "cannot delete the history of pruned releases");
+            }
+        }
     }
 
     /// Enforces the audit retention, one slice at a time.

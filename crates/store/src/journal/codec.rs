@@ -6,7 +6,7 @@ use bincode::Options;
 use serde::{Deserialize, Serialize};
 use serde_bytes::Bytes;
 
-use crate::limits::ROW_PART_BYTES;
+use crate::limits::ROW_PART_BYTES_MAX;
 
 /// The journal format that this build writes, and the highest that it reads. Each value has its own format byte.
 pub(crate) const FORMAT: u8 = 2;
@@ -71,7 +71,7 @@ fn options() -> impl Options {
     bincode::DefaultOptions::new()
         .with_fixint_encoding()
         .with_little_endian()
-        .with_limit(ROW_PART_BYTES as u64 + 64)
+        .with_limit(ROW_PART_BYTES_MAX as u64 + 64)
         .reject_trailing_bytes()
 }
 
@@ -97,6 +97,13 @@ pub(crate) fn decode<'v, T: Value<'v>>(bytes: &'v [u8]) -> Option<T> {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_longest_parts_of_released_builds_are_read() {
+        let body = vec![7; 48 * 1024];
+        let part = PartV1 { parts: 2, crc: 7, body: Bytes::new(&body) };
+        assert_eq!(decode::<PartV1>(&encode(&part)), Some(part));
+    }
 
     #[test]
     fn values_round_trip_and_other_bytes_are_rejected() {

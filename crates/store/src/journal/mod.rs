@@ -243,6 +243,14 @@ impl Journal {
         Ok(Purged { records, is_done: records < PURGE_SLICE_MAX as u64 })
     }
 
+    /// Removes all rows but the last from the history of distinct objects, each named by its kind and id.
+    ///
+    /// # Errors
+    /// `Unusable`.
+    pub fn truncate_history(&self, objects: &[(String, String)]) -> Result<(), JournalError> {
+        self.write(|opened| opened.truncate_history(objects))
+    }
+
     /// Flushes appended rows, so that they survive a process crash or a reopen.
     ///
     /// # Errors

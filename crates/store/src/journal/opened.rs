@@ -180,6 +180,13 @@ impl Opened {
         Ok(records)
     }
 
+    pub(super) fn truncate_history(&mut self, objects: &[(String, String)]) -> Result<(), TableError> {
+        let (mut changes, table) = (Changes::new(), self.table.as_ref());
+        let planned = objects.iter().try_for_each(|(kind, id)| self.history.add(table, (kind, id), 0, 1, &mut changes));
+        // After an error, the cache is ahead of the table.
+        planned.and_then(|()| self.apply(&changes)).inspect_err(|_| self.history = HistoryCache::default())
+    }
+
     pub(super) fn rebuilt(&mut self) -> Result<(), TableError> {
         self.table.apply(&BTreeMap::from([(meta_key(META_NEEDS_REBUILD), None)]))?;
         self.needs_rebuild = false;

@@ -228,6 +228,23 @@ fn history_keeps_its_newest_versions_only() {
     });
 }
 
+#[test]
+fn a_truncated_history_keeps_its_last_row_and_can_grow_again() {
+    on_both(|journal| {
+        let entry = |index: u64| {
+            let body = vec![1; if index.is_multiple_of(10) { 3 * ROW_PART_BYTES } else { 10 }];
+            (index, vec![history("old", index, index, &body), history("other", index, index, b"")])
+        };
+        journal.append_all(&Vec::from_iter((1..=75).map(entry))).unwrap();
+        for _ in 0..2 {
+            journal.truncate_history(&["old", "unknown"].map(|id| ("Release".to_owned(), id.to_owned()))).unwrap();
+            assert_eq!((indexes(journal, &versions_of("old")), indexes(journal, &versions_of("other")).len()), (vec![75], 75));
+        }
+        journal.append_all(&Vec::from_iter((76..=200).map(entry))).unwrap();
+        assert_eq!(indexes(journal, &versions_of("old")), Vec::from_iter(101..=200));
+    });
+}
+
 /// A batched append equals single appends, even if an object exceeds its limit within one batch. Replayed entries have no effect.
 #[test]
 fn batched_and_single_appends_are_equivalent() {

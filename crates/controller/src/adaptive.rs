@@ -7,6 +7,7 @@ pub(crate) mod control;
 mod crashes;
 mod learned;
 mod overtaken;
+mod slice_set;
 mod slots;
 mod standing;
 mod summary;

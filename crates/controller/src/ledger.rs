@@ -63,6 +63,8 @@ pub(crate) struct Summary {
     pub(crate) population: Population,
     /// The active targets without an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
+    /// Under a gate that learns, the targets that lost their slot, and have not been seen since the stage opened.
+    pub(crate) absent: Population,
     /// Its crashes and those of its control group.
     pub(crate) crashes: Comparison,
     /// Which of its own count as failures.

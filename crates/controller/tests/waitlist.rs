@@ -61,6 +61,20 @@ fn a_good_release_reaches_all_returning_devices_and_the_waitlist_ends() {
 }
 
 #[test]
+fn an_absent_slice_does_not_block_completion_and_keeps_its_canaries() {
+    for (attribute, live, absent) in [("model", 40, 600), ("model", 300, 200), ("carrier", 300, 200)] {
+        let (mut runner, all) = (Runner::new(), live + absent);
+        runner.sees(0..live, &[(attribute, "new")]).sees(live..all, &[(attribute, "retired")]);
+        runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+        assert_eq!(play(&mut runner, 0..live, 20, |_| &[Succeeded]).len(), live);
+        runner.expect("r1", "Completed all -");
+        assert!(has_waitlist(&runner, "r1"), "{attribute}, {live}");
+        let harmed = comes_back(&mut runner, live..all, &[Rebooting]).len();
+        assert!((1..=10).contains(&harmed), "{attribute}, {live}: {harmed}");
+    }
+}
+
+#[test]
 fn few_absent_targets_need_no_waitlist() {
     let runner = completed_without(4);
     assert!(!has_waitlist(&runner, "r1"));

@@ -9,6 +9,7 @@ use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepActio
 
 use super::assessment::Outlook;
 use super::learned::install_time;
+use super::slice_set::SliceSet;
 use super::{Census, Membership, Overtaken, Population, Tests};
 use crate::batch;
 use crate::gate_counts::GateCounts;
@@ -336,7 +337,21 @@ impl<'a> Slots<'a> {
         let present = self.ledger.present().take_while(move |_| prefers_present).filter(is_preferred);
         let others = self.ledger.candidates().take_while(move |_| !are_others_absent);
         let others = others.filter(move |candidate| !(prefers_present && is_preferred(candidate)));
+        let absent = self.absent_slices();
+        let others = others.filter(move |candidate| candidate.is_present || !absent.contains(candidate));
         present.chain(others).take_while(move |_| has_capacity)
+    }
+
+    /// The slices that have lost as many slots to absent devices as they have, such as a retired model. Trying the rest a few at a
+    /// time would take ever longer, because leases grow with the stage's age. The waitlist paces those that return.
+    fn absent_slices(&self) -> SliceSet<'a> {
+        if !self.prefers_present() || self.absent_at(None).is_none_or(|at| self.now < at) {
+            return SliceSet::default();
+        }
+        SliceSet::of(&self.ledger.summary().absent, self.population, |slice, absent| {
+            // Otherwise the stage has no more slots than the slice, and presence tracking looks for its live devices.
+            slice.proven < self.population.admitted.proven && (1..=absent).contains(&self.slice_allowance(slice))
+        })
     }
 
     /// A roster that takes only registered devices may have dismissed others before the first record existed.

@@ -1,20 +1,11 @@
 //! The steps of a [waitlist](tidegate_model::waitlist): who is put on it, who gets a slot, and when it ends.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tidegate_model::{Evidence, StepAction, pacing};
 
+use super::slice_set::SliceSet;
 use super::{Census, Slots, WeakProof};
 use crate::batch;
 use crate::limits::ROSTER_KEYS_MAX;
-
-/// The slices whose slots do not suffice for their unstarted targets.
-#[derive(Default, PartialEq, Eq)]
-struct Uncovered<'a> {
-    models: BTreeSet<&'a str>,
-    traits: BTreeSet<&'a str>,
-    has_windowed: bool,
-}
 
 impl<'a> Slots<'a> {
     /// The change that is due after the last stage has passed, if any.
@@ -22,12 +13,10 @@ impl<'a> Slots<'a> {
         let (admitted, unstarted) = (&self.population.admitted, &self.ledger.summary().unstarted);
         let targets = admitted.started() + unstarted.admitted.total();
         let covers_all = self.allowance().is_none_or(|allowance| targets <= allowance);
-        let Uncovered { models: uncovered_models, traits: uncovered_traits, has_windowed } = self.uncovered();
-        let (covers_windowed, covers_slices) = (!has_windowed, uncovered_models.is_empty() && uncovered_traits.is_empty());
-        let covers_carried = self.covers(Some(&self.population.carried), &unstarted.carried);
+        let (uncovered, covers_carried) = (self.uncovered(), self.covers(&self.population.carried, unstarted.carried.total()));
         let is_provisional = self.ledger.summary().weak_proof == WeakProof::Provisional;
         let is_in_doubt = self.tests.is_suspect(admitted) || self.ledger.summary().contact.loses_proven || is_provisional;
-        let is_covered = covers_all && covers_windowed && covers_carried && covers_slices && !is_in_doubt;
+        let is_covered = covers_all && covers_carried && uncovered.is_empty() && !is_in_doubt;
         if is_covered || unstarted.admitted.total() == 0 || targets > ROSTER_KEYS_MAX as u64 {
             let end = || StepAction::Pass { domain: None, evidence: Evidence::default() };
             return (!self.view.rollout().dismissed.is_empty()).then(end);
@@ -35,13 +24,7 @@ impl<'a> Slots<'a> {
         let joining = self
             .ledger
             .candidates()
-            .filter(|it| {
-                !covers_all
-                    || uncovered_models.contains(it.slices.model)
-                    || it.traits.iter().flatten().any(|name| uncovered_traits.contains(name))
-                    || it.slices.is_windowed && !covers_windowed
-                    || it.slices.is_carried && !covers_carried
-            })
+            .filter(|it| !covers_all || uncovered.contains(it) || it.slices.is_carried && !covers_carried)
             .take(ROSTER_KEYS_MAX.saturating_sub(self.taken()));
         let joining = batch::keys(joining.map(|candidate| candidate.key));
         if joining.is_empty() { self.step() } else { Some(StepAction::Dismiss(joining)) }
@@ -52,23 +35,15 @@ impl<'a> Slots<'a> {
     pub(super) fn would_open_blocked_slice(&self) -> bool {
         let next = self.view.rollout().stage_index as usize + 1;
         let ends_pacing = next < self.view.policy.stages.len() && !pacing::continues_pace(&self.view.policy, next);
-        ends_pacing && self.taken() < ROSTER_KEYS_MAX && self.uncovered() != Uncovered::default()
+        ends_pacing && self.taken() < ROSTER_KEYS_MAX && !self.uncovered().is_empty()
     }
 
-    fn uncovered(&self) -> Uncovered<'_> {
-        let (unstarted, population) = (&self.ledger.summary().unstarted, self.population);
-        let names = |all: &'a BTreeMap<String, Census>, admitted: &BTreeMap<String, Census>| {
-            all.iter().filter(|(name, left)| !self.covers(admitted.get(*name), left)).map(|(name, _)| name.as_str()).collect()
-        };
-        Uncovered {
-            models: names(&unstarted.models, &population.models),
-            traits: names(&unstarted.traits, &population.traits),
-            has_windowed: !self.covers(Some(&population.windowed), &unstarted.windowed),
-        }
+    /// The slices whose slots do not suffice for their unstarted targets.
+    fn uncovered(&self) -> SliceSet<'a> {
+        SliceSet::of(&self.ledger.summary().unstarted, self.population, |slice, unstarted| !self.covers(slice, unstarted))
     }
 
-    fn covers(&self, slice: Option<&Census>, unstarted: &Census) -> bool {
-        let census = slice.copied().unwrap_or_default();
-        unstarted.total() == 0 || census.started() + unstarted.total() <= self.slice_allowance(&census)
+    fn covers(&self, slice: &Census, unstarted: u64) -> bool {
+        unstarted == 0 || slice.started() + unstarted <= self.slice_allowance(slice)
     }
 }

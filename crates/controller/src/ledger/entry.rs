@@ -60,6 +60,10 @@ pub(super) enum Entry {
     Present,
     /// It has checked since the stage opened, but not while it had a slot.
     MissedSlot,
+    /// It lost its slot, and has not been seen since the stage opened.
+    Absent(Slices),
+    /// The same for one of its [`Traits`].
+    AbsentInSlice(Label),
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
 }
@@ -172,6 +176,7 @@ impl Entry {
             Self::InSlice { .. }
             | Self::FromWaitlist(_)
             | Self::UnstartedInSlice(_)
+            | Self::AbsentInSlice(_)
             | Self::NotUpdated { .. }
             | Self::Updated { .. } => None,
             Self::InProgress { .. }
@@ -188,6 +193,7 @@ impl Entry {
             | Self::Earlier { .. }
             | Self::Proven
             | Self::MissedSlot
+            | Self::Absent(_)
             | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }

@@ -96,6 +96,8 @@ pub(super) fn of(
             Entry::Unstarted(slices) => {
                 sums.summary.unstarted.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices);
             }
+            Entry::Absent(slices) => sums.summary.absent.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices),
+            Entry::AbsentInSlice(slice) => sums.summary.absent.add_trait(labels.text(slice), Standing::Waiting, devices),
             Entry::JustUpdated => sums.summary.contact.just_updated = devices,
             Entry::Young => sums.summary.unsettled.young = devices,
             Entry::LateCrash { excused_by } => {

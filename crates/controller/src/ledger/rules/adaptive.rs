@@ -40,8 +40,8 @@ impl Rules {
             self.idle_entries(row, labels, emit);
         }
         let slot = self.slot(row);
-        if slot == Some(Slot::Dismissed) && self.is_present(row) && !row.is_blocked() {
-            emit(Entry::MissedSlot, Period::ALWAYS);
+        if slot == Some(Slot::Dismissed) && !row.is_blocked() {
+            self.dismissal_entries(row, labels, emit);
         }
         let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
         let is_admitted = is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning));
@@ -97,6 +97,15 @@ impl Rules {
                 emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
                 traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
             }
+        }
+    }
+
+    fn dismissal_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
+        if self.is_present(row) {
+            emit(Entry::MissedSlot, Period::ALWAYS);
+        } else if self.learned().is_some() && !self.has_passed {
+            emit(Entry::Absent(self.slices_of(row, labels)), Period::ALWAYS);
+            self.traits_of(row, labels).into_iter().flatten().for_each(|slice| emit(Entry::AbsentInSlice(slice), Period::ALWAYS));
         }
     }
 

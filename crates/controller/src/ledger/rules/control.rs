@@ -22,10 +22,14 @@ impl Rules {
         let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
         let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
         let was_offered = seen.offered.as_ref() == Some(&self.release);
-        // Without those that go on to a later release, only the lost devices would remain in a slice.
-        let has_gone_on =
-            |trial: &Trial| trial.healthy_since().is_some() && seen.offered.as_ref().is_some_and(|it| self.later.contains(it));
-        if !was_offered && row.trial.is_some_and(|trial| !has_gone_on(trial)) && !self.is_withdrawn {
+        let has_gone_on = seen.offered.as_ref().is_some_and(|it| self.later.contains(it));
+        let stays = |trial: &Trial| match has_gone_on {
+            // Without these, only the lost devices would remain in a slice.
+            true => trial.healthy_since().is_some(),
+            // Its report is often logged before its offer, and must not free its slot in the slice.
+            false => row.is_on_roster && !self.has_dropped_roster,
+        };
+        if !was_offered && !row.trial.is_none_or(stays) && !self.is_withdrawn {
             return traits;
         }
         // Devices that fail or ignore every release collect on old ones, and say nothing about them.

@@ -102,11 +102,12 @@ pub(crate) fn held(
     Some(describe(view, target.domain, &counted.of(target.domain), summary.unwrap_or(&Summary::default())))
 }
 
-/// After the last stage, only a waitlist can be held: by the devices that have lost contact.
+/// After the last stage, only a waitlist can be held: by the devices that have lost contact or do not finish.
 fn held_waitlist(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counts: &GateCounts) -> Option<Finding> {
     waitlist::of(view.release(), &view.policy).filter(|_| view.rollout().state != RolloutState::Paused)?;
-    let summary = reports.ledgers.get(view.release())?.summary();
-    counts.adaptive.loses_contact.then(|| describe(view, None, counts, summary))
+    let ledger = reports.ledgers.get(view.release())?;
+    let is_blocked = ledger.tests(view.stage()?)?.is_blocked_by_overdue(&ledger.summary().population);
+    (counts.adaptive.loses_contact || is_blocked).then(|| describe(view, None, counts, ledger.summary()))
 }
 
 /// Whether all devices that began are proven, and others have a slot.
@@ -180,8 +181,8 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let are_missing =
         counts.adaptive.loses_contact || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
-    let slice = adaptive::lost_slice(&summary.population).map(|slice| format!("{slice}: ")).unwrap_or_default();
-    let lost = format!("{slice}devices have stopped checking since they began to update");
+    let slice = adaptive::overdue_slice(&summary.population).filter(|_| lost_proven.is_none());
+    let slice = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
     let is_hanging = census.unfinished() > census.not_begun + census.download_errors;
     let is_unconfirmed = census.healthy() == 0 && (is_hanging || census.deferred > 0);
     let (cause, problem, command) = if counts.known == 0 {
@@ -197,7 +198,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     } else if are_missing && summary.contact.overdue.explains(missing) {
         (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
     } else if are_missing {
-        (HeldCause::NoReports, lost.as_str(), outcomes)
+        (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
         (HeldCause::DownloadErrors, "devices cannot download the release", outcomes)
     } else if counts.adaptive.is_worse && census.unfinished() + census.deferred > 0 {
@@ -228,6 +229,6 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     };
     let known = counts.known;
     let message =
-        format!("stage {stage}{place}: {problem} ({known} known devices; {numbers}). Investigate with `{command}`{skip}");
+        format!("stage {stage}{place}: {slice}{problem} ({known} known devices; {numbers}). Investigate with `{command}`{skip}");
     Finding { held: Held { cause, message }, suspicion }
 }

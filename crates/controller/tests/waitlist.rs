@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_controller::EventKind::{self, Rebooting, Succeeded};
+use tidegate_controller::EventKind::{self, Downloading, Rebooting, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_eligibility::{Query, Reason, Request, Snapshot, Stamp, decide, decide_unmonitored};
 use tidegate_model::{
@@ -60,14 +60,46 @@ fn a_good_release_reaches_all_returning_devices_and_the_waitlist_ends() {
     assert!(runner.release("r1").rollout.dismissed.is_empty());
 }
 
+/// The `live` devices have completed the rollout. The others were away, and have another value of `attribute`.
+fn completed_without_slice(attribute: &str, live: usize, all: usize) -> Runner {
+    let mut runner = Runner::new();
+    runner.sees(0..live, &[(attribute, "new")]).sees(live..all, &[(attribute, "retired")]);
+    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    assert_eq!(play(&mut runner, 0..live, 20, |_| &[Succeeded]).len(), live);
+    runner.expect("r1", "Completed all -");
+    runner
+}
+
+#[test]
+fn a_report_that_is_logged_before_its_offer_frees_no_slot_in_a_slice() {
+    for (attribute, kind) in [("model", Rebooting), ("site", Rebooting), ("site", Succeeded)] {
+        let mut runner = completed_without_slice(attribute, 40, 200);
+        (40..200).for_each(|device| runner.refresh(device));
+        runner.settle();
+        let canaries = runner.offered(200, "r1").split_off(&40);
+        assert_eq!(canaries.len(), 10);
+        canaries.iter().for_each(|device| _ = runner.reports(*device, "r1", kind, ""));
+        assert_eq!(runner.offered(200, "r1").split_off(&40), canaries, "{attribute}, {kind:?}");
+    }
+}
+
+#[test]
+fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
+    for attribute in ["model", "site"] {
+        let mut runner = completed_without_slice(attribute, 300, 500);
+        let canaries = play(&mut runner, 300..500, 4, |_| &[Downloading]);
+        let message = runner.release("r1").rollout.held().expect(attribute).message;
+        assert!(message.contains(&format!("{attribute} retired: ")) && message.contains("tidegate rollback"), "{message}");
+        canaries.iter().for_each(|device| _ = runner.reports(*device, "r1", Succeeded, ""));
+        assert_eq!((canaries.len(), runner.release("r1").rollout.held()), (10, None));
+    }
+}
+
 #[test]
 fn an_absent_slice_does_not_block_completion_and_keeps_its_canaries() {
     for (attribute, live, absent) in [("model", 40, 600), ("model", 300, 200), ("carrier", 300, 200)] {
-        let (mut runner, all) = (Runner::new(), live + absent);
-        runner.sees(0..live, &[(attribute, "new")]).sees(live..all, &[(attribute, "retired")]);
-        runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
-        assert_eq!(play(&mut runner, 0..live, 20, |_| &[Succeeded]).len(), live);
-        runner.expect("r1", "Completed all -");
+        let all = live + absent;
+        let mut runner = completed_without_slice(attribute, live, all);
         assert!(has_waitlist(&runner, "r1"), "{attribute}, {live}");
         let harmed = comes_back(&mut runner, live..all, &[Rebooting]).len();
         assert!((1..=10).contains(&harmed), "{attribute}, {live}: {harmed}");

@@ -296,6 +296,16 @@ impl Tests {
         population.slices().any(|(census, _)| is_most(census) && self.misses_many(census, population.slice_count()))
     }
 
+    /// Whether overdue devices have stopped the growth of the roster, or of a slice in which they are the majority. Devices that one
+    /// fault has hit can be stalled, missing or silent, depending on their check intervals, so they are tested together.
+    pub(crate) fn is_blocked_by_overdue(&self, population: &Population) -> bool {
+        let stops = |census: &Census, slices: usize| {
+            census.pending() == 0 && self.stalls.stop(census.overdue(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
+        };
+        stops(&population.admitted, 1)
+            || population.slices().any(|(it, _)| it.overdue() > it.healthy() && stops(it, population.slice_count()))
+    }
+
     /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
     fn may_lose_contact(&self, census: &Census) -> bool {
         census.pending() + self.contact.just_updated > 0
@@ -384,6 +394,19 @@ mod tests {
         };
         assert_eq!([(3, 2, 15), (1, 3, 16)].map(brakes), [true; 2]);
         assert_eq!([(3, 0, 17), (1, 1, 18), (3, 45, 952)].map(brakes), [false; 3]);
+    }
+
+    #[test]
+    fn the_stalled_and_silent_canaries_of_a_slice_are_tested_together() {
+        let is_blocked = |slice: Census| {
+            let models = [("old".to_owned(), slice), ("new".to_owned(), Census { proven: 400, ..Census::default() })].into();
+            let admitted = Census { proven: slice.proven + 400, ..slice };
+            tests().is_blocked_by_overdue(&Population { admitted, models, ..Population::default() })
+        };
+        let dead = |silent| Census { silent, failed: silent, stalled: 10 - silent, ..Census::default() };
+        assert!((0..=10).map(dead).all(is_blocked));
+        assert!(!is_blocked(Census { not_begun: 10, ..dead(0) }), "they wait for a window");
+        assert!(!is_blocked(Census { soaking: 1, ..dead(0) }), "its proof will earn slots");
     }
 
     #[test]

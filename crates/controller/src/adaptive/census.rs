@@ -90,6 +90,11 @@ impl Census {
         self.stalled + self.lost
     }
 
+    /// Devices that are overdue with an outcome or a check, apart from those that keep checking and have not begun.
+    pub(crate) const fn overdue(&self) -> u64 {
+        self.unfinished() - self.not_begun + self.missing + self.silent
+    }
+
     /// Devices that may succeed much later.
     pub(crate) const fn postponed(&self) -> u64 {
         self.deferred + self.hanging

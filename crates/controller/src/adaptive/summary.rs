@@ -86,16 +86,15 @@ pub(crate) fn weak_proof(census: &Census) -> Option<String> {
     Some(format!("weaker evidence: {weak} of the updated devices have no known check interval yet, so their own report counts"))
 }
 
-/// The slice that explains why most of the lost devices have lost contact, if one does.
-pub(crate) fn lost_slice(population: &Population) -> Option<String> {
+/// The slice that explains most of the overdue devices, if one does.
+pub(crate) fn overdue_slice(population: &Population) -> Option<String> {
     let models = population.models.iter().filter(|(model, _)| !model.is_empty());
     let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
     let windowed = population.is_partly_windowed().then(|| ("maintenance window".to_owned(), &population.windowed));
     let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
-    let lost = |census: &Census| census.missing + census.silent;
-    let has_most = |census: &Census| lost(census) > census.healthy().max(1) && 2 * lost(census) > lost(&population.admitted);
+    let has_most = |it: &Census| it.overdue() > it.healthy().max(1) && 2 * it.overdue() > population.admitted.overdue();
     let causes = slices.filter(|(_, census)| has_most(census) && !is_bystander(census, population));
-    causes.min_by_key(|(_, census)| (std::cmp::Reverse(lost(census)), census.healthy())).map(|(name, _)| name)
+    causes.min_by_key(|(_, census)| (std::cmp::Reverse(census.overdue()), census.healthy())).map(|(name, _)| name)
 }
 
 fn harmed(census: &Census) -> u64 {
@@ -176,7 +175,7 @@ mod tests {
         let census = |missing, proven| Census { missing, proven, ..Census::default() };
         let named = |others| {
             let models = [("akita".to_owned(), census(others, 51)), ("corgi".to_owned(), census(4, 2))].into();
-            lost_slice(&Population { admitted: census(others + 4, 53), models, ..Population::default() })
+            overdue_slice(&Population { admitted: census(others + 4, 53), models, ..Population::default() })
         };
         assert_eq!([named(1), named(7)], [Some("model corgi".to_owned()), None]);
     }

@@ -1,7 +1,7 @@
 //! Plans a release that does not exist yet.
 
 use tidegate_machine::stages::can_continue_behind;
-use tidegate_model::{Command, Document, HeldCause, Release, RolloutState, Spec, StageState, Transition, Verb};
+use tidegate_model::{Command, Document, HeldCause, Release, RolloutState, Spec, StageState, Transition, Verb, continuous};
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
@@ -24,14 +24,20 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let next = order::place(cx, target, Some(version), allowed, &mut plan)?;
     let mut policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
     let becomes_latest = !wanted.draft && next.is_none();
-    if let Some(latest) = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| becomes_latest && !wanted.supersede) {
-        if !can_continue_behind(latest, &graph::policy(cx.catalog, &latest.id), cx.now) {
-            let is_paused = latest.rollout.state == RolloutState::Paused;
-            return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
-        }
-        let notice = if latest.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
-        plan.notices.push(notice(latest.id.clone()));
-        plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
+    let constrained = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| !wanted.supersede);
+    let can_continue = |it: &&Release| can_continue_behind(it, &graph::policy(cx.catalog, &it.id), cx.now);
+    if let Some(latest) = constrained.filter(|latest| becomes_latest && !can_continue(latest)) {
+        let is_paused = latest.rollout.state == RolloutState::Paused;
+        return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
+    }
+    // A rollout also continues behind a latest release that was withdrawn.
+    let is_overtaken = |it: &&Release| continuous::is_overtaken(it, &graph::policy(cx.catalog, &it.id));
+    let overtaken = graph::published(cx.catalog, target).into_iter().filter(is_overtaken);
+    let behind = constrained.filter(can_continue).or_else(|| overtaken.max_by_key(|it| it.rollout.activated_at));
+    if let Some(behind) = behind.filter(|_| next.is_none() && !wanted.supersede) {
+        let notice = if behind.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
+        plan.notices.extend((becomes_latest && behind.rollout.state != RolloutState::Paused).then(|| notice(behind.id.clone())));
+        plan.notices.extend(policy::keep_limit(cx.catalog, behind, policy.as_mut()));
     }
     if becomes_latest && !wanted.supersede {
         let are_silent = |it: &&Release| it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);

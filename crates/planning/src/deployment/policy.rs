@@ -1,7 +1,7 @@
 //! Chooses the policy of a release: the requested stages or ramp, else the cohort's default policy, else the built-in one.
 
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
-use tidegate_model::{Catalog, DefaultPolicy, Invalid, Release, environment, update_slots};
+use tidegate_model::{Catalog, DefaultPolicy, Invalid, Release, continuous, environment, update_slots};
 
 use super::{Names, Notice, Request};
 use crate::staging::{self, DEFAULT_BAKE, FIXED_SAMPLE, Staging};
@@ -37,7 +37,7 @@ pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result
 
 /// Gives a policy without `max_unavailable` that of the rollout which continues `behind` it, because only the latest limit applies.
 pub(super) fn keep_limit(catalog: &Catalog, behind: &Release, policy: Option<&mut DefaultPolicy>) -> Option<Notice> {
-    let limit = update_slots::limit(catalog, behind)?;
+    let limit = update_slots::limit(catalog, continuous::latest(catalog, behind))?;
     let stages = policy.map(|policy| &mut policy.stages[..]).unwrap_or_default();
     let Some(first) = stages.first().and_then(|stage| stage.gate.as_ref()) else {
         return Some(Notice::LimitEnded(behind.id.clone(), limit));

@@ -212,6 +212,22 @@ fn a_rollout_that_continues_behind_a_new_release_stays_limited() {
 }
 
 #[test]
+fn the_limit_of_a_rollout_is_kept_in_a_draft_and_across_a_withdrawn_release() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let limit = MaxUnavailable::parse("1").unwrap();
+    let running = cluster.deploy(NewRelease { max_unavailable: Some(limit), ..new("2.0.0") }).release;
+    let kept = Notice::LimitKept(running.clone(), limit);
+    assert!(cluster.plan(NewRelease { draft: true, ..new("3.0.0") }).unwrap().notices.contains(&kept));
+    let bad = cluster.deploy(new("3.0.0")).release;
+    let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
+    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options, cluster.version());
+    cluster.run(rollback.command.unwrap()).unwrap();
+    let notices = cluster.deploy(new("4.0.0")).notices;
+    assert!(notices.contains(&kept) && notices.contains(&Notice::ContinuesBehind(running)), "{notices:?}");
+    assert_eq!(cluster.stages("web-4.0.0")[0].gate.as_ref().unwrap().max_unavailable, Some(limit));
+}
+
+#[test]
 fn superseding_announces_every_rollout_that_it_withdraws() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let older = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);

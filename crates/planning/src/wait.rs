@@ -11,6 +11,8 @@ use crate::RolloutView;
 
 /// Bakes without an outcome after which the online devices of a waitlist are no longer awaited.
 const WAITLIST_BAKES: u64 = 3;
+/// The same while others install. An absence can raise their check interval eightfold, and with it the time until the gate holds.
+const WAITLIST_INSTALL_BAKES: u64 = 8 * WAITLIST_BAKES;
 
 /// A condition to wait for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +72,8 @@ impl Stragglers {
     /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
         let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
-        let Some(counts) = rollout.total_counts.filter(|_| !(has(Cause::Waitlist) && has(Cause::NoReports))) else {
+        let is_held = [Cause::NoReports, Cause::DownloadErrors, Cause::TooFewSuccesses].into_iter().any(has);
+        let Some(counts) = rollout.total_counts.filter(|_| !(has(Cause::Waitlist) && is_held)) else {
             return false;
         };
         let (outcomes, online) = (counts.succeeded + counts.failed, rollout.online.unwrap_or_default());
@@ -85,7 +88,8 @@ impl Stragglers {
             self.expected = outcomes + counts.running + online;
         }
         let has_more = counts.running > 0 || outcomes < self.expected;
-        let bakes = if has(Cause::WaitlistOnline) { WAITLIST_BAKES } else { u64::from(has_more) };
+        let listed_bakes = if counts.running > 0 { WAITLIST_INSTALL_BAKES } else { WAITLIST_BAKES };
+        let bakes = if has(Cause::WaitlistOnline) { listed_bakes } else { u64::from(has_more) };
         let period = policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period);
         self.moved_at.zip(period).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
     }
@@ -168,8 +172,15 @@ mod tests {
 
     #[test]
     fn a_held_waitlist_is_not_awaited() {
-        let held = &[Cause::NoReports, Cause::Waitlist, Cause::WaitlistOnline];
-        assert_eq!(waits(&[(100, 5, 0, ONLINE), (101, 6, 0, held)]), [true, false]);
+        for cause in [Cause::NoReports, Cause::DownloadErrors, Cause::TooFewSuccesses] {
+            let held = &[cause, Cause::Waitlist, Cause::WaitlistOnline];
+            assert_eq!(waits(&[(100, 5, 0, ONLINE), (101, 6, 0, held)]), [true, false]);
+        }
+    }
+
+    #[test]
+    fn the_canaries_of_a_waitlist_are_awaited_until_the_gate_can_have_judged_them() {
+        assert_eq!(waits(&[(0, 40, 10, ONLINE), (200, 40, 10, ONLINE), (240, 40, 10, ONLINE)]), [true, true, false]);
     }
 
     #[test]

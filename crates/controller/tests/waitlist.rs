@@ -107,6 +107,16 @@ fn an_absent_slice_does_not_block_completion_and_keeps_its_canaries() {
 }
 
 #[test]
+fn devices_whose_version_has_no_release_have_their_own_canaries() {
+    let mut runner = Runner::new();
+    runner.sees(0..200, &[]).reported(0..40, "r0", EventKind::Running);
+    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    assert_eq!(play(&mut runner, 0..40, 20, |_| &[Succeeded]).len(), 40);
+    assert_eq!(comes_back(&mut runner, 40..200, &[Rebooting]).len(), 10);
+    assert!(runner.explain("r1").waits.concat().contains("previous release (unknown): "));
+}
+
+#[test]
 fn few_absent_targets_need_no_waitlist() {
     let runner = completed_without(4);
     assert!(!has_waitlist(&runner, "r1"));

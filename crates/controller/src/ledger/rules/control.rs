@@ -14,6 +14,9 @@ use crate::limits::{
 };
 use crate::metrics::Contribution;
 
+/// Stands for all versions that have no release. No id can equal it.
+const UNKNOWN_RELEASE: &str = "(unknown)";
+
 impl Rules {
     /// An update can change what a device reports, so these are its values at the offer.
     pub(super) fn traits_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Traits {
@@ -36,8 +39,8 @@ impl Rules {
         let has_skipped =
             if was_offered { seen.history.has_skipped_offer } else { row.trial.is_none() && seen.has_pending_offer() };
         let (previous, others) = traits.split_at_mut(1);
-        previous[0] =
-            self.previous(row).filter(|_| !has_skipped).map(|release| labels.intern_pair(PREVIOUS_RELEASE, release.as_str()));
+        let release = self.previous(row).map_or(UNKNOWN_RELEASE, ReleaseId::as_str);
+        previous[0] = (!has_skipped).then(|| labels.intern_pair(PREVIOUS_RELEASE, release));
         for (name, value) in seen.facts.attributes().take_while(|_| learned.attributes[0].is_some()) {
             let hash = Some(Name::of(name));
             let Some(index) = learned.attributes.iter().position(|sliced| *sliced == hash) else { continue };

@@ -5,17 +5,19 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
+use tidegate_controller::health::History;
 use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
-use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
-use tidegate_controller::{Attribution, CheckTiming, Checks, CrashStats, Ending, Event, Finished, Sighting, VersionChange};
-use tidegate_model::cadence::Cadence;
-use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Span, Timestamp};
-use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_controller::health::rows::{HealthRow, Reports, SeenRow, Trial};
+use tidegate_controller::{Attribution, CheckTiming, CrashStats, Event, Finished, Sighting, VersionChange};
+use tidegate_model::{BundleId, CohortId, DeviceKey, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::event_state_record::Kind;
 
 use crate::convert::read_event;
+use crate::field_codec::{
+    checks_in, checks_out, describe, device_checks, history_in, history_out, moment_in, moment_out, release_in, release_out,
+    trial_in, trial_out,
+};
 use crate::limits::IDS_PER_RECORD;
 use crate::log_state::LogState;
 
@@ -86,10 +88,6 @@ fn check_format(format: u32, min_reader: u32) -> Result<(), String> {
     Ok(())
 }
 
-fn describe(invalid: Invalid) -> String {
-    invalid.to_string()
-}
-
 pub(crate) fn decode_entry(payload: &[u8]) -> Result<Entry, String> {
     let entry = storage::EventLogEntry::decode(payload).map_err(|error| error.to_string())?;
     check_format(entry.format, entry.min_reader)?;
@@ -141,72 +139,6 @@ pub(crate) fn add_sighting(entry: &mut storage::EventLogEntry, extension: &mut s
 
 fn timing_in(check: &storage::DeviceChecks) -> Option<CheckTiming> {
     Some(CheckTiming { at: Timestamp::from_millis(check.at_ms?), interval: check.interval_ms.map(Span::from_millis) })
-}
-
-pub(crate) fn checks_out(Checks { last_at, cadence }: Checks) -> storage::DeviceChecks {
-    device_checks(Some(last_at), Some(cadence.interval), cadence.gaps)
-}
-
-fn device_checks(at: Option<Timestamp>, interval: Option<Span>, gaps: u8) -> storage::DeviceChecks {
-    let mut checks = storage::DeviceChecks::default();
-    (checks.at_ms, checks.interval_ms, checks.gaps) = (at.map(Timestamp::as_millis), interval.map(Span::as_millis), gaps.into());
-    checks
-}
-
-pub(crate) fn checks_in(checks: storage::DeviceChecks) -> Option<Checks> {
-    let cadence = Cadence { interval: Span::from_millis(checks.interval_ms?), gaps: checks.gaps.try_into().ok()? };
-    Some(Checks { last_at: Timestamp::from_millis(checks.at_ms?), cadence })
-}
-
-/// `None` if it is empty.
-pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
-    let mut stored = storage::DeviceHistory::default();
-    stored.last_crash_at_ms = history.last_crash_at.map(Timestamp::as_millis);
-    stored.crashed_before_ms = history.crashed_before.map(Span::as_millis);
-    stored.earlier_crash_at_ms = history.earlier_crash_at.map(Timestamp::as_millis);
-    stored.crashed_twice_before_ms = history.crashed_twice_before.map(Span::as_millis);
-    stored.updated_at_ms = history.updated_at.map(Timestamp::as_millis);
-    (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
-    (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
-    stored.metrics_since_ms = history.metrics.since.map(Timestamp::as_millis);
-    stored.metrics = history.metrics.series.iter().map(series_out).collect();
-    (*history != History::default()).then_some(stored)
-}
-
-pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
-    let stored = stored.unwrap_or_default();
-    History {
-        last_crash_at: stored.last_crash_at_ms.map(Timestamp::from_millis),
-        crashed_before: stored.crashed_before_ms.map(Span::from_millis),
-        earlier_crash_at: stored.earlier_crash_at_ms.map(Timestamp::from_millis),
-        crashed_twice_before: stored.crashed_twice_before_ms.map(Span::from_millis),
-        updated_at: stored.updated_at_ms.map(Timestamp::from_millis),
-        has_skipped_offer: stored.has_skipped_offer,
-        previous: ReleaseId::new(&stored.previous).ok(),
-        has_refused: stored.has_refused,
-        replaced: stored.replaced,
-        metrics: Metrics {
-            since: stored.metrics_since_ms.map(Timestamp::from_millis),
-            series: stored.metrics.into_iter().map(series_in).collect(),
-        },
-    }
-}
-
-fn series_out(series: &MetricSeries) -> storage::DeviceMetric {
-    let mut stored = storage::DeviceMetric::default();
-    (stored.name, stored.before) = (series.name.clone(), series.before);
-    // Without an earlier sample, the next one keeps its place.
-    let samples = [series.earlier.or(series.next_earlier), series.next_earlier, series.latest].into_iter().flatten();
-    (stored.at_ms, stored.values) = samples.map(|it| (it.at.as_millis(), it.value)).unzip();
-    stored
-}
-
-fn series_in(stored: storage::DeviceMetric) -> MetricSeries {
-    let sample = |(at, value)| Sample { at: Timestamp::from_millis(at), value };
-    let mut samples = stored.at_ms.into_iter().zip(stored.values).map(sample).rev();
-    let (latest, earlier, next_earlier) = (samples.next(), samples.next_back(), samples.next());
-    let earlier = earlier.filter(|earlier| Some(*earlier) != next_earlier);
-    MetricSeries { name: stored.name, before: stored.before, earlier, next_earlier, latest }
 }
 
 fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
@@ -493,15 +425,6 @@ fn rows_in(kind: Kind, extension: storage::EventStateExtension) -> Result<Vec<He
     }])
 }
 
-/// An absent release is stored as the empty string.
-pub(crate) fn release_out(release: Option<&ReleaseId>) -> String {
-    release.map(ReleaseId::to_string).unwrap_or_default()
-}
-
-pub(crate) fn release_in(release: &str) -> Result<Option<ReleaseId>, String> {
-    Some(release).filter(|release| !release.is_empty()).map(ReleaseId::new).transpose().map_err(describe)
-}
-
 fn device_in(device: &str) -> Result<DeviceKey, String> {
     DeviceKey::new(device).map_err(describe)
 }
@@ -537,15 +460,6 @@ fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
     })
 }
 
-fn moment_out(moment: Moment) -> Option<storage::Moment> {
-    Some(storage::Moment { at_ms: moment.at.as_millis(), arrival: moment.arrival })
-}
-
-fn moment_in(moment: Option<storage::Moment>) -> Result<Moment, String> {
-    let moment = moment.ok_or("a moment is missing")?;
-    Ok(Moment { at: Timestamp::from_millis(moment.at_ms), arrival: moment.arrival })
-}
-
 fn code_out(release: &ReleaseId, code: String, reports: Reports) -> storage::FailureCode {
     let reporters = reports
         .reporters
@@ -572,67 +486,4 @@ fn code_in(code: storage::FailureCode) -> Result<HealthRow, String> {
 
 fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage::Attempt {
     storage::Attempt { release: release.to_string(), device: device.to_string(), ..trial_out(trial) }
-}
-
-/// An attempt without its release and device.
-pub(crate) fn trial_out(trial: Trial) -> storage::Attempt {
-    let outcome = |outcome: Outcome| storage::AttemptOutcome {
-        ending: match outcome.ending {
-            Ending::Succeeded => InstallEventKind::Succeeded,
-            Ending::Failed => InstallEventKind::Failed,
-            Ending::RolledBack => InstallEventKind::RolledBackLocally,
-        }
-        .into(),
-        at_ms: outcome.at.as_millis(),
-        taken_in: moment_out(outcome.ingested),
-        stage: outcome.stage,
-        is_download_error: outcome.is_download_error,
-    };
-    storage::Attempt {
-        release: String::new(),
-        device: String::new(),
-        first_in: trial.first_in,
-        attempted_in: trial.attempted_in,
-        outcomes: trial.outcomes.into_iter().map(outcome).collect(),
-        failures_ms: trial.failures.into_iter().map(Timestamp::as_millis).collect(),
-        heard_at_ms: trial.reported_at.map(Timestamp::as_millis),
-        before: release_out(trial.before.as_ref()),
-        is_downloading: trial.is_downloading,
-        began_at_ms: trial.began_at.map(Timestamp::as_millis),
-        rebooted_at_ms: trial.rebooted_at.map(Timestamp::as_millis),
-        is_deferred: trial.is_deferred,
-        crashes: trial.crashes.into_iter().filter_map(moment_out).collect(),
-    }
-}
-
-pub(crate) fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
-    let outcome = |outcome: storage::AttemptOutcome| {
-        let ending = match InstallEventKind::try_from(outcome.ending) {
-            Ok(InstallEventKind::Succeeded) => Ending::Succeeded,
-            Ok(InstallEventKind::Failed) => Ending::Failed,
-            Ok(InstallEventKind::RolledBackLocally) => Ending::RolledBack,
-            Ok(_) | Err(_) => return Err(format!("an attempt cannot end with {}", outcome.ending)),
-        };
-        let at = Timestamp::from_millis(outcome.at_ms);
-        Ok(Outcome {
-            ending,
-            at,
-            ingested: moment_in(outcome.taken_in)?,
-            stage: outcome.stage,
-            is_download_error: outcome.is_download_error,
-        })
-    };
-    Ok(Trial {
-        first_in: attempt.first_in,
-        attempted_in: attempt.attempted_in,
-        outcomes: attempt.outcomes.into_iter().map(outcome).collect::<Result<_, String>>()?,
-        failures: attempt.failures_ms.into_iter().map(Timestamp::from_millis).collect(),
-        reported_at: attempt.heard_at_ms.map(Timestamp::from_millis),
-        before: release_in(&attempt.before)?,
-        is_downloading: attempt.is_downloading,
-        began_at: attempt.began_at_ms.map(Timestamp::from_millis),
-        rebooted_at: attempt.rebooted_at_ms.map(Timestamp::from_millis),
-        is_deferred: attempt.is_deferred,
-        crashes: attempt.crashes.into_iter().map(|crash| moment_in(Some(crash))).collect::<Result<_, String>>()?,
-    })
 }

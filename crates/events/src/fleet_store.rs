@@ -15,10 +15,11 @@ use tokio::sync::watch;
 
 use crate::archive::EventArchive;
 use crate::availability::RunFault;
-use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_ID_BUFFER_PART, FLEET_WRITE_BUFFER_PART};
+use crate::limits::{FLEET_BLOCK_CACHE_PART, FLEET_ROW_CACHE_PART, FLEET_WRITE_BUFFER_PART};
 use crate::log_state::LogState;
-use crate::stored_rows::{self, StoredRows};
-use crate::stored_state;
+use crate::row_cache::CachedView;
+use crate::write_path::WritePath;
+use crate::{row_format, stored_state};
 
 /// The directory of the stores, within that of the event log.
 pub(crate) const FLEET_DIR: &str = "fleet";
@@ -43,10 +44,11 @@ pub(crate) struct FleetStores {
 pub(crate) struct FleetStore {
     stores: FleetStores,
     path: PathBuf,
+    pub(crate) write_path: WritePath,
     files: OnceLock<Arc<SortedStore>>,
     /// Held during a write.
     writes: Mutex<Writes>,
-    /// The [`buffer_usage`] at which the rows are written.
+    /// The [`WritePath::usage`] at which the rows are written.
     flush_at: AtomicUsize,
     is_compacting: Arc<AtomicBool>,
     is_verifying: watch::Sender<bool>,
@@ -101,7 +103,7 @@ impl FleetStores {
     pub(crate) fn open(&self, path: PathBuf) -> io::Result<(LogState, Arc<FleetStore>)> {
         let files = SortedStore::open(Arc::clone(&self.platform.vfs), &path, self.cache_bytes / FLEET_BLOCK_CACHE_PART)?;
         let store = self.store_at(path);
-        let state = stored_state::read(store.rows(files.view()), self.cluster_id, self.epoch)?;
+        let state = stored_state::read(self.cached(files.view()), Arc::clone(&self.fault), self.cluster_id, self.epoch)?;
         self.usage.0.store(files.bytes(), Ordering::Relaxed);
         store.writes().is_garbage = Some(garbage_of(&state.health));
         store.files.get_or_init(|| files);
@@ -109,14 +111,31 @@ impl FleetStores {
         Ok((state, store))
     }
 
-    fn store_at(&self, path: PathBuf) -> Arc<FleetStore> {
-        let (files, writes, is_compacting, is_verifying, is_closed, is_referenced) = Default::default();
-        let (stores, flush_at) = (self.clone(), AtomicUsize::new(self.write_buffer_bytes()));
-        Arc::new(FleetStore { stores, path, files, writes, flush_at, is_compacting, is_verifying, is_closed, is_referenced })
+    fn cached(&self, view: SortedView) -> CachedView {
+        CachedView::new(view, self.part(FLEET_ROW_CACHE_PART))
     }
 
-    fn write_buffer_bytes(&self) -> usize {
-        usize::try_from(self.cache_bytes / FLEET_WRITE_BUFFER_PART).unwrap_or(usize::MAX)
+    fn part(&self, part: u64) -> usize {
+        usize::try_from(self.cache_bytes / part).unwrap_or(usize::MAX)
+    }
+
+    fn store_at(&self, path: PathBuf) -> Arc<FleetStore> {
+        let (files, writes, is_compacting, is_verifying, is_closed, is_referenced) = Default::default();
+        let buffer_bytes = self.part(FLEET_WRITE_BUFFER_PART);
+        let write_path = WritePath { buffer_bytes, fault: Arc::clone(&self.fault) };
+        let (stores, flush_at) = (self.clone(), AtomicUsize::new(buffer_bytes));
+        Arc::new(FleetStore {
+            stores,
+            path,
+            write_path,
+            files,
+            writes,
+            flush_at,
+            is_compacting,
+            is_verifying,
+            is_closed,
+            is_referenced,
+        })
     }
 }
 
@@ -135,14 +154,14 @@ impl FleetStore {
         self.is_referenced.store(true, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_flush_due(&self, health: &Health) -> bool {
-        buffer_usage(health) >= self.flush_at.load(Ordering::Relaxed)
+    pub(crate) fn is_flush_due(&self, state: &LogState) -> bool {
+        WritePath::usage(state) >= self.flush_at.load(Ordering::Relaxed)
     }
 
     /// After a failed write, the rows stay in memory until there is another buffer of them.
-    pub(crate) fn postpone(&self, health: &Health, error: &io::Error) {
-        tracing::warn!(%error, bytes = health.unstored_bytes(), "cannot write to the fleet store, keeping its rows in memory");
-        self.flush_at.store(buffer_usage(health) + self.stores.write_buffer_bytes(), Ordering::Relaxed);
+    pub(crate) fn postpone(&self, state: &LogState, error: &io::Error) {
+        tracing::warn!(%error, bytes = WritePath::usage(state), "cannot write to the fleet store, keeping its rows in memory");
+        self.flush_at.store(WritePath::usage(state) + self.write_path.buffer_bytes, Ordering::Relaxed);
     }
 
     /// Takes the next state to write from `seal`, unless one is waiting. Blocks during a write.
@@ -151,8 +170,8 @@ impl FleetStore {
         *sealed = sealed.take().or_else(seal);
     }
 
-    /// Writes the sealed state, if there is one, and passes its rows to `replace`. Blocks.
-    pub(crate) fn write_sealed(&self, replace: impl FnOnce(Arc<StoredRows>)) -> io::Result<()> {
+    /// Writes the sealed state, if there is one, and passes the files to `replace`. Blocks.
+    pub(crate) fn write_sealed(&self, replace: impl FnOnce(CachedView)) -> io::Result<()> {
         let Writes { sealed, is_garbage } = &mut *self.writes();
         let Some(state) = sealed else { return Ok(()) };
         if !state.health.is_intact() || self.is_closed.load(Ordering::SeqCst) {
@@ -163,12 +182,15 @@ impl FleetStore {
         self.stores.archive.upgrade().inspect(|archive| archive.sync_queued());
         let row = stored_state::encode(state, self.stores.cluster_id, self.stores.epoch);
         // This row is rewritten each time, so it must not outweigh the others.
-        let flush_at = row.as_ref().map_or(0, |(_, value)| value.len()).max(self.stores.write_buffer_bytes());
-        let rows = state.health.unstored().map(stored_rows::encode).chain(row.map(|(key, value)| (key, Some(value))));
-        replace(self.rows(files.write(rows)?));
+        let flush_at = row.as_ref().map_or(0, |(_, value)| value.len()).max(self.write_path.buffer_bytes);
+        let (rows, garbage) = (state.stored.iter().flat_map(|rows| rows.sealed.range(&[])), garbage_of(&state.health));
+        // The rows of an erased product must not reach the disk.
+        let rows = rows.filter(|(key, value)| !garbage(key, value.unwrap_or_default()));
+        let rows = rows.map(|(key, value)| (key.to_vec(), value.map(<[u8]>::to_vec)));
+        replace(self.stores.cached(files.write(rows.chain(row.map(|(key, value)| (key, Some(value)))))?));
         self.flush_at.store(flush_at, Ordering::Relaxed);
         self.stores.usage.0.store(files.bytes(), Ordering::Relaxed);
-        self.start_compaction(files, Arc::clone(is_garbage.insert(garbage_of(&state.health))));
+        self.start_compaction(files, Arc::clone(is_garbage.insert(garbage)));
         *sealed = None;
         Ok(())
     }
@@ -216,10 +238,6 @@ impl FleetStore {
         self.files().inspect(|files| files.discard());
     }
 
-    fn rows(&self, view: SortedView) -> Arc<StoredRows> {
-        Arc::new(StoredRows { view, fault: Arc::clone(&self.stores.fault) })
-    }
-
     fn create(&self) -> io::Result<&Arc<SortedStore>> {
         let FleetStores { platform, cache_bytes, .. } = &self.stores;
         let created = SortedStore::create(Arc::clone(&platform.vfs), &self.path, cache_bytes / FLEET_BLOCK_CACHE_PART)?;
@@ -250,11 +268,6 @@ impl FleetStore {
     }
 }
 
-/// The size of the smallest write buffer that holds the unstored rows.
-fn buffer_usage(health: &Health) -> usize {
-    health.unstored_bytes().max(health.unstored_id_bytes() * FLEET_ID_BUFFER_PART)
-}
-
 /// Damage ends the run. Other errors, such as a full disk, pass.
 fn report(fault: &RunFault, action: &str, error: &io::Error) {
     if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
@@ -266,5 +279,5 @@ fn report(fault: &RunFault, action: &str, error: &io::Error) {
 
 fn garbage_of(health: &Health) -> IsGarbage {
     let garbage = health.garbage();
-    Arc::new(move |key, value| stored_rows::is_garbage(&garbage, key, value))
+    Arc::new(move |key, value| row_format::is_garbage(&garbage, key, value))
 }

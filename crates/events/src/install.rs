@@ -59,10 +59,11 @@ impl Installer {
         self.remove_leftovers();
         let store = self.stores.empty();
         let mut flush = |state: &mut LogState| {
-            if store.is_flush_due(&state.health) {
-                store.seal(|| Some(state.seal()));
-                let written = store.write_sealed(|rows| state.health.set_stored(rows));
-                written.unwrap_or_else(|error| store.postpone(&state.health, &error));
+            store.write_path.encode_if_due(state);
+            if store.is_flush_due(state) {
+                store.seal(|| Some(store.write_path.seal(state)));
+                let written = store.write_sealed(|files| store.write_path.set_written(state, files));
+                written.unwrap_or_else(|error| store.postpone(state, &error));
             }
         };
         let decoded = codec::decode_snapshot(records, self.stores.cluster_id, &mut flush).inspect_err(|_| store.discard())?;

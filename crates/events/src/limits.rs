@@ -169,12 +169,21 @@ pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// One in this many bytes of the fleet cache holds changed rows. When they exceed that, they are written. Applying waits only if the
 /// previous write has not ended.
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
+/// Decoded rows other than event ids may take one in this many bytes of that buffer. Then they are encoded, which delays one entry.
+/// Those of a few thousand devices never are.
+pub const FLEET_DECODED_PART: usize = 8;
+/// The same once the encoded rows take that much. New ones are then encoded while they are still in the CPU's cache.
+pub const FLEET_DECODED_BATCH_PART: usize = 128;
+/// One merge of encoded rows copies at most one in this many bytes of that buffer. Larger runs stay apart until they are written.
+pub const FLEET_MERGE_PART: usize = 4;
 /// Event ids may take one in this many bytes of that buffer. They are hardly ever read or replaced, so a small fleet would only fill
 /// its memory and its snapshots with them.
 pub const FLEET_ID_BUFFER_PART: usize = 8;
-/// One in this many bytes of the fleet cache holds blocks of files. The rest is left for the rows that are being written, and for
-/// older versions that readers still use.
+/// One in this many bytes of the fleet cache holds blocks of files.
 pub const FLEET_BLOCK_CACHE_PART: u64 = 4;
+/// One in this many bytes of the fleet cache holds rows that were read since the last write. The rest is left for the rows that are
+/// being written, and for older versions that readers still use.
+pub const FLEET_ROW_CACHE_PART: u64 = 4;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;
 /// Interval between probes of monitoring while a rollout has a gate. With an election, it must fit into the staleness bound.

@@ -1,10 +1,13 @@
 //! What the event log replicates. `state` applies entries to it.
 
+use std::sync::Arc;
+
 use tidegate_controller::Health;
 use tidegate_model::Timestamp;
 use tidegate_proto::storage::v1::WebhookState;
 
 use crate::erasures::Erasures;
+use crate::stored_rows::StoredRows;
 
 /// The delivery state of each webhook, by its id.
 pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
@@ -13,6 +16,8 @@ pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
 #[derive(Clone, Default)]
 pub(crate) struct LogState {
     pub(crate) health: Health,
+    /// The encoded rows that `health` reads; `None` until the fleet store begins its first write.
+    pub(crate) stored: Option<Arc<StoredRows>>,
     pub(crate) webhooks: WebhookStates,
     pub(crate) erasures: Erasures,
     /// The greatest time at which an applied entry was proposed.
@@ -21,12 +26,4 @@ pub(crate) struct LogState {
     pub(crate) gap: Option<(Timestamp, Timestamp)>,
     /// The first entry that is not applied; 0 while that is unknown. A state from a fleet store can be ahead of the log's replay.
     pub(crate) next_index: u64,
-}
-
-impl LogState {
-    /// A snapshot to write to the fleet store. See [`Health::seal`].
-    pub(crate) fn seal(&mut self) -> Self {
-        let health = self.health.seal();
-        Self { health, ..self.clone() }
-    }
 }

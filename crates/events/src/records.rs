@@ -105,7 +105,7 @@ impl Records {
 
     pub(crate) fn is_flush_due(&self) -> bool {
         let Writer { state, store } = &*self.writer();
-        store.as_ref().is_some_and(|store| store.is_flush_due(&state.health))
+        store.as_ref().is_some_and(|store| store.is_flush_due(state))
     }
 
     /// The store of the writer's state.
@@ -137,18 +137,20 @@ impl Records {
     /// Reports a failed write.
     pub(crate) fn postpone_flush(&self, error: &io::Error) {
         let Writer { state, store } = &*self.writer();
-        store.iter().for_each(|store| store.postpone(&state.health, error));
+        store.iter().for_each(|store| store.postpone(state, error));
     }
 
     fn seal(&self, store: &Arc<FleetStore>) {
-        store.seal(|| Some(self.writer()).filter(|writer| writer.has(store)).map(|mut writer| writer.state.seal()));
+        store.seal(|| {
+            Some(self.writer()).filter(|writer| writer.has(store)).map(|mut writer| store.write_path.seal(&mut writer.state))
+        });
     }
 
     fn write_sealed(&self, store: &Arc<FleetStore>) -> io::Result<()> {
-        store.write_sealed(|rows| {
+        store.write_sealed(|files| {
             let mut writer = self.writer();
             if writer.has(store) {
-                writer.state.health.set_stored(rows);
+                store.write_path.set_written(&mut writer.state, files);
                 self.publish(&writer);
             }
         })

@@ -19,7 +19,7 @@ use crate::fleet_store::FleetStore;
 use crate::install::Installer;
 use crate::limits::WEBHOOK_STATES_MAX;
 use crate::log_state::LogState;
-use crate::records::Records;
+use crate::records::{Records, Writer};
 use crate::registers;
 
 /// The Raft application of the event log.
@@ -169,7 +169,10 @@ pub(crate) struct Executed {
 impl Records {
     /// Applies an entry.
     pub(crate) fn execute(&self, index: u64, entry: Entry) -> Executed {
-        self.writer().state.execute(index, entry)
+        let Writer { state, store } = &mut *self.writer();
+        let executed = state.execute(index, entry);
+        store.iter().for_each(|store| store.write_path.encode_if_due(state));
+        executed
     }
 
     /// A cheap copy of the state between two entries.

@@ -81,31 +81,9 @@ impl<K: Ord + Hash + Clone + Weight, V: Clone + Weight> Layered<K, V> {
         self.stored.as_ref().is_none_or(|stored| stored.is_intact())
     }
 
-    /// Reads the rows that were not written since [`Self::seal`] from `stored`.
+    /// Reads all present rows from `stored`.
     pub(super) fn set_stored(&mut self, stored: Arc<dyn StoredTables<K, V>>) {
-        self.stored = Some(stored);
-    }
-}
-
-impl<K: Ord + Hash + Clone + Weight + Send + Sync + 'static, V: Clone + Weight + Send + Sync + 'static> Layered<K, V> {
-    /// Makes the present rows the immutable view below later writes.
-    pub(super) fn seal(&mut self) {
-        let sealed = Arc::new(std::mem::take(self));
-        self.stored = Some(sealed);
-    }
-}
-
-impl<K: Ord + Hash + Clone + Weight + Send + Sync, V: Clone + Weight + Send + Sync> StoredTables<K, V> for Layered<K, V> {
-    fn get(&self, table: TableId, key: &K) -> Option<V> {
-        Self::get(self, table, key)
-    }
-
-    fn range(&self, table: TableId, first: Option<&K>) -> Box<dyn Iterator<Item = (K, V)> + '_> {
-        Box::new(Self::range(self, table, first.cloned()))
-    }
-
-    fn is_intact(&self) -> bool {
-        Self::is_intact(self)
+        *self = Self { stored: Some(stored), ..Self::default() };
     }
 }
 

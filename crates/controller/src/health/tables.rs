@@ -1,6 +1,6 @@
 //! The part of the evidence that grows with the fleet: devices, attempts, event ids, registers and the index of attributes.
 //!
-//! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::seal`],
+//! New rows are kept in memory. The owner of a [`Health`] may move them to a store at any time ([`Health::unstored`],
 //! [`Health::set_stored`]). No result depends on whether or when it does.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +19,7 @@ pub use super::register_row::Register;
 pub use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
 use super::write_buffer::Weight;
+pub use super::write_buffer::overlay;
 use crate::limits::{ROW_CHANGES_MAX, ROW_CHANGES_MIN, ROW_CHANGES_PER_DEVICE};
 
 /// What the allocator and a half-full tree node add to a row or a string.
@@ -136,7 +137,7 @@ impl Health {
         self.ids.days.unstored_bytes()
     }
 
-    /// The rows written since [`Self::seal`], ordered by variant, table and key.
+    /// The rows written since [`Self::set_stored`], ordered by variant, table and key.
     pub fn unstored(&self) -> impl Iterator<Item = UnstoredRow<'_>> {
         let ids = self.ids.days.unstored().map(|(table, id, day)| UnstoredRow::Id(table, id, day));
         let devices = self.tables.devices.unstored().map(|(table, key, seen)| UnstoredRow::Device(table, key, seen));
@@ -146,20 +147,7 @@ impl Health {
         ids.chain(devices).chain(attempts).chain(registers).chain(index)
     }
 
-    /// Returns a snapshot whose [`Self::unstored`] rows the owner must store, and then pass to [`Self::set_stored`]. Reads and writes
-    /// may continue meanwhile, but no second call.
-    #[must_use]
-    pub fn seal(&mut self) -> Self {
-        let sealed = self.clone();
-        self.ids.days.seal();
-        self.tables.devices.seal();
-        self.tables.attempts.seal();
-        self.tables.registers.seal();
-        self.tables.index.seal();
-        sealed
-    }
-
-    /// Frees the sealed rows. `stored` must contain the previous store's rows, updated with them.
+    /// Frees the [unstored](Self::unstored) rows. `stored` must contain the previous store's rows, updated with them.
     pub fn set_stored(&mut self, stored: Arc<impl Stored>) {
         self.ids.days.set_stored(stored.clone());
         self.tables.devices.set_stored(stored.clone());
@@ -188,12 +176,12 @@ impl Health {
     pub(crate) fn changes_since(&self, earlier: &Self) -> Option<Changes<'_>> {
         let (now, then) = (&self.tables, &earlier.tables);
         let count = now.version.checked_sub(then.version).filter(|_| Arc::ptr_eq(&now.lineage, &then.lineage))?;
-        let first = now.changes.len().checked_sub(usize::try_from(count).ok()?)?;
-        let mut changes = Changes::new();
-        for (table, key) in (first..now.changes.len()).map(|index| &now.changes[index]) {
-            changes.entry(*table).or_default().insert(key);
+        let count = usize::try_from(count).ok().filter(|count| *count <= now.changes.len())?;
+        let mut changes: BTreeMap<TableId, Vec<&DeviceKey>> = BTreeMap::new();
+        for (table, key) in now.changes.iter().rev().take(count) {
+            changes.entry(*table).or_default().push(key);
         }
-        Some(changes)
+        Some(changes.into_iter().map(|(table, keys)| (table, keys.into_iter().collect())).collect())
     }
 }
 

@@ -96,7 +96,7 @@ impl<K, V> Default for WriteBuffer<K, V> {
 }
 
 /// Merges two sequences that are sorted by key. Of two rows with one key, the newer remains.
-pub(super) fn overlay<K: Ord, V>(
+pub fn overlay<K: Ord, V>(
     newer: impl Iterator<Item = (K, V)>,
     older: impl Iterator<Item = (K, V)>,
 ) -> impl Iterator<Item = (K, V)> {

@@ -29,7 +29,7 @@ fn put<K: Ord + Clone, V: Clone>(rows: &mut OrdMap<(TableId, K), V>, table: Tabl
 impl Store {
     /// Moves the rows of `health` here.
     pub fn flush(&mut self, health: &mut Health) {
-        for row in health.seal().unstored() {
+        for row in health.unstored() {
             match row {
                 UnstoredRow::Id(table, id, day) => put(&mut self.ids, table, id, day),
                 UnstoredRow::Device(table, key, seen) => put(&mut self.devices, table, key, seen),

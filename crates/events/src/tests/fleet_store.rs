@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
-use tidegate_controller::{Event, EventKind, Health};
-use tidegate_model::{DeviceKey, ProductId};
+use tidegate_controller::{Attribution, Event, EventKind};
+use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Salt};
 use tidegate_platform::Platform;
 use tidegate_store::{IncomingStore, Manifest};
 
@@ -116,20 +116,80 @@ async fn damage_is_found_in_an_open_store() {
 #[tokio::test]
 async fn the_event_ids_of_a_small_fleet_are_written_at_an_eighth_of_the_buffer_and_a_failed_write_waits_for_as_many() {
     let directory = tempfile::tempdir().unwrap();
-    let (store, mut health) = (stores(directory.path()).empty(), Health::new());
-    let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("only").unwrap());
+    let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
     for ids in [1_024, 2_048] {
-        while !store.is_flush_due(&health) {
-            let (event_id, product, device) = (health.arrivals().to_string(), product.clone(), device.clone());
-            let (release, bundle, version, code, message, run_minutes) = Default::default();
-            let (kind, at) = (EventKind::Running, at(0));
-            health.record(
-                &Event { event_id, product, device, release, bundle, version, kind, at, code, message, run_minutes },
-                None,
-                at,
-            );
+        while !store.is_flush_due(&state) {
+            let id = state.health.arrivals();
+            state.health.record(&event("os", 0, id), None, at(0));
         }
-        assert_eq!(health.ids_remembered(), ids);
-        store.postpone(&health, &io::ErrorKind::StorageFull.into());
+        assert_eq!(state.health.ids_remembered(), ids);
+        store.postpone(&state, &io::ErrorKind::StorageFull.into());
     }
+}
+
+fn event(product: &str, device: u64, id: u64) -> Event {
+    let (product, device) = (ProductId::new(product).unwrap(), DeviceKey::new(&format!("{product}-{device}")).unwrap());
+    let (release, bundle, version, code, message, run_minutes) = Default::default();
+    let (event_id, kind) = (id.to_string(), EventKind::ALL[id as usize % 9]);
+    Event { event_id, product, device, release, bundle, version, kind, at: at(0), code, message, run_minutes }
+}
+
+fn seal(store: &FleetStore, state: &mut LogState) {
+    store.seal(|| Some(store.write_path.seal(state)));
+}
+
+fn write_sealed(store: &FleetStore, state: &mut LogState) {
+    store.write_sealed(|files| store.write_path.set_written(state, files)).unwrap();
+}
+
+#[tokio::test]
+async fn no_result_depends_on_when_rows_are_encoded_sealed_or_written() {
+    let (release, cohort, bundle) = (ReleaseId::new("r1").unwrap(), CohortId::new("all").unwrap(), BundleId::new("b1").unwrap());
+    let about = Attribution { release, cohort, bundle, stage: Some(0) };
+    for seed in 0..4 {
+        let directory = tempfile::tempdir().unwrap();
+        let store = FleetStores { cache_bytes: 1 << 18, ..stores(directory.path()) }.empty();
+        let (mut stored, mut plain) = (LogState::default(), LogState::default());
+        let mut snapshots = Vec::new();
+        for step in 0..3_000 {
+            let draw = |what: &str, bound| u64::from(Salt([seed; 16]).position(&format!("{what} {step}")).group(bound));
+            let (event, now) = (event("os", draw("device", 200), draw("id", 4_000)), at(step));
+            let both = [&mut stored.health, &mut plain.health];
+            match draw("action", 1_000) {
+                0..4 => seal(&store, &mut stored),
+                4..8 => write_sealed(&store, &mut stored),
+                8 => _ = both.map(|health| health.remove_product(&event.product)),
+                9..25 => snapshots.push((step, stored.clone(), plain.clone())),
+                25..100 => _ = both.map(|it| it.remove_devices(&event.product, std::slice::from_ref(&event.device), None, now)),
+                _ => {
+                    let [stored, plain] = both.map(|health| (health.record(&event, Some(&about), now), health.digest()));
+                    assert_eq!(stored, plain, "seed {seed}, step {step}");
+                }
+            }
+            store.write_path.encode_if_due(&mut stored);
+        }
+        let mut layers = snapshots.iter().filter_map(|(_, state, _)| state.stored.as_ref());
+        assert!(layers.any(|it| it.memtable.bytes() > 0 && it.sealed.bytes() > 0 && it.files.is_some()), "seed {seed}");
+        for (step, stored, plain) in snapshots {
+            assert!(records_of(stored) == records_of(plain), "seed {seed}, step {step}");
+        }
+        store.close();
+    }
+}
+
+#[tokio::test]
+async fn the_encoded_rows_of_an_erased_product_are_not_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
+    for product in ["kept", "erased"] {
+        (0..100).for_each(|device| _ = state.health.record(&event(product, device, device), None, at(0)));
+        store.write_path.encode_if_due(&mut state);
+        assert_eq!(state.health.unstored_bytes() == 0, product == "erased");
+        state.health.remove_product(&ProductId::new("erased").unwrap());
+        seal(&store, &mut state);
+        write_sealed(&store, &mut state);
+    }
+    let view = store.files().unwrap().view();
+    let has = |device: &[u8]| view.range(vec![0], vec![u8::MAX]).any(|row| row.unwrap()[0].as_ref().ends_with(device));
+    assert_eq!((has(b"kept-7"), has(b"erased-7")), (true, false));
 }

@@ -15,17 +15,20 @@ const OVERHEAD_BYTES: usize = 96;
 /// The size of a typical row in the cache.
 const ROW_BYTES: usize = 256;
 
+/// `None` if the files have no such row.
+type Value = Option<Arc<[u8]>>;
+
 /// The view is immutable, so no row is ever invalidated.
 pub(crate) struct CachedView {
     pub(crate) view: SortedView,
-    rows: Cache<Box<[u8]>, Option<Arc<[u8]>>, BySize>,
+    rows: Cache<Box<[u8]>, Value, BySize>,
 }
 
 #[derive(Clone)]
 struct BySize;
 
-impl Weighter<Box<[u8]>, Option<Arc<[u8]>>> for BySize {
-    fn weight(&self, key: &Box<[u8]>, value: &Option<Arc<[u8]>>) -> u64 {
+impl Weighter<Box<[u8]>, Value> for BySize {
+    fn weight(&self, key: &Box<[u8]>, value: &Value) -> u64 {
         (OVERHEAD_BYTES + key.len() + value.as_deref().map_or(0, <[u8]>::len)) as u64
     }
 }
@@ -36,7 +39,7 @@ impl CachedView {
     }
 
     /// The value of a key. That there is none is cached too.
-    pub(crate) fn get(&self, key: Vec<u8>) -> io::Result<Option<Arc<[u8]>>> {
+    pub(crate) fn get(&self, key: Vec<u8>) -> io::Result<Value> {
         if let Some(value) = self.rows.get(&key[..]) {
             return Ok(value);
         }

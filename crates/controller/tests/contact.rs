@@ -184,6 +184,17 @@ fn the_rollout_continues_when_missing_devices_return() {
 }
 
 #[test]
+fn slow_silent_installations_hold_a_first_release_only_until_its_canaries_have_succeeded() {
+    const IS_SLOW: Script =
+        &[(0, Act::Report(Installing)), (0, Act::GoOffline), (3 * HOUR, Act::GoOnline), (3 * HOUR, Act::Report(Succeeded))];
+    let mut fleet = Fleet::learning(90);
+    assert!(fleet.play(2, |_| IS_SLOW).held().is_some());
+    fleet.play(2, |_| IS_SLOW);
+    (0..20).for_each(|hour| assert_eq!(fleet.play(1, |_| IS_SLOW).held(), None, "{hour}: {}", fleet.status()));
+    fleet.runner.expect("r1", COMPLETED);
+}
+
+#[test]
 fn proof_costs_one_logged_check_for_each_device() {
     let mut fleet = Fleet::new(60);
     fleet.play(12, |_| SUCCEEDS).runner.expect("r1", COMPLETED);

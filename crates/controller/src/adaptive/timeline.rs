@@ -1,6 +1,6 @@
 //! What one device's reports say about a release, now and as time passes without further reports.
 
-use tidegate_model::{Timestamp, cadence};
+use tidegate_model::{Span, Timestamp, cadence};
 
 use super::standing::{Proof, Stall, Standing};
 use super::timing::Timing;
@@ -184,7 +184,8 @@ impl Timing {
         let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
         let silent = (Some(silent_at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Silent });
         // Only a device that is not silent outlasts this.
-        let stalled = (Some(end_of(began_at, self.stalled_after())), Standing::Stalled(Stall::Other));
+        let stalled_after = self.stalled_after().max(if checked_at.is_none() { self.own_silence } else { Span::ZERO });
+        let stalled = (Some(end_of(began_at, stalled_after)), Standing::Stalled(Stall::Other));
         let may_defer = trial.rebooted_at.is_none() || self.learned.is_some_and(|learned| learned.leaves_unfinished());
         let deferred = self.deferred_at(began_at, checked_at).filter(|_| may_defer).map(|at| (Some(at), self.waiting(true)));
         let [stalled, deferred] = [Some(stalled).filter(|it| deferred.is_none_or(|deferred| it.0 < deferred.0)), deferred]

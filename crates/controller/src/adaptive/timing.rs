@@ -8,7 +8,8 @@ use crate::contact::Contact;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment};
 use crate::limits::{
-    OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE, SILENT_DEADLINES_MAX,
+    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
+    SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -21,6 +22,8 @@ pub(crate) struct Timing {
     pub(crate) deadline: Span,
     /// The deadline in the policy. It is shorter if the gate has learned that the fleet is slow.
     pub(super) configured: Span,
+    /// See [`own_silence_limit`].
+    pub(super) own_silence: Span,
     /// `None` unless the gate learns.
     pub(crate) learned: Option<Learned>,
     /// Whether users decide when to install the release.
@@ -61,6 +64,7 @@ impl Timing {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
             configured,
+            own_silence: own_silence_limit(health, &view.release().id, configured, learned),
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
@@ -82,6 +86,7 @@ impl Timing {
     /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
     pub(crate) fn is_outdated(&self, health: &Health, release: &ReleaseId, check_interval: Option<Span>) -> bool {
         self.learned.is_some_and(|learned| learned.is_outdated_by(check_interval))
+            || self.own_silence != own_silence_limit(health, release, self.configured, self.learned)
             || self.expects_waits != self.may_wait(health, release)
     }
 
@@ -155,13 +160,21 @@ impl Timing {
         let longest = overdue.max(silence.times(SILENT_DEADLINES_MAX));
         match self.learned.map(|learned| learned.install) {
             None => (overdue, overdue),
-            Some(None) => (overdue, longest),
+            Some(None) => (self.own_silence.clamp(overdue, longest), longest),
             Some(Some(install)) => {
                 let limit = with_margin(install).clamp(overdue, longest);
                 (limit, limit)
             }
         }
     }
+}
+
+/// The `configured` deadline, or the multiple of it that the release's own installations need if there are no earlier ones to learn from.
+fn own_silence_limit(health: &Health, release: &ReleaseId, configured: Span, learned: Option<Learned>) -> Span {
+    let own = learned.filter(|it| it.install.is_none()).and_then(|_| install_time(health, release, INSTALL_PERCENTILE));
+    let needed = with_margin(own.unwrap_or_default()).as_millis().div_ceil(configured.as_millis().max(1));
+    // Silence must hold the rollout before it fails the gate.
+    configured.times(needed.clamp(1, SILENT_DEADLINES_MAX - 1))
 }
 
 /// Covers the rounding of a learned time, and installations that take longer than any before.

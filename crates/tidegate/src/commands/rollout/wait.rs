@@ -96,10 +96,12 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if is_majority && Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
                     return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
                 }
+                let observed = observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()));
                 if is_reached {
-                    Observation::of("has passed its gates; waiting for the online targets that do not run it yet".to_owned())
+                    let state = "has passed its gates; waiting for the online targets that do not run it yet";
+                    Observation { counts: observed.counts, ..Observation::of(state.to_owned()) }
                 } else {
-                    observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()))
+                    observed
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),

@@ -125,6 +125,8 @@ async fn measure(nodes: &mut Nodes, options: &Options, run: &mut Run, report: &R
     }
     run.pause = timings::pause(nodes, fleet).await.map_err(|error| format!("{error:#}"));
     eprintln!("failure report until pause: {:.1?}", run.pause);
+    run.pause_after_restart = timings::pause_after_restart(nodes, fleet).await.map_err(|error| format!("{error:#}"));
+    eprintln!("restart until pause: {:.1?}", run.pause_after_restart);
     report.checkpoint(nodes, run);
     run.restart_full = timings::restart(nodes, &fleet.probe(fleet.rollouts)).await?;
     Ok(())

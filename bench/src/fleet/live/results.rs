@@ -27,6 +27,7 @@ pub struct Run {
     /// Acknowledged and applied events of the rollouts so far.
     pub events: Count,
     pub pause: Timing,
+    pub pause_after_restart: Timing,
     pub restart_empty: Restart,
     pub restart_full: Restart,
     pub recovery: Recovery,
@@ -84,6 +85,7 @@ impl Run {
             rollouts: Vec::new(),
             events: count(),
             pause: timing(),
+            pause_after_restart: timing(),
             restart_empty: Restart { checks: timing(), fleet_state: timing() },
             restart_full: Restart { checks: timing(), fleet_state: timing() },
             recovery: Recovery { offers: timing(), counters: timing() },
@@ -165,7 +167,7 @@ impl Run {
         ]
     }
 
-    fn timings(&self) -> [(&'static str, &Timing); 7] {
+    fn timings(&self) -> [(&'static str, &Timing); 8] {
         [
             ("failure_report_until_pause", &self.pause),
             ("empty_restart_until_checks", &self.restart_empty.checks),
@@ -173,6 +175,7 @@ impl Run {
             ("full_restart_until_checks", &self.restart_full.checks),
             ("full_restart_until_fleet_queries", &self.restart_full.fleet_state),
             ("restart_of_all_nodes_until_offers", &self.recovery.offers),
+            ("restart_of_all_nodes_until_pause", &self.pause_after_restart),
             ("restart_of_all_nodes_until_counters", &self.recovery.counters),
         ]
     }

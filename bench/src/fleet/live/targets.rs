@@ -74,6 +74,7 @@ fn absolute(run: &Run) -> impl Iterator<Item = Target> {
         ("acknowledged successes not counted", count(successes_lost), 0.0),
         ("restart until checks, against an empty fleet", restart, RATIO_MAX),
         ("ms from failure report until pause", ms(&run.pause), PAUSE_MS_MAX),
+        ("ms from restarting all nodes until pause", ms(&run.pause_after_restart), RECOVERY_MS_MAX),
         ("ms from restarting all nodes until counters", ms(&run.recovery.counters), RECOVERY_MS_MAX),
     ];
     let devices = run.fleet.devices;

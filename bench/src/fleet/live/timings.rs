@@ -92,6 +92,16 @@ pub async fn pause(nodes: &Nodes, fleet: Fleet) -> anyhow::Result<Duration> {
     time_to_pause(&mut sender, &probe, &devices::events(0, 0..ROLLBACKS, release, "rolled_back_locally")).await
 }
 
+/// Resumes the rollout of [`pause`], and kills all nodes. Returns the time from starting them until further rollbacks have paused it.
+pub async fn pause_after_restart(nodes: &mut Nodes, fleet: Fleet) -> anyhow::Result<Duration> {
+    let (release, probe) = (fleet.rollouts + 1, fleet.probe(fleet.rollouts));
+    nodes.cli(0, &["rollout", "resume", &devices::release_id(0, release), "--acknowledge"]).await?;
+    let began = restart_all(nodes);
+    let report = devices::events(0, ROLLBACKS..2 * ROLLBACKS, release, "rolled_back_locally");
+    time_to_pause(&mut Sender::new(nodes.address(0)), &probe, &report).await?;
+    Ok(began.elapsed())
+}
+
 /// Waits until `probe` gets an offer. Returns the time from sending `report` until it is answered PAUSED.
 pub async fn time_to_pause(sender: &mut Sender, probe: &[u8], report: &[u8]) -> anyhow::Result<Duration> {
     wait_for_reason(sender, probe, PAUSE_TIMEOUT, |reason| reason.starts_with("OFFER")).await.context("no offer")?;
@@ -128,24 +138,29 @@ pub async fn restart(nodes: &mut Nodes, probe: &[u8]) -> anyhow::Result<Restart>
 
 /// Kills and starts all nodes, while the last rollout of `fleet` is active.
 pub async fn recovery(nodes: &mut Nodes, fleet: Fleet) -> anyhow::Result<Recovery> {
-    eprintln!("restarting all nodes");
-    let (release, all) = (ReleaseId::new(&devices::release_id(0, fleet.rollouts))?, [0, 1, 2]);
-    nodes.cluster.nodes.iter_mut().for_each(|node| node.kill());
-    let began = Instant::now();
-    all.into_iter().for_each(|node| nodes.cluster.start_node(node));
+    let (release, began) = (ReleaseId::new(&devices::release_id(0, fleet.rollouts))?, restart_all(nodes));
     let time = |result: anyhow::Result<()>| result.map(|()| began.elapsed()).map_err(|error| format!("{error:#}"));
 
     let (mut sender, probe) = (Sender::new(nodes.address(0)), devices::check(0, fleet.devices, fleet.rollouts - 1));
     let is_loaded = nodes.wait_for_fleet_state(0, RESTART_TIMEOUT).await;
     let is_offered = wait_for_reason(&mut sender, &probe, RESTART_TIMEOUT, |reason| reason.starts_with("OFFER")).await;
     let offers = time(is_loaded.and(is_offered));
-    let admin = client(&nodes.cluster, &all, TIMEOUT);
+    let admin = client(&nodes.cluster, &[0, 1, 2], TIMEOUT);
     let has_progress = async || {
         admin.rollout_status(&release, Consistency::Linearizable).await?.value.progress.map(drop).context("still counting")
     };
     let counters = time(poll(RESTART_TIMEOUT, POLL_INTERVAL, has_progress).await);
     eprintln!("offers after {offers:.1?}, counters after {counters:.1?}");
     Ok(Recovery { offers, counters })
+}
+
+/// Kills and starts all nodes. Returns when the first was started.
+fn restart_all(nodes: &mut Nodes) -> Instant {
+    eprintln!("restarting all nodes");
+    nodes.cluster.nodes.iter_mut().for_each(|node| node.kill());
+    let began = Instant::now();
+    (0..nodes.cluster.nodes.len()).for_each(|node| nodes.cluster.start_node(node));
+    began
 }
 
 async fn wait_for_reason(sender: &mut Sender, check: &[u8], timeout: Duration, accepts: fn(&str) -> bool) -> anyhow::Result<()> {

@@ -170,9 +170,9 @@ pub const CONTROLLER_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// previous write has not ended.
 pub const FLEET_WRITE_BUFFER_PART: u64 = 4;
 /// Decoded rows other than event ids may take one in this many bytes of that buffer. Then they are encoded, which delays one entry.
-/// Those of a few thousand devices never are.
-pub const FLEET_DECODED_PART: usize = 8;
-/// The same once the encoded rows take that much. New ones are then encoded while they are still in the CPU's cache.
+/// Those of a small fleet must not be: only decoded rows are freed when their release is deleted.
+pub const FLEET_DECODED_PART: usize = 3;
+/// The same once that has happened. New ones are then encoded while they are still in the CPU's cache.
 pub const FLEET_DECODED_BATCH_PART: usize = 128;
 /// One merge of encoded rows copies at most one in this many bytes of that buffer. Larger runs stay apart until they are written.
 pub const FLEET_MERGE_PART: usize = 4;

@@ -18,6 +18,14 @@ const ROW_BYTES: usize = 256;
 /// `None` if the files have no such row.
 type Value = Option<Arc<[u8]>>;
 
+/// Which lookups of a kind of row are cached.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Caching {
+    Never,
+    IfFound,
+    Always,
+}
+
 /// The view is immutable, so no row is ever invalidated.
 pub(crate) struct CachedView {
     pub(crate) view: SortedView,
@@ -38,14 +46,23 @@ impl CachedView {
         Self { view, rows: Cache::with_weighter(bytes_max.div_ceil(ROW_BYTES), bytes_max as u64, BySize) }
     }
 
-    /// The value of a key. That there is none is cached too.
-    pub(crate) fn get(&self, key: Vec<u8>) -> io::Result<Value> {
-        if let Some(value) = self.rows.get(&key[..]) {
+    /// The value of a key.
+    pub(crate) fn get(&self, key: Vec<u8>, caching: Caching) -> io::Result<Value> {
+        if caching != Caching::Never
+            && let Some(value) = self.rows.get(&key[..])
+        {
             return Ok(value);
         }
         // A copy, because the value would keep its whole block in memory.
         let value = self.view.get(&key)?.map(|value| Arc::from(value.as_ref()));
-        self.rows.insert(key.into(), value.clone());
+        if caching == Caching::Always || caching == Caching::IfFound && value.is_some() {
+            self.rows.insert(key.into(), value.clone());
+        }
         Ok(value)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn cached_rows(&self) -> usize {
+        self.rows.len()
     }
 }

@@ -14,6 +14,7 @@ use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
 use crate::field_codec::{checks_in, checks_out, history_in, history_out, release_in, release_out, trial_in, trial_out};
+use crate::row_cache::Caching;
 
 /// Bytes of a key before the row's own.
 const PREFIX_BYTES: usize = 1 + size_of::<u64>();
@@ -23,8 +24,7 @@ pub(crate) trait Row: Sized + 'static {
     type Key: Ord;
     /// The first byte of its keys. These ascend like the variants of [`UnstoredRow`].
     const KIND: u8;
-    /// Whether it is worth caching.
-    const IS_READ_AGAIN: bool = true;
+    const CACHING: Caching = Caching::Always;
 
     fn key_bytes(key: &Self::Key) -> Cow<'_, [u8]>;
     fn decode_key(bytes: &[u8]) -> Option<Self::Key>;
@@ -65,7 +65,7 @@ pub(crate) fn decode<R: Row>(key: &[u8], value: Option<&[u8]>) -> Option<(R::Key
 impl Row for u16 {
     type Key = IdHash;
     const KIND: u8 = 0;
-    const IS_READ_AGAIN: bool = false;
+    const CACHING: Caching = Caching::Never;
 
     fn key_bytes(key: &IdHash) -> Cow<'_, [u8]> {
         key[..].into()
@@ -197,6 +197,8 @@ impl Row for Arc<Seen> {
 impl Row for Arc<Trial> {
     type Key = DeviceKey;
     const KIND: u8 = 2;
+    /// Every release has new keys, so even a small fleet would fill the cache with misses.
+    const CACHING: Caching = Caching::IfFound;
 
     fn key_bytes(key: &DeviceKey) -> Cow<'_, [u8]> {
         Arc::<Seen>::key_bytes(key)

@@ -16,6 +16,8 @@ pub(crate) struct StoredRows {
     pub(crate) memtable: Memtable,
     /// About the part of its memory that event ids take.
     pub(crate) id_bytes: usize,
+    /// Whether the fleet has outgrown the memory for decoded rows.
+    pub(crate) is_large: bool,
     /// The previous memtable, until its write has succeeded.
     pub(crate) sealed: Memtable,
     /// `None` until the first write has succeeded.
@@ -26,7 +28,8 @@ pub(crate) struct StoredRows {
 
 impl StoredRows {
     pub(crate) fn new(files: Option<CachedView>, fault: Arc<RunFault>) -> Self {
-        Self { memtable: Memtable::default(), id_bytes: 0, sealed: Memtable::default(), files: files.map(Arc::new), fault }
+        let (memtable, id_bytes, is_large, sealed) = Default::default();
+        Self { memtable, id_bytes, is_large, sealed, files: files.map(Arc::new), fault }
     }
 
     /// Stops the event log unless a row was read and decoded.
@@ -41,8 +44,7 @@ impl<R: Row> StoredTables<R::Key, R> for StoredRows {
         let key = key_of::<R>(table, Some(key));
         self.check(match self.memtable.get(&key).or_else(|| self.sealed.get(&key)) {
             Some(value) => Ok(R::decode(value?)),
-            None if R::IS_READ_AGAIN => self.files.as_ref()?.get(key).transpose()?.map(|value| R::decode(&value)),
-            None => self.files.as_ref()?.view.get(&key).transpose()?.map(|value| R::decode(value.as_ref())),
+            None => self.files.as_ref()?.get(key, R::CACHING).transpose()?.map(|value| R::decode(&value)),
         })
     }
 

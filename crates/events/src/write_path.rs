@@ -29,9 +29,8 @@ impl WritePath {
     pub(crate) fn encode_if_due(&self, state: &mut LogState) {
         let Some(rows) = &state.stored else { return };
         let decoded_bytes = state.health.unstored_bytes() - state.health.unstored_id_bytes();
-        let is_large = rows.memtable.bytes() >= self.buffer_bytes / FLEET_DECODED_PART;
-        if decoded_bytes >= self.buffer_bytes / if is_large { FLEET_DECODED_BATCH_PART } else { FLEET_DECODED_PART } {
-            self.encode(state, |_| ());
+        if decoded_bytes >= self.buffer_bytes / if rows.is_large { FLEET_DECODED_BATCH_PART } else { FLEET_DECODED_PART } {
+            self.encode(state, |rows| rows.is_large = true);
         }
     }
 

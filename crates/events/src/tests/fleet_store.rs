@@ -182,7 +182,7 @@ async fn the_encoded_rows_of_an_erased_product_are_not_written() {
     let directory = tempfile::tempdir().unwrap();
     let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
     for product in ["kept", "erased"] {
-        (0..100).for_each(|device| _ = state.health.record(&event(product, device, device), None, at(0)));
+        (0..400).for_each(|device| _ = state.health.record(&event(product, device, device), None, at(0)));
         store.write_path.encode_if_due(&mut state);
         assert_eq!(state.health.unstored_bytes() == 0, product == "erased");
         state.health.remove_product(&ProductId::new("erased").unwrap());
@@ -192,4 +192,22 @@ async fn the_encoded_rows_of_an_erased_product_are_not_written() {
     let view = store.files().unwrap().view();
     let has = |device: &[u8]| view.range(vec![0], vec![u8::MAX]).any(|row| row.unwrap()[0].as_ref().ends_with(device));
     assert_eq!((has(b"kept-7"), has(b"erased-7")), (true, false));
+}
+
+#[tokio::test]
+async fn the_row_cache_grows_with_the_devices_and_not_with_the_releases() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut state) = (stores(directory.path()).empty(), LogState::default());
+    state.health.record(&event("os", 0, 0), None, at(0));
+    seal(&store, &mut state);
+    write_sealed(&store, &mut state);
+    for release in 1..=20 {
+        let (cohort, bundle) = (CohortId::new("all").unwrap(), BundleId::new("b1").unwrap());
+        let about = Attribution { release: ReleaseId::new(&format!("r{release}")).unwrap(), cohort, bundle, stage: Some(0) };
+        for device in 0..10 {
+            let event = Event { kind: EventKind::Succeeded, ..event("os", device, 10 * release + device) };
+            state.health.record(&event, Some(&about), at(0));
+        }
+    }
+    assert_eq!(state.stored.unwrap().files.as_ref().unwrap().cached_rows(), 10);
 }

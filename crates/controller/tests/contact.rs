@@ -3,7 +3,7 @@
 use tidegate_controller::EventKind::{self, Deferred, Downloading, Installing, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{CheckTiming, Health, Sighting, count_outcomes};
-use tidegate_model::cadence::Cadence;
+use tidegate_model::cadence::{Cadence, LocalCadence};
 use tidegate_model::{HeldCause, Span, Spec};
 
 use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
@@ -441,6 +441,29 @@ fn usual(gaps: &[u64]) -> Option<u64> {
 fn three_gaps_of_at_most_four_days_make_a_device_regular() {
     assert_eq!([usual(&[60, 60]), usual(&[60, 0, 60]), usual(&[60, 60, 60])], [None, None, Some(60)]);
     assert_eq!(usual(&[60, 60, 5 * 86_400, 60]), None);
+}
+
+#[test]
+fn checks_at_other_nodes_hardly_raise_the_interval_of_a_device_that_follows_the_advice() {
+    let usual = |gaps: &[u64]| {
+        let next = |local: LocalCadence, gap: &u64| local.after_gap(Span::from_secs(*gap), Span::from_secs(60));
+        gaps.iter().fold(LocalCadence::default(), next).cadence.interval.as_millis() / 1_000
+    };
+    assert_eq!([usual(&[60, 240, 420]), usual(&[60, 60, 60, 3_000])], [93, 75]);
+    assert_eq!(usual(&[&[60][..], &[600; 8]].concat()), 600, "it was reconfigured");
+    assert_eq!([usual(&[360, 360, 60, 360]), usual(&[360, 360, 60, 1, 360])], [225, 360], "it has its own schedule");
+}
+
+#[test]
+fn the_gaps_between_logged_checks_correct_a_node_that_answers_only_some() {
+    let mut fleet = Fleet { interval: 8 * STEP, ..Fleet::learning(1) }.introduced();
+    let known = fleet.runner.health.last_sighting(&os(), &key("d0")).unwrap();
+    for at in (1..=4).map(|step| after(step * STEP)) {
+        let timing = Some(CheckTiming { at, interval: Some(Span::from_secs(8 * STEP)) });
+        fleet.runner.health.record_sighting(&Sighting { timing, ..known.clone() }, at);
+    }
+    let usual = |row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None };
+    assert_eq!(fleet.runner.health.rows().find_map(usual), Some(Span::from_secs(STEP)));
 }
 
 #[test]

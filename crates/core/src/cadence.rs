@@ -12,6 +12,9 @@ pub const CHANGING_ATTRIBUTE: &str = "tidegate.keeps_changing";
 /// After a change, nodes and edges suppress a device's next few checks for at most this long.
 pub const CONFIRMATION_INTERVAL: Span = Span::from_secs(5 * 60);
 
+/// A client that checks more often than this while it waits for a release may be a script that stops once it has it.
+pub const WAITING_GAP_MIN: Span = Span::from_secs(8);
+
 /// Gaps after which a device counts as checking regularly.
 const REGULAR_GAPS: u8 = 3;
 /// The longest interval. This covers a long weekend.
@@ -78,5 +81,30 @@ impl Cadence {
     #[must_use]
     pub fn usual(self) -> Option<Span> {
         (self.gaps >= REGULAR_GAPS).then_some(self.interval)
+    }
+}
+
+/// The estimate of one node or edge, which may answer only some of the device's checks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LocalCadence {
+    /// The estimate.
+    pub cadence: Cadence,
+    /// Whether a recent gap was about as long as the product advises.
+    pub follows_advice: bool,
+}
+
+impl LocalCadence {
+    /// If the device follows the `advised` interval, a longer gap usually means that other nodes answered the checks in between, or
+    /// that it was away. So that raises the estimate only by a quarter, until it is four times the advice.
+    #[must_use]
+    pub fn after_gap(self, gap: Span, advised: Span) -> Self {
+        let quarters = |span: Span, count: u64| Span::from_millis(span.as_millis() / 4).times(count);
+        let (usual, mut cadence) = (self.cadence.interval, self.cadence.after_gap(gap));
+        let is_long = gap > quarters(advised, 6);
+        let follows_advice = if is_long { self.follows_advice && usual < advised.times(4) } else { gap >= quarters(advised, 3) };
+        if is_long && follows_advice {
+            cadence.interval = cadence.interval.min(usual.plus(quarters(usual, 1).max(INTERVAL_MIN)));
+        }
+        Self { cadence, follows_advice }
     }
 }

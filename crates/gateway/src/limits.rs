@@ -78,8 +78,6 @@ pub const SIGHTINGS_FLUSH_RETRY_DELAY: Duration = Duration::from_millis(200);
 pub const SIGHTING_REFRESH_MAX: Span = Span::from_secs(6 * 60 * 60);
 /// How often an unchanged check is recorded within that time, because this process does not know when the refresh is due.
 pub const SIGHTING_REPEATS_PER_REFRESH: u64 = 6;
-/// A client that checks more often than this while it waits for a release may be a script that stops once it has it.
-pub const WAITING_GAP_MIN: Span = Span::from_secs(8);
 /// The longest that an unchanged check is suppressed while an outcome may be inferred from it.
 pub const SIGHTING_REPEAT_SHORT: Span = tidegate_model::cadence::CONFIRMATION_INTERVAL;
 /// Repeats at that interval after a change, at most 3. They outlast the ten minutes in which a check cannot overrule an outcome.

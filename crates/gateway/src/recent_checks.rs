@@ -6,10 +6,10 @@
 
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
-use tidegate_model::cadence::Cadence;
+use tidegate_model::cadence::{Cadence, LocalCadence, WAITING_GAP_MIN};
 use tidegate_model::{Span, Timestamp};
 
-use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL, WAITING_GAP_MIN};
+use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL};
 
 const WAYS: usize = 8;
 const COLUMNS: usize = 1 << 12;
@@ -25,9 +25,10 @@ const CHANGE_BITS: u64 = 0x0000_0000_000c_0000;
 const CONFIRMATION_BITS: u64 = 0x0000_0000_0003_0000;
 const TICK_BITS: u64 = 0x0000_0000_0000_ffff;
 const FREE: u64 = 0;
-/// A slot's pace has the tick of its last check in [`TICK_BITS`], then the gaps of its [`Cadence`], then the interval in ticks.
+/// A slot's pace has the tick of its last check in [`TICK_BITS`], then its [`LocalCadence`], with the interval in ticks.
 const GAPS_SHIFT: u32 = 16;
-const INTERVAL_SHIFT: u32 = 18;
+const FOLLOWS_ADVICE_BIT: u64 = 1 << 18;
+const INTERVAL_SHIFT: u32 = 19;
 
 pub(crate) struct RecentChecks {
     /// Row by row. The number of rows is a power of two.
@@ -184,19 +185,24 @@ impl Lookup<'_> {
     /// Notes the time of the check, and returns the device's usual interval. Only the gap before an idle check counts that is unchanged,
     /// or follows another idle one of a device that keeps changing. A device that waits for a release is idle unless it polls rapidly.
     /// Concurrent checks may lose a gap, which lengthens the interval.
-    pub(crate) fn measure(&mut self, is_idle: bool, is_waiting: bool, now: Timestamp) -> Option<Measured> {
+    pub(crate) fn measure(&mut self, is_idle: bool, is_waiting: bool, advised: Span, now: Timestamp) -> Option<Measured> {
         let (_, pace) = self.slot?;
         let before = self.pace();
         let is_idle = is_idle || is_waiting && age(before, now) >= WAITING_GAP_MIN;
         self.after |= if is_idle { IDLE_BIT } else { 0 };
-        let mut cadence = cadence(before);
+        let (mut cadence, mut follows_advice) = (cadence(before), before & FOLLOWS_ADVICE_BIT != 0);
         let is_new = cadence.usual().is_none();
         let is_routine = matches!(self.novelty, Novelty::Repeat { .. }) || self.keeps_changing() && self.before & IDLE_BIT != 0;
         if is_routine && is_idle {
-            cadence = cadence.after_gap(age(before, now));
+            LocalCadence { cadence, follows_advice } =
+                LocalCadence { cadence, follows_advice }.after_gap(age(before, now), advised);
         }
         let ticks = (cadence.interval.as_millis() / TICK_MS).min(u64::from(u32::MAX >> INTERVAL_SHIFT));
-        pace.store((ticks << INTERVAL_SHIFT | u64::from(cadence.gaps) << GAPS_SHIFT | tick(now)) as u32, Ordering::Relaxed);
+        let flag = if follows_advice { FOLLOWS_ADVICE_BIT } else { 0 };
+        pace.store(
+            (ticks << INTERVAL_SHIFT | flag | u64::from(cadence.gaps) << GAPS_SHIFT | tick(now)) as u32,
+            Ordering::Relaxed,
+        );
         cadence.usual().map(|interval| Measured { interval, is_new })
     }
 
@@ -210,7 +216,7 @@ impl Lookup<'_> {
 }
 
 fn cadence(pace: u64) -> Cadence {
-    let gaps = ((pace % (1 << INTERVAL_SHIFT)) >> GAPS_SHIFT) as u8;
+    let gaps = ((pace % FOLLOWS_ADVICE_BIT) >> GAPS_SHIFT) as u8;
     Cadence { interval: Span::from_millis((pace >> INTERVAL_SHIFT) * TICK_MS), gaps }
 }
 

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
 use tidegate_model::{Catalog, Product, ProductId, Release, Span, cadence, continuous, waitlist, withdrawal};
@@ -42,6 +43,8 @@ pub(crate) struct Suppression {
     pub(crate) with_metrics: Option<Span>,
     /// Changes when the same check may be recorded differently: in a new epoch or product, or with another release of that name.
     pub(crate) context: u64,
+    /// How often the product tells its devices to check.
+    pub(crate) advised: Span,
 }
 
 /// The ways in which a check names its software.
@@ -60,7 +63,8 @@ impl SightingIntervals {
             let interval = Span::from_millis(refresh_interval(&stored.body).as_millis() / SIGHTING_REPEATS_PER_REFRESH);
             let interval =
                 tracking.get(&stored.body.id).map_or(interval, |it| interval.min(it.interval).min(SIGHTING_REPEAT_SHORT));
-            let default = Suppression { interval, with_metrics: None, context: hash((source.0, stored.created)) };
+            let advised = stored.body.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT);
+            let default = Suppression { interval, advised, with_metrics: None, context: hash((source.0, stored.created)) };
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
@@ -93,7 +97,12 @@ impl SightingIntervals {
     /// Names take precedence as in the evidence: a known release, then a bundle, then a version.
     pub(crate) fn suppression(&self, request: &Request<'_>) -> Suppression {
         let Some(product) = self.products.get(request.product) else {
-            return Suppression { interval: SIGHTING_REPEAT_SHORT, with_metrics: None, context: 0 };
+            return Suppression {
+                interval: SIGHTING_REPEAT_SHORT,
+                with_metrics: None,
+                context: 0,
+                advised: POLL_INTERVAL_DEFAULT,
+            };
         };
         let find = |name: Option<Name<'_>>| product.software.get(&hash(name?)).copied();
         let other = request.bundle.filter(|bundle| !bundle.is_empty()).map(Name::Bundle).or(request.version.map(Name::Version));

@@ -148,7 +148,7 @@ impl Sightings {
         let mut lookup = recent.lookup(sender, hasher.finish(), at);
         // Retries of an installation may be faster than the device's routine, so they must not shorten a known interval.
         let is_waiting = outcome != CheckOutcome::Idle && (offered.is_none() || !lookup.is_regular());
-        let measured = lookup.measure(outcome == CheckOutcome::Idle, is_waiting, at);
+        let measured = lookup.measure(outcome == CheckOutcome::Idle, is_waiting, suppression.advised, at);
         let (priority, confirmations) = match lookup.novelty {
             Novelty::First => (Priority::High, 0),
             Novelty::Changed => (Priority::High, SIGHTING_CONFIRMATIONS),

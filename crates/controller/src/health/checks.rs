@@ -1,6 +1,6 @@
 //! When a device last checked, and how often it does.
 
-use tidegate_model::cadence::Cadence;
+use tidegate_model::cadence::{Cadence, WAITING_GAP_MIN};
 use tidegate_model::{Span, Timestamp};
 
 use crate::event::CheckTiming;
@@ -19,11 +19,14 @@ impl Checks {
     /// Checks with an offer may be retries, so they change no known interval.
     pub(crate) fn after(old: Option<Self>, check: CheckTiming, is_unchanged: bool, has_offer: bool) -> Self {
         let Self { last_at, cadence } = old.unwrap_or(Self { last_at: check.at, cadence: Cadence::default() });
+        let gap = check.at.since(last_at);
         let cadence = match check.interval {
             _ if has_offer && cadence.usual().is_some() => cadence,
             Some(Span::ZERO) => cadence,
+            // The node has not seen the checks that others answered.
+            Some(interval) if is_unchanged && gap >= WAITING_GAP_MIN => cadence.after_measurement(interval.min(gap)),
             Some(interval) => cadence.after_measurement(interval),
-            None if is_unchanged => cadence.after_gap(check.at.since(last_at)),
+            None if is_unchanged => cadence.after_gap(gap),
             None => cadence,
         };
         Self { last_at: last_at.max(check.at), cadence }

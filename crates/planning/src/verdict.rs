@@ -43,6 +43,8 @@ pub enum Absence {
     Ineligible,
     /// It has not checked or finished yet.
     Pending,
+    /// It would not be offered the release yet, because it has no slot.
+    Waiting,
 }
 
 impl Absence {
@@ -62,6 +64,7 @@ impl Absence {
                 | Reason::IncompatibleFramework
                 | Reason::IncompatibleFromVersion,
             ) => by_version.unwrap_or(Self::Ineligible),
+            Some(Reason::NotInPhase) => by_version.unwrap_or(Self::Waiting),
             Some(_) | None => by_version.unwrap_or(Self::Pending),
         }
     }

@@ -1,5 +1,6 @@
 //! `deploy`: `release create --publish`, followed by a wait until the targets run the release.
 
+mod absent;
 mod result;
 
 use std::time::{Duration, Instant};

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_client::admin::v1::KnownDevice;
+use tidegate_client::admin::v1::{FleetAnswer, KnownDevice};
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
 use tidegate_model::continuous::successors;
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector};
 use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance};
 use tidegate_planning::{comparison, plural};
 
+use super::absent;
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
 use crate::commands::rollback::progress::Progress;
 use crate::commands::rollout::wait::Reached;
@@ -71,7 +72,7 @@ async fn read(
     let stranded: Vec<_> = rows.iter().filter(|row| row.2 == Absence::Stranded).collect();
     let (failing, failing_count) = failing_after_rollback(client, &catalog, release, &running, absent.len(), selector).await;
     let notable = rows.iter().filter(|row| overtaken == 0 || row.2 != Absence::Ahead);
-    let lines = notable.map(|(device, reason, absence)| describe(device, reason, *absence, release));
+    let lines = absent::lines(notable.map(|row| (row.0, row.1.as_str(), row.2)), release.rollout.activated_at);
     (failing.iter().map(|key| format!("failed: {key} (runs it, and has been failing since it was rolled back to it)")))
         .chain(lines)
         .chain(matches.unknown.iter().map(|key| format!("absent: {key} (never seen)")))
@@ -173,39 +174,20 @@ async fn failing_after_rollback(
 async fn reasons(client: &Client, catalog: &Catalog, release: &Release, devices: &[KnownDevice]) -> Outcome<Vec<String>> {
     let request =
         |device: &KnownDevice| comparison::likely_check(catalog, &release.product, Some(&release.cohort), device.clone());
+    let reason = |answer: &FleetAnswer| {
+        let is_earlier = release.next.is_none() && answer.target_release.as_ref().is_some_and(|it| it != release.id.as_str());
+        match Reason::parse(&answer.reason) {
+            // A device without a slot is offered the release before.
+            Some(Reason::OfferLatest) if is_earlier => Reason::NotInPhase.as_str().to_owned(),
+            _ => answer.reason.clone(),
+        }
+    };
     let mut reasons = Vec::new();
     for chunk in devices.chunks(CHECKS_PER_REQUEST) {
         let requests: Vec<_> = chunk.iter().map(request).collect();
         let response = client.check_fleet(release.product.as_str(), &requests, &[], Consistency::Linearizable).await?;
         let instant = &response.instants[0];
-        reasons.extend(instant.answer_of_device.iter().map(|index| instant.answers[*index as usize].reason.clone()));
+        reasons.extend(instant.answer_of_device.iter().map(|index| reason(&instant.answers[*index as usize])));
     }
     Ok(reasons)
-}
-
-fn describe(device: &KnownDevice, reason: &str, absence: Absence, release: &Release) -> String {
-    let (key, runs) = (&device.key, if device.runs.is_empty() { "no known release" } else { &device.runs });
-    match (absence, device.seen_at_ms) {
-        (Absence::Failed, _) => format!("failed: {key} (runs {runs})"),
-        (Absence::Stranded, _) => {
-            format!("stranded: {key} (runs {runs}, which is higher, but withdrawn or recalled)")
-        }
-        (Absence::Ahead, _) => format!("ahead: {key} (runs {runs})"),
-        (Absence::Blocked | Absence::HeldBack, _) => format!("held back: {key} (runs {runs}, {reason})"),
-        (Absence::Ineligible, _) => {
-            format!("not eligible: {key} (runs {runs}, {reason})")
-        }
-        (Absence::Pending, Some(at)) if device.runs.is_empty() => format!(
-            "absent: {key} (switched off, or on a version that the cluster does not know; last recorded {})",
-            Timestamp::from_millis(at)
-        ),
-        (Absence::Pending, Some(at)) if release.rollout.activated_at.is_some_and(|since| since <= Timestamp::from_millis(at)) => {
-            format!(
-                "not finished: {key} (runs {runs}, and has checked during the rollout; last recorded {})",
-                Timestamp::from_millis(at)
-            )
-        }
-        (Absence::Pending, Some(at)) => format!("absent: {key} (runs {runs}, last recorded {})", Timestamp::from_millis(at)),
-        (Absence::Pending, None) => format!("absent: {key} (never seen)"),
-    }
 }

@@ -61,10 +61,10 @@ impl<'c> Downgrade<'c> {
 
     /// Applies the agent's rule. The cluster itself offers no lower security epoch.
     fn refusal(&self, targets: &Targets) -> Option<String> {
-        let to = self.to;
+        let Self { product, to, .. } = *self;
         let Some(offered) = targets.statement(to) else {
             return Some(format!(
-                "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to}`"
+                "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to} --product {product} --keys DIR --file FILE`"
             ));
         };
         let statements = targets.files.values().map(|file| &file.statement);

@@ -55,7 +55,8 @@ fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: B
     let (id, version, epoch) = (&bundle.id, wanted.version.as_str(), bundle.security_epoch);
     if epoch != wanted.security_epoch.or(targets.statement(version).map(|signed| signed.security_epoch)).unwrap_or(0) {
         return Err(Failure::Refused(format!(
-            "UNSIGNED: bundle {id} has security epoch {epoch}; confirm it with `tidegate bundle sign --security-epoch {epoch}`"
+            "UNSIGNED: bundle {id} has security epoch {epoch}; confirm it with `tidegate bundle sign {version} --product {} --keys DIR --security-epoch {epoch}`",
+            bundle.product
         )));
     }
     let statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };

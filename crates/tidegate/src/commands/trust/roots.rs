@@ -41,7 +41,7 @@ pub async fn init(client: &Client, flags: &Roles) -> Outcome {
         bundles.iter().filter(|bundle| bundle.state == BundleState::Ready).map(|bundle| bundle.id.to_string()).collect();
     if !unsigned.is_empty() {
         note(format!(
-            "warning: agents with --root refuse the existing bundles until you run `tidegate bundle sign`: {}",
+            "warning: agents with --root refuse the existing bundles until you run `tidegate bundle sign VERSION --product {product} --keys {directory} --file FILE`: {}",
             abridged(&unsigned)
         ));
     }

@@ -96,12 +96,10 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if is_majority && Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
                     return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
                 }
-                let observed = observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()));
                 if is_reached {
-                    let state = "has passed its gates; waiting for the online targets that do not run it yet";
-                    Observation { counts: observed.counts, ..Observation::of(state.to_owned()) }
+                    observe_stragglers(&summary)
                 } else {
-                    observed
+                    observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()))
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
@@ -159,6 +157,21 @@ pub async fn failures(
 /// Whether a stage before `current` was for other devices. The counts include those, and the known devices do not.
 fn has_other_targets(policy: &Policy, current: usize) -> bool {
     policy.stages.get(current).is_some_and(|stage| policy.stages[..current].iter().any(|it| it.selector != stage.selector))
+}
+
+/// The gate's own counts end when it passes, so this has those of all stages.
+fn observe_stragglers(rollout: &RolloutSummary) -> Observation {
+    let counts = rollout.total_counts.map(|it| {
+        format!(
+            "has reached {}: {} succeeded, {} failed, {} without an outcome",
+            plural(it.attempted, "device"),
+            it.succeeded,
+            it.failed,
+            it.running
+        )
+    });
+    let state = "has passed its gates; waiting for the online targets that do not run it yet";
+    Observation { counts, ..Observation::of(state.to_owned()) }
 }
 
 fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_other_targets: bool) -> Observation {
@@ -219,6 +232,17 @@ pub fn report(output: Output, Reached { release, summary, .. }: &Reached, more: 
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
+
+    #[test]
+    fn progress_after_the_last_gate_includes_later_reports() {
+        let mut rollout = RolloutSummary::default();
+        rollout.total_counts =
+            Some(tidegate_model::Outcomes { attempted: 50, succeeded: 40, running: 10, ..Default::default() }.into());
+        assert_eq!(
+            observe_stragglers(&rollout).counts.unwrap(),
+            "has reached 50 devices: 40 succeeded, 0 failed, 10 without an outcome"
+        );
+    }
 
     #[test]
     fn progress_names_crashes_before_they_count_as_failures() {

@@ -2,6 +2,7 @@
 //!
 //! Unchanged checks are rarely logged. [`Health::awaits_check`] names the few that a gate needs.
 
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_model::{
     Catalog, DeviceKey, ProductId, ReleaseId, Salt, Span, Timestamp, cadence, continuous, waitlist, withdrawal,
 };
@@ -118,8 +119,8 @@ impl Health {
         ContactSamples { control, canaries: self.sample(product, min) }
     }
 
-    /// Whether a sighting is worth recording: the device is new, has changed, has begun to check regularly or was not seen for
-    /// `interval_ms`, or a gate awaits it.
+    /// Whether a sighting is worth recording: the device is new, has changed, has begun to check regularly or more often, or
+    /// was not seen for `interval_ms`, or a gate awaits it.
     #[must_use]
     pub fn is_informative(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
         self.device(&sighting.product, &sighting.device).is_none_or(|seen| {
@@ -132,7 +133,18 @@ impl Health {
                 || sighting.timing.is_some_and(|check| {
                     let is_regular = seen.checks.is_some_and(|checks| checks.cadence.usual().is_some());
                     let becomes_regular = !is_regular && check.interval > Some(Span::ZERO);
-                    becomes_regular || self.awaits_check_of(catalog, &sighting.device, &seen).is_some_and(|from| from <= check.at)
+                    let advised = || {
+                        catalog
+                            .products()
+                            .get(&sighting.product)
+                            .and_then(|it| it.body.check_interval())
+                            .unwrap_or(POLL_INTERVAL_DEFAULT)
+                    };
+                    let is_early =
+                        sighting.offered.is_none() && seen.checks.is_some_and(|it| it.is_corrected_by(check.at, advised));
+                    becomes_regular
+                        || is_early
+                        || self.awaits_check_of(catalog, &sighting.device, &seen).is_some_and(|from| from <= check.at)
                 })
         })
     }

@@ -46,7 +46,7 @@ use tidegate_model::{
 pub use self::attribution::Attribution;
 pub use self::checks::Checks;
 pub use self::crashes::CrashStats;
-pub use self::history::History;
+pub use self::history::{History, Skip};
 pub use self::metrics::{MetricSeries, Metrics, Sample};
 pub use self::register_row::Register;
 pub use self::registers::{Written, register_owner};
@@ -176,11 +176,21 @@ impl Health {
         if offered.is_some() && *offered != seen.offered {
             // A quick success is logged before its offer.
             let had = if seen.runs == *offered { &seen.history.previous } else { &seen.runs };
-            seen.history.has_skipped_offer = seen.was_offered_other_than(had.as_ref());
-            seen.history.replaced.clear();
+            let skipped = seen.offered.as_ref().filter(|_| seen.was_offered_other_than(had.as_ref()));
+            seen.history.record_offer(skipped.map(|release| self.skip(release, device)));
             (seen.offered, seen.offered_at) = (offered.clone(), Some(at));
         }
         self.put_device(product, device, old.as_deref(), Some(seen));
+    }
+
+    /// Why the device has not installed a release that it was offered.
+    fn skip(&self, release: &ReleaseId, device: &DeviceKey) -> Skip {
+        let mut expired = self.trials(release).into_iter().flat_map(|trials| trials.forgotten.iter());
+        match self.trial(release, device) {
+            Some(trial) => Skip::of(&trial),
+            None if expired.any(|(_, totals)| totals.attempted > totals.succeeded) => Skip::Failed,
+            None => Skip::NotBegun,
+        }
     }
 
     fn record_unhealthy(&mut self, device: &DeviceKey, old: &SeenFacts, new: &SeenFacts) {

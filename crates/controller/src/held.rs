@@ -11,13 +11,16 @@ use crate::adaptive::control::Share;
 use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
+use crate::health::facts::VERSION_ATTRIBUTE;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
-use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
+use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, SIGHTING_LAG, WINDOWED_SLICE};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
+
+const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
 
 /// Why a rollout is held.
 pub(crate) struct Finding {
@@ -176,12 +179,12 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let (census, own) = (&counts.adaptive.census, &counts.own);
     let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
     let devices = format!("tidegate device list --known --product {product}");
-    let outcomes = format!("tidegate rollout outcomes {release}");
-    let lost_proven = summary.lost_proven.as_ref().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms));
+    let lost_proven = summary.lost_proven.as_ref().map(|(_, arms)| adaptive::lost_proven_finding(None, *arms));
     let are_missing =
         counts.adaptive.loses_contact || lost_proven.is_some() || census.missing + census.silent > census.unfinished();
     let missing = Share { devices: census.started(), affected: census.missing + census.silent };
-    let slice = adaptive::overdue_slice(&summary.population).filter(|_| lost_proven.is_none());
+    let slice = summary.lost_proven.as_ref().map_or_else(|| adaptive::overdue_slice(&summary.population), |it| it.0.clone());
+    let outcomes = format!("tidegate {}", outcomes_command(release.as_str(), slice.as_deref()));
     let slice = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
     let is_hanging = census.unfinished() > census.not_begun + census.download_errors;
     let is_unconfirmed = census.healthy() == 0 && (is_hanging || census.deferred > 0);
@@ -196,7 +199,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     } else if let Some(problem) = &lost_proven {
         (HeldCause::NoReports, problem.as_str(), outcomes)
     } else if are_missing && summary.contact.overdue.explains(missing) {
-        (HeldCause::NoReports, "possible outage: devices have stopped checking, also those that are not updating", outcomes)
+        (HeldCause::NoReports, OUTAGE, outcomes)
     } else if are_missing {
         (HeldCause::NoReports, "devices have stopped checking since they began to update", outcomes)
     } else if 2 * census.download_errors > census.unfinished() {
@@ -231,4 +234,48 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let message =
         format!("stage {stage}{place}: {slice}{problem} ({known} known devices; {numbers}). Investigate with `{command}`{skip}");
     Finding { held: Held { cause, message }, suspicion }
+}
+
+/// The slice that [`describe`] has named. A hold is stored and sent as that text alone.
+pub(crate) fn slice_of(held: &Held) -> Option<&str> {
+    let (_place, finding) = held.message.rsplit_once(" known devices; ")?.0.split_once(": ")?;
+    let (finding, _known) = finding.rsplit_once(" (")?;
+    Some(finding.strip_suffix(OUTAGE).unwrap_or(finding).rsplit_once(": ")?.0)
+}
+
+/// The arguments that show a release's outcomes, with the slice in rows of its own.
+pub(crate) fn outcomes_command(release: &str, slice: Option<&str>) -> String {
+    let slice = slice.filter(|slice| ![PREVIOUS_RELEASE, WINDOWED_SLICE].iter().any(|it| slice.starts_with(it)));
+    let slice = slice.map(|slice| if slice.starts_with(PREVIOUS_VERSION) { VERSION_ATTRIBUTE } else { slice });
+    // Devices choose the names of attributes, and operators paste this into a shell.
+    let is_plain = |name: &&str| {
+        name.starts_with(char::is_alphanumeric) && name.chars().all(|it| it.is_alphanumeric() || "._-".contains(it))
+    };
+    let attribute = slice.and_then(|slice| slice.split(' ').next()).filter(is_plain);
+    format!("rollout outcomes {release}{}", attribute.map(|name| format!(" --by {name}")).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_slice_of_a_hold_may_have_any_value() {
+        for slice in [None, Some("site south"), Some("site a: b (2 known devices; c)")] {
+            for problem in [OUTAGE, adaptive::NONE_FINISHED] {
+                let prefix = slice.map(|slice| format!("{slice}: ")).unwrap_or_default();
+                let message = format!("stage all: {prefix}{problem} (9 known devices; 1 failed (1 rolled back)). Investigate");
+                assert_eq!(slice_of(&Held { cause: HeldCause::NoReports, message }), slice);
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_plain_attribute_becomes_an_argument() {
+        assert_eq!(outcomes_command("r1", Some("hw.rev B 2")), "rollout outcomes r1 --by hw.rev");
+        assert_eq!(outcomes_command("r1", Some("previous version 0.9")), "rollout outcomes r1 --by tidegate.version");
+        for slice in ["previous release r0", WINDOWED_SLICE, "a;b c", "-o x"] {
+            assert_eq!(outcomes_command("r1", Some(slice)), "rollout outcomes r1");
+        }
+    }
 }

@@ -7,6 +7,7 @@ use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, Release
 
 use crate::fleet::{Known, Loaded, has_few_records, records};
 use crate::health::Health;
+use crate::health::facts::VERSION_ATTRIBUTE;
 use crate::health::index::Term;
 
 /// A registered device, or one that was seen.
@@ -140,6 +141,7 @@ pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attri
     let value = match attribute {
         None => None,
         Some("cohort") => membership.cohort_of(known.record, known).map(CohortId::as_str),
+        Some(VERSION_ATTRIBUTE) => known.seen.and_then(|seen| seen.unreleased_version()),
         Some(name) => known.resolved_attribute(name),
     };
     value.unwrap_or_default()
@@ -157,7 +159,11 @@ pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> K
         reported_cohort: known.seen.and_then(|seen| CohortId::new(seen.facts.attribute("cohort")?).ok()),
         runs: known.seen.and_then(|seen| seen.runs.clone()),
         seen_at: known.seen.map(|seen| seen.at),
-        attributes: names.into_iter().filter(|name| *name != "cohort").filter_map(attribute).collect(),
+        attributes: names
+            .into_iter()
+            .filter(|name| !["cohort", VERSION_ATTRIBUTE].contains(name))
+            .filter_map(attribute)
+            .collect(),
         tags: match known.record {
             Some(record) => record.tags().map(str::to_owned).collect(),
             None => known.seen.map(|seen| seen.facts.tags().map(str::to_owned).collect()).unwrap_or_default(),

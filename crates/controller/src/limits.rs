@@ -137,6 +137,10 @@ pub const GROWTH_PART_MIN: usize = 16;
 pub const MODEL_ATTRIBUTE: &str = "model";
 /// The name of the slices by previous release.
 pub(crate) const PREVIOUS_RELEASE: &str = "previous release";
+/// The same for a version that has no release.
+pub(crate) const PREVIOUS_VERSION: &str = "previous version";
+/// The name of the slice of devices with a maintenance window.
+pub(crate) const WINDOWED_SLICE: &str = "maintenance window";
 /// The other attributes by which a gate that learns does so.
 pub const SLICED_ATTRIBUTES_MAX: usize = 7;
 /// An attribute with more values is no slice.
@@ -203,6 +207,10 @@ pub const RECURRENCE_LOOKBACKS: u64 = 7;
 pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
 /// The tolerated and the unacceptable share of devices that do not finish downloading and installing.
 pub const STALL_RATES: (f64, f64) = (0.05, 0.2);
+/// The unacceptable share for a slice in which most devices are overdue. A fault of a slice hits nearly all of it.
+pub(crate) const SLICE_STALL_RATE: f64 = 0.9;
+/// A measured check interval of up to so many poll intervals may be due to a load balancer or an absence.
+pub(crate) const OVERESTIMATE_MAX: u64 = 32;
 /// Probability that stalled devices at the tolerated rate keep a stage from growing and passing.
 pub const STALL_FALSE_ALARMS: f64 = 0.05;
 /// Bytes of a register with its key. A larger one is not written. This is a part of the event log's format.

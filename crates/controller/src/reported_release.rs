@@ -4,12 +4,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Timestamp, VersionText};
+use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Timestamp, VersionText, metrics};
 
 use crate::event::Sighting;
 use crate::fleet::Known;
 use crate::health::Seen;
-use crate::health::facts::SeenFacts;
+use crate::health::facts::{SeenFacts, VERSION_ATTRIBUTE};
+use crate::limits::SIGHTED_FACTS_MAX;
 
 /// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +43,16 @@ impl<'c> ReleaseFinder<'c> {
     #[must_use]
     pub fn new(catalog: &'c Catalog) -> Self {
         Self { catalog, memberships: BTreeMap::new(), releases: BTreeMap::new() }
+    }
+
+    /// Sets what the device runs: its [release](Self::find), or else its version, if the sighting has room for that.
+    pub fn resolve(&mut self, reported: ReportedRelease<'_>, sighting: &mut Sighting) {
+        sighting.attributes.remove(VERSION_ATTRIBUTE);
+        sighting.runs = self.find(reported, sighting);
+        let has_room = || sighting.attributes.keys().filter(|name| !metrics::is_metric(name)).count() < SIGHTED_FACTS_MAX;
+        if sighting.runs.is_none() && VersionText::new(reported.version).is_ok() && has_room() {
+            sighting.attributes.insert(VERSION_ATTRIBUTE.to_owned(), reported.version.to_owned());
+        }
     }
 
     /// The release that a device runs: by id, else by bundle, else by version in any spelling. Software that was promoted has a

@@ -246,6 +246,11 @@ impl Status<'_> {
         is_in_trouble.then(|| rollback::plan(self.catalog, self.release, rollback::Target::Default, false))?.err()
     }
 
+    /// The slice that holds the rollout, if one does.
+    fn held_slice(&self) -> Option<&str> {
+        crate::held::slice_of(self.held.as_ref()?)
+    }
+
     /// The condition that decides the state.
     #[must_use]
     pub fn main(&self) -> &Condition {

@@ -456,14 +456,29 @@ fn checks_at_other_nodes_hardly_raise_the_interval_of_a_device_that_follows_the_
 
 #[test]
 fn the_gaps_between_logged_checks_correct_a_node_that_answers_only_some() {
-    let mut fleet = Fleet { interval: 8 * STEP, ..Fleet::learning(1) }.introduced();
-    let known = fleet.runner.health.last_sighting(&os(), &key("d0")).unwrap();
-    for at in (1..=4).map(|step| after(step * STEP)) {
-        let timing = Some(CheckTiming { at, interval: Some(Span::from_secs(8 * STEP)) });
-        fleet.runner.health.record_sighting(&Sighting { timing, ..known.clone() }, at);
+    for measured in [8 * STEP, 0] {
+        let mut fleet = Fleet { runner: Runner::new(), interval: STEP, ..Fleet::new(1) }.polling();
+        for step in 0..9 {
+            (fleet.secs, fleet.interval) = (step * STEP, if step == 0 { 8 * STEP } else { measured });
+            fleet.check(0, false);
+        }
+        let usual = |row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None };
+        assert_eq!((fleet.runner.health.rows().find_map(usual), fleet.logged_checks), (Some(Span::from_secs(2 * STEP)), 3));
     }
-    let usual = |row| if let HealthRow::Seen(seen) = row { seen.checks?.cadence.usual() } else { None };
-    assert_eq!(fleet.runner.health.rows().find_map(usual), Some(Span::from_secs(STEP)));
+}
+
+#[test]
+fn a_longer_measured_interval_does_not_end_a_hold() {
+    let mut fleet = Fleet::learning(100);
+    fleet.play(4, |turn| if turn < 2 { SUCCEEDS } else { &[(0, Act::Report(Downloading))] });
+    assert_eq!(fleet.held(), Some(HeldCause::NoReports), "{}", fleet.status());
+    let Runner { state, health, now, controller, .. } = &mut fleet.runner;
+    for device in 0..100 {
+        let known = health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        let timing = Some(CheckTiming { at: *now, interval: Some(Span::from_secs(9 * HOUR)) });
+        health.record_sighting(&Sighting { timing, tags: ["back".to_owned()].into(), ..known }, *now);
+    }
+    assert!(controller.explain(state, health, &release_id("r1"), *now).unwrap().held.is_some());
 }
 
 #[test]

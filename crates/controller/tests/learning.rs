@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_controller::EventKind::{Crashed, Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::Sighting;
+use tidegate_controller::EventKind::{Crashed, Downloading, Failed, RolledBackLocally, Succeeded};
 use tidegate_controller::health::rows::HealthRow;
+use tidegate_controller::{ReleaseFinder, ReportedRelease, Sighting, count_outcomes};
 use tidegate_model::{Policy, RolloutState, Spec, Verb};
 
 use crate::adaptive::built_in;
@@ -156,7 +156,7 @@ fn successes_that_are_logged_before_their_offers_stay_in_their_slice() {
         fleet.runner.notes(*device, "r1", Succeeded, "");
         fleet.runner.health.record_sighting(&Sighting { runs: None, offered: Some(release_id("r1")), ..known }, fleet.runner.now);
     }
-    let skipped = fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(seen) if seen.history.has_skipped_offer));
+    let skipped = fleet.runner.health.rows().filter(|row| matches!(row, HealthRow::Seen(seen) if seen.history.skipped.is_some()));
     assert_eq!((offered.len(), skipped.count()), (10, 0));
 }
 
@@ -172,10 +172,72 @@ fn an_attribute_that_the_update_changes_makes_no_slice_of_the_failures() {
 }
 
 #[test]
-fn devices_that_fail_every_release_make_no_slice_of_their_old_version() {
-    let (mut fleet, is_broken) = (Fleet::new(|_| vec![]), |device: usize| device % 80 == 79);
+fn devices_that_fail_every_release_neither_fail_nor_fill_the_slice_of_their_old_version() {
+    let (mut fleet, is_broken) = (Fleet::new(|_| vec![]), |device: usize| device % 33 == 32);
     assert_eq!(fleet.deploy("r1", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
     assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_broken, |_, _| {}), RolloutState::Completed);
+    assert_eq!(fleet.tried.len(), DEVICES);
+}
+
+#[test]
+fn a_fault_of_devices_that_skipped_an_offer_reaches_ten_of_them() {
+    for has_begun in [false, true] {
+        let (mut fleet, is_behind) = (Fleet::new(|_| vec![]), |device: usize| device.is_multiple_of(30));
+        fleet.runner.act("r1", PUBLISH).act_because("r1", Verb::Complete, "test");
+        for device in 0..DEVICES {
+            fleet.checks(device, "r0", Some("r1"), &[]);
+            if !is_behind(device) || has_begun {
+                fleet.runner.notes(device, "r1", if is_behind(device) { Downloading } else { Succeeded }, "");
+            }
+        }
+        assert_eq!(fleet.deploy("r2", true, PUBLISH).play(is_behind, |_, _| {}), RolloutState::Paused);
+        assert!(fleet.tried.iter().filter(|device| is_behind(**device)).count() <= 10);
+        assert!(fleet.status().contains("previous release r0: "), "{}", fleet.status());
+    }
+}
+
+#[test]
+fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_named() {
+    fn reports(fleet: &mut Fleet, device: usize, reported: ReportedRelease<'_>) {
+        let mut sighting = fleet.runner.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        ReleaseFinder::new(fleet.runner.state.catalog()).resolve(reported, &mut sighting);
+        fleet.runner.health.record_sighting(&sighting, fleet.runner.now);
+    }
+    let checks_again = |fleet: &mut Fleet, device| {
+        if fleet.updated.contains(&device) {
+            reports(fleet, device, ReportedRelease { release: "r1", ..ReportedRelease::default() });
+        }
+    };
+    let is_rare = |device: usize| device.is_multiple_of(30);
+    let fleet = || {
+        let mut fleet = Fleet { runner: Runner::new(), ..Fleet::new(|_| vec![]) };
+        fleet.runner.sees(0..DEVICES, &[]);
+        for device in 0..DEVICES {
+            let version = if is_rare(device) { "0.0.7" } else { "0.0.8" };
+            reports(&mut fleet, device, ReportedRelease { version, ..ReportedRelease::default() });
+        }
+        fleet.deploy("r1", true, PUBLISH);
+        fleet
+    };
+    assert_eq!(fleet().play(|device| device % 80 == 79, checks_again), RolloutState::Completed);
+    let mut fleet = fleet();
+    assert_eq!(fleet.play(is_rare, checks_again), RolloutState::Paused);
+    assert!(fleet.tried.iter().filter(|device| is_rare(**device)).count() <= 10);
+    assert!(fleet.status().contains("previous version 0.0.7: "), "{}", fleet.status());
+    let Runner { state, health, now, .. } = &fleet.runner;
+    let rows = count_outcomes(state.catalog(), health, &release_id("r1"), Some("tidegate.version"), *now).unwrap().counts;
+    let rows = BTreeSet::from_iter(rows.iter().map(|row| (row.value.as_str(), row.succeeded > 0)));
+    assert_eq!(rows, [("0.0.7", false), ("0.0.8", true)].into());
+
+    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "they fail every update");
+    fleet.runner.at(fleet.runner.now.since(START).as_millis() / 1_000 + 60);
+    // Five are too many for their slice, but not for the whole stage.
+    fleet
+        .tried
+        .difference(&fleet.updated)
+        .take(5)
+        .for_each(|device| _ = fleet.runner.reports(*device, "r1", RolledBackLocally, ""));
+    assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Active, "{}", fleet.status());
 }
 
 #[test]

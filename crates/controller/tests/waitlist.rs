@@ -96,6 +96,29 @@ fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
 }
 
 #[test]
+fn a_rollout_is_held_as_soon_as_a_minority_slice_stalls_and_status_names_it() {
+    let mut runner = Runner::new();
+    runner.sees(0..580, &[("site", "north")]).sees(580..600, &[("site", "south")]);
+    runner.apply(vec![Spec::Policy(crate::continuous::continuous("r1", |gate| gate.learn = true))]).act("r1", PUBLISH);
+    let mut reached = BTreeSet::new();
+    while !runner.explain("r1").waits.concat().contains("site south: ") {
+        for device in runner.offered(600, "r1").into_iter().filter(|device| reached.insert(*device)) {
+            runner.offer(device);
+            runner.notes(device, "r1", if device < 580 { Succeeded } else { Downloading }, "");
+        }
+        play(&mut runner, 0..0, 1, |_| &[]);
+        assert!(runner.now.since(START).as_millis() < 30_000 * HOUR, "{:?}", runner.explain("r1"));
+    }
+    play(&mut runner, 0..0, 1, |_| &[]);
+    let statuses = Statuses::new(&runner.state, runner.now);
+    let status = statuses.of(runner.release("r1"), None);
+    assert!(status.to_string().starts_with("Held") && status.to_string().contains("(site south)"), "{status}");
+    assert_eq!(status.command().unwrap(), "tidegate rollout outcomes r1 --by site");
+    play(&mut runner, 0..600, 12, |_| &[Succeeded]);
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
 fn an_absent_slice_does_not_block_completion_and_keeps_its_canaries() {
     for (attribute, live, absent) in [("model", 40, 600), ("model", 300, 200), ("carrier", 300, 200)] {
         let all = live + absent;

@@ -110,7 +110,7 @@ impl<'a> SightingReader<'a> {
         let (checked_at, interval) =
             (check_time(sighting.checked_at_ms, self.at), sighting.check_interval_ms.map(Span::from_millis));
         let keeps_changing = sighting.keeps_changing;
-        let sighting = Sighting {
+        let mut sighting = Sighting {
             product,
             device: DeviceKey::new(&sighting.device).ok()?,
             attributes: sighting.attributes,
@@ -120,11 +120,8 @@ impl<'a> SightingReader<'a> {
             timing: checked_at.map(|at| CheckTiming { at, interval }),
         };
         let checked_at = checked_at.filter(|_| names_software);
-        Some(TimedSighting {
-            sighting: Sighting { runs: self.releases.find(reported, &sighting), ..sighting },
-            checked_at,
-            keeps_changing,
-        })
+        self.releases.resolve(reported, &mut sighting);
+        Some(TimedSighting { sighting, checked_at, keeps_changing })
     }
 }
 

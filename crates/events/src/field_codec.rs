@@ -1,7 +1,7 @@
 //! Encodes and decodes the parts of devices and attempts that the event log and the fleet store have in common.
 
 use tidegate_controller::health::rows::{Moment, Outcome, Trial};
-use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
+use tidegate_controller::health::{History, MetricSeries, Metrics, Sample, Skip};
 use tidegate_controller::{Checks, Ending};
 use tidegate_model::cadence::Cadence;
 use tidegate_model::{Invalid, ReleaseId, Span, Timestamp};
@@ -31,7 +31,8 @@ pub(crate) fn history_out(history: &History) -> Option<storage::DeviceHistory> {
     stored.earlier_crash_at_ms = history.earlier_crash_at.map(Timestamp::as_millis);
     stored.crashed_twice_before_ms = history.crashed_twice_before.map(Span::as_millis);
     stored.updated_at_ms = history.updated_at.map(Timestamp::as_millis);
-    (stored.has_skipped_offer, stored.replaced) = (history.has_skipped_offer, history.replaced.clone());
+    (stored.has_skipped_offer, stored.replaced) = (history.skipped.is_some(), history.replaced.clone());
+    stored.began_skipped_offer = history.skipped.filter(|skip| *skip != Skip::Failed).map(|skip| skip == Skip::Unfinished);
     (stored.has_refused, stored.previous) = (history.has_refused, release_out(history.previous.as_ref()));
     stored.metrics_since_ms = history.metrics.since.map(Timestamp::as_millis);
     stored.metrics = history.metrics.series.iter().map(series_out).collect();
@@ -46,7 +47,11 @@ pub(crate) fn history_in(stored: Option<storage::DeviceHistory>) -> History {
         earlier_crash_at: stored.earlier_crash_at_ms.map(Timestamp::from_millis),
         crashed_twice_before: stored.crashed_twice_before_ms.map(Span::from_millis),
         updated_at: stored.updated_at_ms.map(Timestamp::from_millis),
-        has_skipped_offer: stored.has_skipped_offer,
+        skipped: stored.has_skipped_offer.then_some(match stored.began_skipped_offer {
+            Some(false) => Skip::NotBegun,
+            Some(true) => Skip::Unfinished,
+            None => Skip::Failed,
+        }),
         previous: ReleaseId::new(&stored.previous).ok(),
         has_refused: stored.has_refused,
         replaced: stored.replaced,

@@ -397,11 +397,11 @@ fn removals_and_erasures_of_the_second_format_are_read() {
 
 #[test]
 fn the_history_of_a_device_is_read_from_a_snapshot() {
-    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample};
+    use tidegate_controller::health::{History, MetricSeries, Metrics, Sample, Skip};
     let history = History {
         last_crash_at: Some(at(3)),
         crashed_before: Some(Span::from_secs(2)),
-        has_skipped_offer: true,
+        skipped: Some(Skip::Failed),
         has_refused: true,
         previous: ReleaseId::new("r1").ok(),
         replaced: [("kernel".to_owned(), "5".to_owned())].into(),
@@ -417,6 +417,8 @@ fn the_history_of_a_device_is_read_from_a_snapshot() {
     for (name, history) in [
         ("event-state-history-v1.bin", history),
         ("event-state-history-repeats-v1.bin", with_two_crashes),
+        ("event-state-offer-not-begun-v1.bin", History { skipped: Some(Skip::NotBegun), ..History::default() }),
+        ("event-state-offer-unfinished-v1.bin", History { skipped: Some(Skip::Unfinished), ..History::default() }),
         ("event-state-metrics-v1.bin", with_metrics),
         ("event-state-metric-trend-v1.bin", with_three_samples),
     ] {

@@ -91,7 +91,7 @@ impl World {
 
     /// Records a check with the outcome that it implies.
     pub(crate) fn sight_live(&mut self, mut sighting: Sighting, reported: ReportedRelease<'_>) {
-        sighting.runs = ReleaseFinder::new(self.state.catalog()).find(reported, &sighting);
+        ReleaseFinder::new(self.state.catalog()).resolve(reported, &mut sighting);
         let inferred = self.health.reconcile(self.state.catalog(), &mut sighting, Some(self.now), self.now);
         self.sight(&sighting);
         inferred.iter().for_each(|event| self.ingest(event));

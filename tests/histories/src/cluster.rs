@@ -250,7 +250,7 @@ impl Cluster {
         sighting.attributes.retain(|name, _| self.fault != Some(Fault::MetricsAreLost) || !name.contains("metric"));
         let bundle = device.names_bundle.then(|| bundle_of(device.runs));
         let reported = ReportedRelease { release: "", bundle: bundle.as_ref().map_or("", BundleId::as_str), version: &version };
-        sighting.runs = ReleaseFinder::new(catalog).find(reported, &sighting);
+        ReleaseFinder::new(catalog).resolve(reported, &mut sighting);
         let inferred = self.health.reconcile(catalog, &mut sighting, Some(now), now);
         let refresh = Tracking::refresh_age(Tracking::by_product(catalog).into_values().next(), SIGHTING_REFRESH, now);
         if inferred.is_some() || self.health.is_informative(catalog, &sighting, now, refresh.as_millis()) {

@@ -10,8 +10,8 @@ use super::{Census, Population, Timing, Unsettled};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
 use crate::limits::{
-    EARLY_VERDICT_FAILURES_MIN, FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, STALL_FALSE_ALARMS, STALL_RATES,
-    STRIKE_RATES, UNCLEAR_LOSS_DEVICES, UNCLEAR_LOSS_FACTOR,
+    EARLY_VERDICT_FAILURES_MIN, FALSE_ALARMS, LOST_CONTACT_FACTOR, MAJORITY_FAILURES_MIN, SLICE_STALL_RATE, STALL_FALSE_ALARMS,
+    STALL_RATES, STRIKE_RATES, UNCLEAR_LOSS_DEVICES, UNCLEAR_LOSS_FACTOR,
 };
 use crate::sequential::{Weights, fraction};
 
@@ -60,12 +60,18 @@ const fn is_majority(census: &Census, devices: u64) -> bool {
     reported >= MAJORITY_FAILURES_MIN && 2 * reported > devices
 }
 
+/// Whether too many devices are overdue, and no outcome is pending.
+fn is_overdue(test: Weights, census: &Census, slices: usize) -> bool {
+    census.pending() == 0 && test.stop(census.overdue(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
+}
+
 /// One sequential test for each thing that can go wrong.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tests {
     failures: Weights,
     strikes: Weights,
     stalls: Weights,
+    slice_stalls: Weights,
     limits: FixedLimits,
     /// For silent and missing devices, under a gate that learns.
     lost_contact: Option<Weights>,
@@ -107,6 +113,7 @@ impl Tests {
             failures,
             strikes,
             stalls,
+            slice_stalls: Weights::at_least(test, (STALL_RATES.0, SLICE_STALL_RATE)),
             limits,
             lost_contact,
             contact,
@@ -162,14 +169,16 @@ impl Tests {
         let others = self.trying(admitted) - admitted.stalled;
         let loses_proven = self.contact.loses_proven;
         let loses_contact = loses_proven || self.misses_many(admitted, 1) || self.loses_slice(population);
+        let stalls_in_slice = self.stalls_in_slice(population);
         let is_stalled = loses_contact
+            || stalls_in_slice
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
             || is_exhausted && (is_worse && admitted.postponed() > 0 || self.is_doubtful(admitted, admitted.missing));
         let (has_success, awaits_crashes) = (admitted.healthy() > 0, self.awaits_crashes);
         let is_braked = !self.is_step && self.brakes(population);
         let waiting = admitted.in_progress + admitted.not_begun + admitted.deferred + outside.deferred + outside.not_begun;
         let is_waiting = waiting > admitted.unfinished() - admitted.not_begun
-            && !(loses_contact || is_worse || self.is_doubtful(admitted, admitted.missing));
+            && !(loses_contact || stalls_in_slice || is_worse || self.is_doubtful(admitted, admitted.missing));
         Assessment {
             failure,
             is_waiting,
@@ -299,11 +308,23 @@ impl Tests {
     /// Whether overdue devices have stopped the growth of the roster, or of a slice in which they are the majority. Devices that one
     /// fault has hit can be stalled, missing or silent, depending on their check intervals, so they are tested together.
     pub(crate) fn is_blocked_by_overdue(&self, population: &Population) -> bool {
-        let stops = |census: &Census, slices: usize| {
-            census.pending() == 0 && self.stalls.stop(census.overdue(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
-        };
-        stops(&population.admitted, 1)
-            || population.slices().any(|(it, _)| it.overdue() > it.healthy() && stops(it, population.slice_count()))
+        is_overdue(self.stalls, &population.admitted, 1) || self.overdue_slices(population).next().is_some()
+    }
+
+    fn overdue_slices<'p>(&self, population: &'p Population) -> impl Iterator<Item = &'p Census> {
+        let slices = population.slices().map(|(census, _)| census);
+        let count = population.slice_count();
+        slices.filter(move |it| self.is_mostly_overdue(it, count))
+    }
+
+    pub(super) fn is_mostly_overdue(&self, slice: &Census, slices: usize) -> bool {
+        slice.overdue() > slice.healthy() && is_overdue(self.slice_stalls, slice, slices)
+    }
+
+    /// Whether the gate learns, and most devices of a slice are overdue while others succeed. Those must not hide it.
+    fn stalls_in_slice(&self, population: &Population) -> bool {
+        self.lost_contact.is_some()
+            && self.overdue_slices(population).any(|it| it.unfinished() > 0 && it.healthy() < population.admitted.healthy())
     }
 
     /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
@@ -343,6 +364,7 @@ impl Tests {
             || self.may_exceed_limit(census)
             || loses_contact
             || awaits_stalled
+            || self.stalls_in_slice(population)
             || self.stalls_often(census, 1)
     }
 
@@ -375,6 +397,7 @@ mod tests {
             failures: Weights::between(0.01, 0.1),
             strikes: Weights::between(STRIKE_RATES.0, STRIKE_RATES.1),
             stalls: Weights::between(STALL_RATES.0, STALL_RATES.1),
+            slice_stalls: Weights::between(STALL_RATES.0, SLICE_STALL_RATE),
             limits: FixedLimits::of(&tidegate_model::Gate::default()),
             lost_contact: None,
             contact: ContactBaseline::default(),
@@ -405,6 +428,7 @@ mod tests {
         };
         let dead = |silent| Census { silent, failed: silent, stalled: 10 - silent, ..Census::default() };
         assert!((0..=10).map(dead).all(is_blocked));
+        assert_eq!([1, 2].map(|stalled| is_blocked(Census { stalled, ..Census::default() })), [false, true]);
         assert!(!is_blocked(Census { not_begun: 10, ..dead(0) }), "they wait for a window");
         assert!(!is_blocked(Census { soaking: 1, ..dead(0) }), "its proof will earn slots");
     }

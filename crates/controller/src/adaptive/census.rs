@@ -26,6 +26,8 @@ pub(crate) struct Census {
     pub(crate) proven: u64,
     /// Of these two, devices whose soak has ended, and that have neither a known interval nor checked since.
     pub(crate) unchecked: u64,
+    /// Of the proven devices, those that are [not updated, as before](Proof::AsBefore).
+    pub(crate) as_before: u64,
     pub(crate) missing: u64,
     pub(crate) crashed: u64,
     /// Of these, devices that have crashed only once.
@@ -54,6 +56,7 @@ impl Census {
             Standing::Soaking(_) => (&mut self.soaking, None),
             Standing::Proven(Proof::Time { .. }) => (&mut self.proven, Some(&mut self.unchecked)),
             Standing::Proven(Proof::Check | Proof::Presumed) => (&mut self.proven, None),
+            Standing::Proven(Proof::AsBefore) => (&mut self.proven, Some(&mut self.as_before)),
             Standing::Missing => (&mut self.missing, None),
             Standing::Crashed { is_once } => (&mut self.crashed, is_once.then_some(&mut self.crashed_once)),
             Standing::Failed => (&mut self.failed, None),

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, Outcomes, Product, ReleaseId, RolloutState, Span};
+use tidegate_model::{Catalog, HeldCause, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
 
 use crate::health::Health;
 use crate::health::index::Name;
@@ -103,6 +103,15 @@ impl Learned {
         check_interval.is_some() && !is_near(self.check_interval, check_interval)
     }
 
+    /// No longer an interval than `before`, while devices hold the release that have missed a deadline which others met. A new
+    /// measurement must not end that hold.
+    pub(crate) fn keeping_hold(self, before: Option<Self>, health: &Health, release: &Release) -> Self {
+        let is_held = release.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);
+        let before = before.filter(|_| is_held && install_time(health, &release.id, INSTALL_PERCENTILE).is_some());
+        let kept = before.and_then(|before| before.check_interval.min(self.check_interval));
+        Self { check_interval: kept.or(self.check_interval), ..self }
+    }
+
     /// `before`, unless this differs clearly. New values make the controller read all devices again.
     pub(crate) fn or_similar(self, before: Option<Self>) -> Self {
         let is_similar = |before: &Self| {
@@ -135,6 +144,7 @@ fn sliced_attributes(health: &Health, product: &Product) -> [Option<Name>; SLICE
     let excluded = [
         MODEL_ATTRIBUTE,
         "cohort",
+        crate::health::facts::VERSION_ATTRIBUTE,
         tidegate_model::withdrawal::UNHEALTHY_ATTRIBUTE,
         tidegate_model::update_slots::QUEUED_ATTRIBUTE,
     ]

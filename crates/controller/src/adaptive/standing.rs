@@ -1,6 +1,7 @@
 //! The states of a device in a rollout.
 
 use crate::event::Ending;
+use crate::health::Skip;
 
 /// A device's state in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +47,8 @@ pub(crate) enum Proof {
     Time { is_overdue: bool },
     /// Time, because the gate no longer awaits its check.
     Presumed,
+    /// It does not install the release, but does no worse than with its previous offer. Only for its slice by previous release.
+    AsBefore,
 }
 
 /// What is known of a device that has not finished in time.
@@ -58,6 +61,25 @@ pub(crate) enum Stall {
 }
 
 impl Standing {
+    pub(crate) const AS_BEFORE: Self = Self::Proven(Proof::AsBefore);
+
+    /// Why it stays on its previous release, if it does and has not lost contact.
+    pub(crate) const fn skip(self, has_begun: bool) -> Option<Skip> {
+        match self {
+            Self::Stalled(_) | Self::Lost { .. } | Self::Hanging if has_begun => Some(Skip::Unfinished),
+            Self::Stalled(_) | Self::Lost { .. } | Self::Hanging | Self::Deferred => Some(Skip::NotBegun),
+            Self::Retrying { .. } | Self::Failed | Self::RolledBack => Some(Skip::Failed),
+            Self::Waiting
+            | Self::InProgress
+            | Self::Soaking(_)
+            | Self::Proven(_)
+            | Self::Missing
+            | Self::Crashed { .. }
+            | Self::Silent
+            | Self::Acknowledged { .. } => None,
+        }
+    }
+
     /// The outcome that fixed limits and `rollout status` count.
     pub(crate) const fn ending(self) -> Option<Ending> {
         match self {

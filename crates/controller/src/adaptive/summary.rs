@@ -4,7 +4,7 @@ use tidegate_model::Span;
 
 use super::control::{Arms, Comparison, Counted, Share};
 use super::{Census, Population, Tests};
-use crate::limits::MODEL_ATTRIBUTE;
+use crate::limits::{MODEL_ATTRIBUTE, WINDOWED_SLICE};
 
 /// Failing models that are named; the others are counted. As many other slices are named.
 const MODELS_NAMED_MAX: usize = 3;
@@ -30,7 +30,8 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
         (census.missing, "missing"),
         (census.crashed, "crashed"),
         (census.retrying, "failed once and may retry"),
-        (succeeded, if is_in_doubt { "succeeded at first" } else { "healthy" }),
+        (succeeded - census.as_before, if is_in_doubt { "succeeded at first" } else { "healthy" }),
+        (census.as_before, "not updated, as by earlier releases"),
         (baking, "still baking"),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
@@ -50,7 +51,10 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
         2 * census.strikes() > population.admitted.strikes() && census.strikes() > 1 && tests.looks_worse(census)
     };
     let is_notable = |census: &Census| {
-        (tests.failure(census, slices).is_some() || has_most_failures(census) || tests.stalls_often(census, slices))
+        (tests.failure(census, slices).is_some()
+            || has_most_failures(census)
+            || tests.stalls_often(census, slices)
+            || tests.is_mostly_overdue(census, slices))
             && !is_bystander(census, population)
     };
     let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
@@ -90,7 +94,7 @@ pub(crate) fn weak_proof(census: &Census) -> Option<String> {
 pub(crate) fn overdue_slice(population: &Population) -> Option<String> {
     let models = population.models.iter().filter(|(model, _)| !model.is_empty());
     let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
-    let windowed = population.is_partly_windowed().then(|| ("maintenance window".to_owned(), &population.windowed));
+    let windowed = population.is_partly_windowed().then(|| (WINDOWED_SLICE.to_owned(), &population.windowed));
     let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
     let has_most = |it: &Census| it.overdue() > it.healthy().max(1) && 2 * it.overdue() > population.admitted.overdue();
     let causes = slices.filter(|(_, census)| has_most(census) && !is_bystander(census, population));

@@ -4,6 +4,7 @@ use tidegate_model::cadence::{Cadence, WAITING_GAP_MIN};
 use tidegate_model::{Span, Timestamp};
 
 use crate::event::CheckTiming;
+use crate::limits::OVERESTIMATE_MAX;
 
 /// What is stored of a device's checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,16 +16,26 @@ pub struct Checks {
 }
 
 impl Checks {
+    /// Whether a check at `at` comes after about the `advised` interval, although the device's own is clearly longer.
+    pub(crate) fn is_corrected_by(&self, at: Timestamp, advised: impl FnOnce() -> Span) -> bool {
+        let gap = at.since(self.last_at);
+        let is_overestimate = |usual: Span| gap.times(2) < usual && usual <= gap.times(OVERESTIMATE_MAX);
+        let is_advised = |advised: Span| (advised.times(3)..=advised.times(6)).contains(&gap.times(4));
+        gap >= WAITING_GAP_MIN && self.cadence.usual().is_some_and(is_overestimate) && is_advised(advised())
+    }
+
     /// Adds a logged check. Only the gap before an unchanged one counts: a device that checks only to update has no interval.
     /// Checks with an offer may be retries, so they change no known interval.
     pub(crate) fn after(old: Option<Self>, check: CheckTiming, is_unchanged: bool, has_offer: bool) -> Self {
         let Self { last_at, cadence } = old.unwrap_or(Self { last_at: check.at, cadence: Cadence::default() });
         let gap = check.at.since(last_at);
+        // A node has not seen the checks that others answered, so a shorter gap corrects it.
+        let is_routine = is_unchanged && gap >= WAITING_GAP_MIN;
         let cadence = match check.interval {
             _ if has_offer && cadence.usual().is_some() => cadence,
+            Some(Span::ZERO) if is_routine && cadence.usual() > Some(gap) => cadence.after_measurement(gap),
             Some(Span::ZERO) => cadence,
-            // The node has not seen the checks that others answered.
-            Some(interval) if is_unchanged && gap >= WAITING_GAP_MIN => cadence.after_measurement(interval.min(gap)),
+            Some(interval) if is_routine => cadence.after_measurement(interval.min(gap)),
             Some(interval) => cadence.after_measurement(interval),
             None if is_unchanged => cadence.after_gap(gap),
             None => cadence,

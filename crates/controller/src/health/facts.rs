@@ -10,6 +10,9 @@ use tidegate_model::update_slots::QUEUED_ATTRIBUTE;
 use crate::event::Sighting;
 use crate::limits::SIGHTED_FACTS_MAX;
 
+/// The attribute in which a sighting carries a version that has no release. It is not listed with a device's own.
+pub(crate) const VERSION_ATTRIBUTE: &str = "tidegate.version";
+
 /// The number of attributes, then each name and value, then each tag. Numbers are 32 bits, and each text follows its length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeenFacts(Arc<[u8]>);

@@ -4,7 +4,30 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{ReleaseId, Span, Timestamp};
 
-use super::facts::SeenFacts;
+use super::facts::{SeenFacts, VERSION_ATTRIBUTE};
+use super::trial::Trial;
+
+/// Why a device has not installed an offer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Skip {
+    /// It reported no progress.
+    NotBegun,
+    /// It began, and reported no outcome.
+    Unfinished,
+    /// It failed, or may have.
+    Failed,
+}
+
+impl Skip {
+    /// For a device with this attempt.
+    pub(super) fn of(trial: &Trial) -> Self {
+        match trial.reported_at {
+            _ if !trial.outcomes.is_empty() => Self::Failed,
+            Some(_) => Self::Unfinished,
+            None => Self::NotBegun,
+        }
+    }
+}
 
 /// The past of one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +44,8 @@ pub struct History {
     pub crashed_before: Option<Span>,
     /// The same for the crash before that.
     pub crashed_twice_before: Option<Span>,
-    /// Whether it had not installed its previous offer when it got its last one.
-    pub has_skipped_offer: bool,
+    /// Why it had not installed its previous offer when it got its last one. Of several skipped offers in a row, the greatest reason.
+    pub skipped: Option<Skip>,
     /// Whether its last outcome was to refuse a downgrade that no signature allows. It retries that at each check.
     pub has_refused: bool,
     /// The values that it reported at its last offer, for the attributes that have changed since.
@@ -39,6 +62,13 @@ impl History {
         self.metrics.record_update(at);
         self.crashed_before = self.last_crash_at.take().map(|crashed_at| at.since(crashed_at));
         self.crashed_twice_before = self.earlier_crash_at.take().map(|crashed_at| at.since(crashed_at));
+    }
+
+    /// The device is offered another release, and may have `skipped` its last offer.
+    pub(super) fn record_offer(&mut self, skipped: Option<Skip>) {
+        self.skipped = skipped.and(skipped.max(self.skipped));
+        // The rollout that took it off that version may continue behind this one.
+        self.replaced.retain(|name, _| name == VERSION_ATTRIBUTE);
     }
 
     /// Crashes that are reported together count as one.

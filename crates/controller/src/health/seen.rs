@@ -3,7 +3,7 @@
 use tidegate_model::{ReleaseId, Timestamp};
 
 use super::checks::Checks;
-use super::facts::SeenFacts;
+use super::facts::{SeenFacts, VERSION_ATTRIBUTE};
 use super::history::History;
 use super::layered::TableId;
 
@@ -89,10 +89,15 @@ impl Seen {
     }
 
     /// Whether its last offer is neither this release, nor the origin of this copy in a cohort that was split off since.
-    pub(super) fn was_offered_other_than(&self, release: Option<&ReleaseId>) -> bool {
+    pub(crate) fn was_offered_other_than(&self, release: Option<&ReleaseId>) -> bool {
         let Some(offered) = &self.offered else { return false };
         let suffix = release.and_then(|release| release.as_str().strip_prefix(offered.as_str()));
         !suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('@'))
+    }
+
+    /// The version without a release that it runs, or ran before its first update.
+    pub(crate) fn unreleased_version(&self) -> Option<&str> {
+        self.facts.attribute(VERSION_ATTRIBUTE).or_else(|| Some(self.history.replaced.get(VERSION_ATTRIBUTE)?))
     }
 
     /// The cohort in which its last logged check lacked only an update slot.

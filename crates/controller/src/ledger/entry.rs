@@ -9,7 +9,7 @@ use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 use crate::adaptive::control::Counted;
 use crate::adaptive::{Habit, Membership, Scope, Standing};
 use crate::event::Ending;
-use crate::limits::{COMPARISON_ATTRIBUTES, SLICED_ATTRIBUTES_MAX};
+use crate::limits::{COMPARISON_ATTRIBUTES, PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
 
 /// One fact about a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -236,6 +236,7 @@ pub(super) struct Labels {
     by_text: BTreeMap<String, Label>,
     texts: Vec<String>,
     buffer: String,
+    versions: BTreeMap<String, Label>,
 }
 
 impl Labels {
@@ -258,6 +259,15 @@ impl Labels {
         let label = self.intern(&text);
         self.buffer = text;
         label
+    }
+
+    /// Interns the slice of a version that has no release. Devices can report any number of those, so only the first get one.
+    pub(super) fn intern_version(&mut self, version: &str) -> Option<Label> {
+        if self.versions.len() < SLICE_VALUES_MAX && !self.versions.contains_key(version) {
+            let label = self.intern_pair(PREVIOUS_VERSION, version);
+            self.versions.insert(version.to_owned(), label);
+        }
+        self.versions.get(version).copied()
     }
 
     pub(super) fn texts(&self, traits: &Traits) -> [Option<&str>; TRAITS_MAX] {

@@ -118,7 +118,8 @@ impl Rules {
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let limit = deadline.and_then(|deadline| quota::silence_limit(catalog, release, deadline));
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
-        let timing = Timing::of(catalog, view, health, || fleet.habits().learned_by(&release.id).or_similar(learned));
+        let learn = || fleet.habits().learned_by(&release.id).keeping_hold(learned, health, release).or_similar(learned);
+        let timing = Timing::of(catalog, view, health, learn);
         let check_interval = timing.and_then(|timing| timing.learned?.check_interval).unwrap_or_default();
         // Under `max_unavailable`, it takes a device one more check to get its offer.
         let queued = update_slots::limit_of(release, &view.policy)

@@ -178,7 +178,7 @@ impl Status<'_> {
             Action::CheckOutcomes if let Some(to) = &self.release.rollout.revert_to => {
                 format!("events tail --release {to}")
             }
-            Action::CheckOutcomes => format!("rollout outcomes {id}"),
+            Action::CheckOutcomes => crate::held::outcomes_command(id, self.held_slice()),
         };
         Some(format!("tidegate {arguments}"))
     }

@@ -40,7 +40,8 @@ impl Status<'_> {
         let at = |unknown: &str| condition.until.map_or_else(|| unknown.to_owned(), when);
         let ends = condition.until.map(|until| format!(", which ends {}", when(until))).unwrap_or_default();
         let blocked = |why: &str| format!("Not offered, because {why}.");
-        let held = |problem: &str| format!("Held in {place} until this is resolved: {problem}.");
+        let slice = self.held_slice().map(|slice| format!(" ({slice})")).unwrap_or_default();
+        let held = |problem: &str| format!("Held in {place} until this is resolved: {problem}{slice}.");
         match condition.cause {
             Cause::Superseded
             | Cause::Withdrawn
@@ -53,7 +54,7 @@ impl Status<'_> {
                 format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
             }
             Cause::DowngradeNotSigned => format!(
-                "Agents that verify signatures refuse {id}, until you add its version to the list in `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSIONS`.",
+                "Agents that verify signatures refuse {id}, until it is signed and you add its version to the list in `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSIONS`.",
                 release.version.as_ref().map_or("VERSION", |version| version.as_str()),
                 release.product
             ),

@@ -1030,6 +1030,9 @@ pub struct DeviceHistory {
     /// When it left the previous release.
     #[prost(int64, optional, tag = "11")]
     pub updated_at_ms: ::core::option::Option<i64>,
+    /// Whether it began to install the offer that it skipped. Absent: it failed, or may have.
+    #[prost(bool, optional, tag = "12")]
+    pub began_skipped_offer: ::core::option::Option<bool>,
 }
 /// A number that a device reports. Values are in millionths.
 #[non_exhaustive]

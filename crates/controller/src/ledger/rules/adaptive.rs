@@ -67,7 +67,9 @@ impl Rules {
             emit(Entry::JustUpdated, Period::until(Some(timing.loss_shows_at(since, overdue_after))));
         }
         let slices = self.slices_of(row, labels);
-        let traits = if scope == Scope::Outside { Traits::default() } else { self.traits_of(row, labels) };
+        let is_inside = scope != Scope::Outside;
+        let [previous, attributes @ ..] =
+            if is_inside || slot.is_some() { self.traits_of(row, labels) } else { Traits::default() };
         let excused_by = (late.is_some() || by_crashes.is_some()).then(|| self.excuse(timing, row, labels)).flatten();
         let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed;
         match (judged.filter(|_| is_watched).and_then(Trial::healthy_since), late) {
@@ -95,7 +97,16 @@ impl Rules {
             for (period, is_crashing) in (Period { from, until }).split(crashing_until) {
                 let state = State { without_crashes, by_crashes, is_crashing, excused_by, are_crashes_late: late.is_some() };
                 emit(Entry::Standing { group, slices, scope, began_in, state, site_hour }, period);
-                traits.into_iter().flatten().for_each(|slice| emit(Entry::InSlice { slice, state }, period));
+                attributes
+                    .into_iter()
+                    .flatten()
+                    .filter(|_| is_inside)
+                    .for_each(|slice| emit(Entry::InSlice { slice, state }, period));
+                let state = State { without_crashes: self.against_own_past(row, without_crashes), ..state };
+                // One that ignores the offer again yields its slot, but not those that it has earned.
+                if let Some(slice) = previous.filter(|_| is_inside || state.without_crashes == Standing::AS_BEFORE) {
+                    emit(Entry::InSlice { slice, state }, period);
+                }
             }
         }
     }

@@ -3,18 +3,19 @@
 use tidegate_model::{DeviceFacts as _, DeviceKey, ReleaseId, Span, Timestamp};
 
 use super::{DeviceRow, Rules};
-use crate::adaptive::{Habit, Timing};
+use crate::adaptive::{Habit, Standing, Timing};
 use crate::bucket::{end_of, round_up};
 use crate::contact::absent_at;
 use crate::health::index::Name;
 use crate::health::trial::Trial;
+use crate::health::{Seen, Skip};
 use crate::ledger::entry::{EarlierCrash, Entry, Label, Labels, Period, Presence, Traits};
 use crate::limits::{
     CONTROL_GONE_INTERVALS, CONTROL_OVERDUE_INTERVALS, MODEL_ATTRIBUTE, PREVIOUS_RELEASE, SILENCE_BUCKETS, SILENT_AFTER_MAX,
 };
 use crate::metrics::Contribution;
 
-/// Stands for all versions that have no release. No id can equal it.
+/// Stands for all software that has neither a release nor a slice by version. No id can equal it.
 const UNKNOWN_RELEASE: &str = "(unknown)";
 
 impl Rules {
@@ -25,22 +26,21 @@ impl Rules {
         let learned = self.learned().filter(|_| self.gate().is_some_and(|gate| gate.site.is_none()));
         let Some((learned, seen)) = learned.zip(row.known.seen) else { return traits };
         let was_offered = seen.offered.as_ref() == Some(&self.release);
-        let has_gone_on = seen.offered.as_ref().is_some_and(|it| self.later.contains(it));
-        let stays = |trial: &Trial| match has_gone_on {
+        let stays = |trial: &Trial| match self.has_gone_on(seen) {
             // Without these, only the lost devices would remain in a slice.
-            true => trial.healthy_since().is_some(),
+            true => trial.healthy_since().is_some() || trial.outcomes.is_empty(),
             // Its report is often logged before its offer, and must not free its slot in the slice.
             false => row.is_on_roster && !self.has_dropped_roster,
         };
         if !was_offered && !row.trial.is_none_or(stays) && !self.is_withdrawn {
             return traits;
         }
-        // Devices that fail or ignore every release collect on old ones, and say nothing about them.
-        let has_skipped =
-            if was_offered { seen.history.has_skipped_offer } else { row.trial.is_none() && seen.has_pending_offer() };
         let (previous, others) = traits.split_at_mut(1);
-        let release = self.previous(row).map_or(UNKNOWN_RELEASE, ReleaseId::as_str);
-        previous[0] = (!has_skipped).then(|| labels.intern_pair(PREVIOUS_RELEASE, release));
+        let release = self.previous(row).map(ReleaseId::as_str);
+        let unreleased =
+            release.is_none().then(|| seen.unreleased_version()).flatten().and_then(|version| labels.intern_version(version));
+        previous[0] =
+            Some(unreleased.unwrap_or_else(|| labels.intern_pair(PREVIOUS_RELEASE, release.unwrap_or(UNKNOWN_RELEASE))));
         for (name, value) in seen.facts.attributes().take_while(|_| learned.attributes[0].is_some()) {
             let hash = Some(Name::of(name));
             let Some(index) = learned.attributes.iter().position(|sliced| *sliced == hash) else { continue };
@@ -48,6 +48,37 @@ impl Rules {
             others[index] = Some(labels.intern_pair(name, replaced.or(row.known.attribute(name)).unwrap_or(value)));
         }
         traits
+    }
+
+    fn has_gone_on(&self, seen: &Seen) -> bool {
+        seen.offered.as_ref().is_some_and(|it| self.later.contains(it))
+    }
+
+    /// How the device counts in the slice of its previous release. Devices that fail or ignore every release collect on old ones,
+    /// so there one that skipped an offer, or whose failure was acknowledged, is compared with what it did then.
+    pub(super) fn against_own_past(&self, row: &DeviceRow<'_>, standing: Standing) -> Standing {
+        let Some(seen) = row.known.seen else { return standing };
+        let has_begun = row.trial.is_some_and(|trial| trial.reported_at.is_some() || !trial.outcomes.is_empty());
+        let precedes_offer = || {
+            row.trial.and_then(|trial| trial.outcomes.first()).map(|first| first.ingested.at) >= seen.offered_at
+                && seen.was_offered_other_than(self.previous(row))
+        };
+        let is_acknowledged = || {
+            let mut outcomes = row.trial.iter().flat_map(|trial| &trial.outcomes);
+            self.acknowledged
+                .is_some_and(|(_, baseline)| outcomes.any(|it| it.ending.is_failure() && baseline.covers(it.ingested)))
+        };
+        let (skipped, repeated) = if is_acknowledged() {
+            (Some(Skip::Failed), Standing::Acknowledged { has_rolled_back: false })
+        } else if seen.offered.as_ref() == Some(&self.release) {
+            (seen.history.skipped, Standing::AS_BEFORE)
+        } else if self.has_gone_on(seen) {
+            (Some(Skip::Unfinished), Standing::AS_BEFORE)
+        } else {
+            // Its past is known once its offer is logged. Until then it only keeps its slot.
+            ((!self.is_withdrawn && precedes_offer()).then_some(Skip::Failed), Standing::Deferred)
+        };
+        if standing.skip(has_begun).is_some_and(|skip| Some(skip) <= skipped) { repeated } else { standing }
     }
 
     fn compared_slices(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> impl Iterator<Item = Label> + use<> {

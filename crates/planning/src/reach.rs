@@ -71,7 +71,8 @@ impl Reach {
                 format!("{when} to all devices in cohort {}, because it is critical", release.cohort)
             }
             RolloutState::Active if release.rollout.stage_state == StageState::Passed => {
-                format!("{when} to {audience}; the last stage has passed, waiting for `rollout complete`")
+                let next = if policy.auto_complete { "" } else { ", waiting for `rollout complete`" };
+                format!("{when} to {audience}; the last stage has passed{next}")
             }
             RolloutState::Active => {
                 let count = reach.count();

@@ -143,7 +143,7 @@ impl DeviceReports<'_> {
         }
     }
 
-    /// The first few devices that match, from the roster if there is one.
+    /// The first few devices that match, beginning with the roster.
     fn examples(
         &self,
         rollout: &RolloutView<'_>,
@@ -152,7 +152,7 @@ impl DeviceReports<'_> {
     ) -> Vec<DeviceKey> {
         let Some(timing) = ledger.rules().timing else { return Vec::new() };
         let (release, roster) = (rollout.release(), &rollout.rollout().admitted);
-        let attempted = self.health.attempts(&release.id).take_while(|_| roster.is_empty()).map(|(key, _)| key);
+        let attempted = self.health.attempts(&release.id).map(|(key, _)| key).filter(|key| !roster.contains(key));
         let is_example = |key: &DeviceKey| {
             let (seen, trial) = (self.health.device(&release.product, key), self.health.trial(&release.id, key));
             let offer = Offer { at: seen.as_ref().and_then(|seen| seen.offer_of(&release.id)), has_slot: true };

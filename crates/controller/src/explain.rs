@@ -400,6 +400,9 @@ fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
         Verdict::Unsettled if counts.metrics == MetricVerdict::InDoubt => {
             "neither grows nor passes while a device metric is in doubt".to_owned()
         }
+        Verdict::Unsettled if counts.is_growing && counts.adaptive.stalls_in_slice && !counts.adaptive.is_braked => {
+            "grows only outside the stalled slice; `rollout advance` would offer the release to that one too".to_owned()
+        }
         Verdict::Unsettled if counts.is_growing && (counts.adaptive.is_braked || counts.adaptive.is_stalled) => {
             "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
         }

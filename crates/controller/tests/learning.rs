@@ -230,13 +230,11 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     assert_eq!(rows, [("0.0.7", false), ("0.0.8", true)].into());
 
     fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "they fail every update");
-    fleet.runner.at(fleet.runner.now.since(START).as_millis() / 1_000 + 60);
-    // Five are too many for their slice, but not for the whole stage.
-    fleet
-        .tried
-        .difference(&fleet.updated)
-        .take(5)
-        .for_each(|device| _ = fleet.runner.reports(*device, "r1", RolledBackLocally, ""));
+    // Five are too many for their slice, but not for the whole stage. They retry more often than outcomes are stored.
+    for _ in 0..20 {
+        fleet.runner.at(fleet.runner.now.since(START).as_millis() / 1_000 + 5);
+        fleet.tried.difference(&fleet.updated).take(5).for_each(|device| _ = fleet.runner.reports(*device, "r1", Failed, ""));
+    }
     assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Active, "{}", fleet.status());
 }
 

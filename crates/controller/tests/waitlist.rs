@@ -114,6 +114,8 @@ fn a_rollout_is_held_as_soon_as_a_minority_slice_stalls_and_status_names_it() {
     let status = statuses.of(runner.release("r1"), None);
     assert!(status.to_string().starts_with("Held") && status.to_string().contains("(site south)"), "{status}");
     assert_eq!(status.command().unwrap(), "tidegate rollout outcomes r1 --by site");
+    assert_eq!(play(&mut runner, 0..580, 20, |_| &[Succeeded]).len(), 580, "the others go on");
+    assert!(runner.release("r1").rollout.held().is_some() && runner.offered(600, "r1").split_off(&580).is_subset(&reached));
     play(&mut runner, 0..600, 12, |_| &[Succeeded]);
     runner.expect("r1", "Completed all -");
 }

@@ -29,6 +29,8 @@ pub(crate) struct Assessment {
     pub(crate) loses_contact: bool,
     /// Whether that is because proven devices have stopped checking.
     pub(crate) loses_proven: bool,
+    /// Whether that is because the devices of a slice do not finish.
+    pub(crate) stalls_in_slice: bool,
     /// Whether it waits to see if crashes recur, which ends by itself.
     pub(crate) awaits_crashes: bool,
     /// Whether most devices without an outcome are on time or only wait, as for a window, and the others show no trouble.
@@ -169,7 +171,7 @@ impl Tests {
         let others = self.trying(admitted) - admitted.stalled;
         let loses_proven = self.contact.loses_proven;
         let loses_contact = loses_proven || self.misses_many(admitted, 1) || self.loses_slice(population);
-        let stalls_in_slice = self.stalls_in_slice(population);
+        let stalls_in_slice = population.slices().any(|(it, _)| self.stalls_alone(it, population));
         let is_stalled = loses_contact
             || stalls_in_slice
             || self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS)
@@ -187,6 +189,7 @@ impl Tests {
             is_stalled,
             loses_contact,
             loses_proven,
+            stalls_in_slice,
             awaits_crashes,
             is_worse: is_worse || self.is_doubtful(admitted, admitted.failed_late),
             is_braked,
@@ -308,23 +311,20 @@ impl Tests {
     /// Whether overdue devices have stopped the growth of the roster, or of a slice in which they are the majority. Devices that one
     /// fault has hit can be stalled, missing or silent, depending on their check intervals, so they are tested together.
     pub(crate) fn is_blocked_by_overdue(&self, population: &Population) -> bool {
-        is_overdue(self.stalls, &population.admitted, 1) || self.overdue_slices(population).next().is_some()
-    }
-
-    fn overdue_slices<'p>(&self, population: &'p Population) -> impl Iterator<Item = &'p Census> {
-        let slices = population.slices().map(|(census, _)| census);
-        let count = population.slice_count();
-        slices.filter(move |it| self.is_mostly_overdue(it, count))
+        let slices = population.slice_count();
+        is_overdue(self.stalls, &population.admitted, 1) || population.slices().any(|(it, _)| self.is_mostly_overdue(it, slices))
     }
 
     pub(super) fn is_mostly_overdue(&self, slice: &Census, slices: usize) -> bool {
         slice.overdue() > slice.healthy() && is_overdue(self.slice_stalls, slice, slices)
     }
 
-    /// Whether the gate learns, and most devices of a slice are overdue while others succeed. Those must not hide it.
-    fn stalls_in_slice(&self, population: &Population) -> bool {
+    /// Whether the gate learns, and most devices of the slice are overdue while others succeed. Only those others go on then.
+    pub(super) fn stalls_alone(&self, slice: &Census, population: &Population) -> bool {
         self.lost_contact.is_some()
-            && self.overdue_slices(population).any(|it| it.unfinished() > 0 && it.healthy() < population.admitted.healthy())
+            && slice.unfinished() > 0
+            && slice.healthy() < population.admitted.healthy()
+            && self.is_mostly_overdue(slice, population.slice_count())
     }
 
     /// Whether devices lose contact more often than usual so far, and outcomes that will tell more are pending.
@@ -364,7 +364,6 @@ impl Tests {
             || self.may_exceed_limit(census)
             || loses_contact
             || awaits_stalled
-            || self.stalls_in_slice(population)
             || self.stalls_often(census, 1)
     }
 

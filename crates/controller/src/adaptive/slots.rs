@@ -306,7 +306,11 @@ impl<'a> Slots<'a> {
     /// The slots of one slice, free or not. Only a `proven` exposure limits them.
     pub(super) fn slice_allowance(&self, slice: &Census) -> u64 {
         let Exposure::Proven(proven) = self.stage.exposure else { return u64::MAX };
-        if self.tests.is_suspect(slice) { 0 } else { earned(proven.first.into(), proven.factor, slice.proven) }
+        if self.tests.is_suspect(slice) || self.tests.stalls_alone(slice, self.population) {
+            0
+        } else {
+            earned(proven.first.into(), proven.factor, slice.proven)
+        }
     }
 
     fn free_in(&self, slice: impl Fn(&Population) -> Option<&Census>) -> u64 {

@@ -129,6 +129,12 @@ impl Trial {
         }
     }
 
+    /// Whether it had failed before the acknowledgement at `at`. Its retries may have displaced that outcome since.
+    pub(crate) fn had_failed(&self, at: Timestamp, baseline: Baseline) -> bool {
+        let is_displaced = self.outcomes.len() == limits::OUTCOMES_MAX && self.began_at.is_none_or(|began_at| began_at <= at);
+        is_displaced || self.outcomes.iter().any(|it| it.ending.is_failure() && baseline.covers(it.ingested))
+    }
+
     /// Whether its last report of an attempt was `installing` or `rebooting`.
     pub(crate) fn is_installing(&self) -> bool {
         let is_progress = |at| self.outcomes.last().is_none_or(|last| last.ingested.at < at);

@@ -63,12 +63,9 @@ impl Rules {
             row.trial.and_then(|trial| trial.outcomes.first()).map(|first| first.ingested.at) >= seen.offered_at
                 && seen.was_offered_other_than(self.previous(row))
         };
-        let is_acknowledged = || {
-            let mut outcomes = row.trial.iter().flat_map(|trial| &trial.outcomes);
-            self.acknowledged
-                .is_some_and(|(_, baseline)| outcomes.any(|it| it.ending.is_failure() && baseline.covers(it.ingested)))
-        };
-        let (skipped, repeated) = if is_acknowledged() {
+        let is_acknowledged =
+            row.trial.zip(self.acknowledged).is_some_and(|(trial, (at, baseline))| trial.had_failed(at, baseline));
+        let (skipped, repeated) = if is_acknowledged {
             (Some(Skip::Failed), Standing::Acknowledged { has_rolled_back: false })
         } else if seen.offered.as_ref() == Some(&self.release) {
             (seen.history.skipped, Standing::AS_BEFORE)

@@ -1,5 +1,7 @@
 //! How often a device checks. Nodes and edges measure this on the checks that they suppress, and the evidence on those that it logs.
 
+use std::ops::RangeInclusive;
+
 use crate::{Exposure, Policy, Release, Span, pacing};
 
 /// The attribute in which a sighting carries the measured interval, in milliseconds, because its released message cannot gain a
@@ -50,6 +52,16 @@ pub fn control_interval(release: &Release, policy: &Policy) -> Option<Span> {
     gate.deadline.map(log_interval)
 }
 
+/// The gaps between two checks that count as following the `advised` interval.
+#[must_use]
+pub fn advised_gaps(advised: Span) -> RangeInclusive<Span> {
+    quarters(advised, 3)..=quarters(advised, 6)
+}
+
+fn quarters(span: Span, count: u64) -> Span {
+    Span::from_millis(span.as_millis() / 4).times(count)
+}
+
 /// An estimate of a device's check interval. It follows a longer gap quickly, and forgets it within a few checks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cadence {
@@ -98,10 +110,10 @@ impl LocalCadence {
     /// that it was away. So that raises the estimate only by a quarter, until it is four times the advice.
     #[must_use]
     pub fn after_gap(self, gap: Span, advised: Span) -> Self {
-        let quarters = |span: Span, count: u64| Span::from_millis(span.as_millis() / 4).times(count);
+        let gaps = advised_gaps(advised);
         let (usual, mut cadence) = (self.cadence.interval, self.cadence.after_gap(gap));
-        let is_long = gap > quarters(advised, 6);
-        let follows_advice = if is_long { self.follows_advice && usual < advised.times(4) } else { gap >= quarters(advised, 3) };
+        let is_long = gap > *gaps.end();
+        let follows_advice = if is_long { self.follows_advice && usual < advised.times(4) } else { gaps.contains(&gap) };
         if is_long && follows_advice {
             cadence.interval = cadence.interval.min(usual.plus(quarters(usual, 1).max(INTERVAL_MIN)));
         }

@@ -1,6 +1,6 @@
 //! When a device last checked, and how often it does.
 
-use tidegate_model::cadence::{Cadence, WAITING_GAP_MIN};
+use tidegate_model::cadence::{Cadence, WAITING_GAP_MIN, advised_gaps};
 use tidegate_model::{Span, Timestamp};
 
 use crate::event::CheckTiming;
@@ -20,8 +20,7 @@ impl Checks {
     pub(crate) fn is_corrected_by(&self, at: Timestamp, advised: impl FnOnce() -> Span) -> bool {
         let gap = at.since(self.last_at);
         let is_overestimate = |usual: Span| gap.times(2) < usual && usual <= gap.times(OVERESTIMATE_MAX);
-        let is_advised = |advised: Span| (advised.times(3)..=advised.times(6)).contains(&gap.times(4));
-        gap >= WAITING_GAP_MIN && self.cadence.usual().is_some_and(is_overestimate) && is_advised(advised())
+        gap >= WAITING_GAP_MIN && self.cadence.usual().is_some_and(is_overestimate) && advised_gaps(advised()).contains(&gap)
     }
 
     /// Adds a logged check. Only the gap before an unchanged one counts: a device that checks only to update has no interval.

@@ -35,13 +35,13 @@ pub struct Statuses {
     trust: Trust,
     health: Option<Health>,
     is_withheld: fn(&Catalog, &Release) -> bool,
-    is_revert_refused: Box<RevertTest>,
+    revert_refusal: Box<RevertTest>,
     recent_waits: RecentWaits,
     now: Timestamp,
     restrictions: OnceLock<Restrictions>,
 }
 
-type RevertTest = dyn Fn(&Catalog, &Release) -> bool + Send + Sync;
+type RevertTest = dyn Fn(&Catalog, &Release) -> Option<String> + Send + Sync;
 
 /// What the leader last reported for each rollout that waits, with the index of the stage that it was in.
 pub type RecentWaits = Arc<BTreeMap<ReleaseId, (u32, Waits)>>;
@@ -68,6 +68,8 @@ pub struct Status<'a> {
     /// The instant that it describes.
     pub as_of: Timestamp,
     catalog: &'a Catalog,
+    /// Why agents that verify signatures refuse its revert, and how to allow it.
+    revert_refusal: Option<String>,
 }
 
 /// The devices of a rollout. A count is `None` if it is unknown.
@@ -103,7 +105,7 @@ impl Statuses {
             trust,
             health: None,
             is_withheld: |_, _| false,
-            is_revert_refused: Box::new(|_, _| false),
+            revert_refusal: Box::new(|_, _| None),
             recent_waits,
             now,
             restrictions,
@@ -124,8 +126,8 @@ impl Statuses {
 
     /// Adds the rule by which agents that verify signatures refuse the revert of a withdrawn release.
     #[must_use]
-    pub fn refusing_reverts(self, is_refused: impl Fn(&Catalog, &Release) -> bool + Send + Sync + 'static) -> Self {
-        Self { is_revert_refused: Box::new(is_refused), ..self }
+    pub fn refusing_reverts(self, refusal: impl Fn(&Catalog, &Release) -> Option<String> + Send + Sync + 'static) -> Self {
+        Self { revert_refusal: Box::new(refusal), ..self }
     }
 
     /// Adds the waits for statuses that are computed without the leader's current counters.
@@ -159,6 +161,7 @@ impl Statuses {
             estimated_finish: None,
             as_of: self.now,
             catalog: &self.catalog,
+            revert_refusal: (self.revert_refusal)(&self.catalog, release),
         };
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
@@ -175,7 +178,8 @@ impl Statuses {
         conditions.sort_by_key(|condition| condition.cause);
         conditions.dedup_by_key(|condition| condition.cause);
         let status = Status { conditions, ..status };
-        let remaining = counters.and_then(|counters| counters.remaining).filter(|_| status.state() == State::Running);
+        let is_moving = status.state() == State::Running && !status.has(Cause::OutcomesInDoubt);
+        let remaining = counters.and_then(|counters| counters.remaining).filter(|_| is_moving);
         Status { estimated_finish: remaining.map(|remaining| self.now.plus(remaining)), ..status }
     }
 

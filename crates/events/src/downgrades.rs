@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use tidegate_machine::Trust;
 use tidegate_model::{BundleId, Catalog, ObjectRef, ProductId, ReleaseId};
-use tidegate_tuf::{History, Root, Targets};
+use tidegate_tuf::{History, Root, Statement, Targets};
 
 const VERSIONS_SHOWN_MAX: usize = 5;
 
@@ -22,6 +22,8 @@ pub struct Downgrade<'c> {
     /// `None` for an override, whose devices may run any version.
     from: Option<&'c str>,
     to: &'c str,
+    /// Only files can be signed.
+    has_files: bool,
 }
 
 impl SignedDowngrades {
@@ -49,24 +51,37 @@ impl<'c> Downgrade<'c> {
     pub fn of(catalog: &'c Catalog, name: &ObjectRef) -> Option<Self> {
         let version = |id: &BundleId| Some(catalog.bundles().get(id)?.body.version.as_ref()?.as_str());
         let release = |id: &ReleaseId| catalog.releases().get(id).map(|stored| &stored.body);
+        let to = |product, from, id: &BundleId| {
+            Some(Self { product, from, to: version(id)?, has_files: !catalog.bundles().get(id)?.body.artifacts.is_empty() })
+        };
         if let ObjectRef::Override(id) = name {
             let chosen = &catalog.overrides().get(id).filter(|stored| stored.body.allow_downgrade)?.body;
-            return Some(Self { product: &chosen.product, from: None, to: version(&chosen.bundle)? });
+            return to(&chosen.product, None, &chosen.bundle);
         }
         let ObjectRef::Release(id) = name else { return None };
         let withdrawn = release(id)?;
-        let to = version(&release(withdrawn.rollout.revert_to.as_ref()?)?.bundle)?;
-        Some(Self { product: &withdrawn.product, from: Some(version(&withdrawn.bundle)?), to })
+        to(&withdrawn.product, Some(version(&withdrawn.bundle)?), &release(withdrawn.rollout.revert_to.as_ref()?)?.bundle)
+    }
+
+    fn refusal(&self, targets: &Targets) -> Option<String> {
+        let Self { product, to, .. } = *self;
+        if let Some(offered) = targets.statement(to) {
+            return self.refusal_of_signed(offered, targets);
+        }
+        if !self.has_files {
+            return Some(format!("agents with --root refuse {to}, which has no file to sign; choose a version that has one"));
+        }
+        // Once signed, it has the product's version scheme. Assuming the highest epoch leaves no running version out.
+        let any = targets.files.values().map(|file| &file.statement).max_by_key(|it| it.security_epoch);
+        let then = any.and_then(|it| self.refusal_of_signed(&Statement { version: to.to_owned(), ..it.clone() }, targets));
+        Some(format!(
+            "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to} --product {product} --keys DIR --file FILE`{}",
+            then.map(|refusal| format!(". After that, {refusal}")).unwrap_or_default()
+        ))
     }
 
     /// Applies the agent's rule. The cluster itself offers no lower security epoch.
-    fn refusal(&self, targets: &Targets) -> Option<String> {
-        let Self { product, to, .. } = *self;
-        let Some(offered) = targets.statement(to) else {
-            return Some(format!(
-                "agents with --root refuse {to}, which is not signed; sign it with `tidegate bundle sign {to} --product {product} --keys DIR --file FILE`"
-            ));
-        };
+    fn refusal_of_signed(&self, offered: &Statement, targets: &Targets) -> Option<String> {
         let statements = targets.files.values().map(|file| &file.statement);
         let mut refusals = statements
             .filter(|running| {

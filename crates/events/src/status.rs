@@ -37,7 +37,7 @@ impl Events {
         let signed = crate::SignedDowngrades::new(state.trust().clone());
         let mut statuses = Statuses::new(state, now).with_recent_waits(waits).refusing_reverts(move |catalog, release| {
             let downgrade = crate::Downgrade::of(catalog, &tidegate_model::ObjectRef::Release(release.id.clone()));
-            downgrade.is_some_and(|downgrade| signed.refusal(&downgrade).is_some())
+            signed.refusal(&downgrade?)
         });
         if self.unavailable_reason().is_none() {
             statuses = statuses.with_health(&self.evidence());
@@ -100,6 +100,7 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         awaits_stranded: counters.waits.targets == Some(AwaitedTargets::Stranded),
         awaits_query: counters.waits.query,
         awaits_metric: counters.waits.metric,
+        awaits_doubtful: counters.waits.doubtful,
         metrics: counters.metrics.iter().map(encode_metric).collect(),
         awaits_waitlist: counters.waits.waitlist,
         held: counters.held.as_ref().map(Into::into),
@@ -132,6 +133,7 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
             resends_until: counters.resends_until_ms.map(Timestamp::from_millis),
             query: counters.awaits_query,
             metric: counters.awaits_metric,
+            doubtful: counters.awaits_doubtful,
             waitlist: counters.awaits_waitlist,
         },
         held,

@@ -120,6 +120,19 @@ async fn an_agent_follows_a_rotation_and_reverts_only_as_signed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_revert_to_an_unsigned_version_names_every_step_at_once() {
+    let steps = "
+        $ tidegate rollout complete app-1.0.0 && tidegate bundle unsign 1.0.0 --product app --keys keys
+        ...
+        $ tidegate release create 2.0.0 --product app --file f --publish --yes --sign keys
+        ...
+        $ tidegate rollout undo app-2.0.0 --revert 2>&1 | grep ^warning | grep -o 'bundle sign [^`]*'
+        bundle sign 1.0.0 --product app --keys DIR --file FILE
+        bundle sign 2.0.0 --product app --keys DIR --revert-to 1.0.0";
+    run(&start_signed().await, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_dry_run_and_a_review_warn_about_a_downgrade_until_it_is_signed() {
     let cluster = start_signed().await;
     let steps = "

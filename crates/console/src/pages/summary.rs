@@ -53,7 +53,7 @@ pub fn label(status: &Status<'_>) -> (Tone, &'static str) {
         (_, Cause::Inconclusive) => (Tone::Warn, "Too few reports"),
         (_, Cause::AwaitingCompletion) => (Tone::Info, "Passed"),
         (_, Cause::Baking) => (Tone::Info, "Baking"),
-        (State::Waiting, _) | (_, Cause::WaitingDomain) => (Tone::Info, "Waiting"),
+        (State::Waiting, _) | (_, Cause::WaitingDomain | Cause::OutcomesInDoubt) => (Tone::Info, "Waiting"),
         (State::Draft, _) => (Tone::Neutral, "Draft"),
         (State::Scheduled, _) => (Tone::Info, "Scheduled"),
         (State::Running, _) => (Tone::Info, "Rolling out"),

@@ -105,9 +105,12 @@ impl Status<'_> {
             Cause::QueryUnavailable => Some(Action::CheckQuery),
             Cause::MetricInDoubt => None,
             Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
-            Cause::NoUpdateSlot | Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
-                Some(Action::CheckOutcomes)
-            }
+            Cause::NoUpdateSlot
+            | Cause::NoReports
+            | Cause::DownloadErrors
+            | Cause::TooFewSuccesses
+            | Cause::Inconclusive
+            | Cause::OutcomesInDoubt => Some(Action::CheckOutcomes),
             Cause::Superseded
             | Cause::Withdrawn
             | Cause::DeadEnd

@@ -104,6 +104,8 @@ named_enum! {
         Inconclusive = "INCONCLUSIVE",
         /// Devices get time to resend their reports after an outage.
         AwaitingResends = "AWAITING_RESENDS",
+        /// Some devices have failed, crashed, stalled or are missing, so it admits no more until further outcomes are known.
+        OutcomesInDoubt = "OUTCOMES_IN_DOUBT",
         /// Its stage waits for targets that are held, pinned or outside their window.
         TargetsBlocked = "TARGETS_BLOCKED",
         /// An exclusion keeps its next domain closed.
@@ -188,6 +190,7 @@ impl Cause {
             Self::PublishFailed | Self::AwaitingRelease | Self::NotPublished => State::Draft,
             Self::Scheduled => State::Scheduled,
             Self::AwaitingResends
+            | Self::OutcomesInDoubt
             | Self::TargetsBlocked
             | Self::WaitingDomain
             | Self::Baking

@@ -40,6 +40,8 @@ pub struct Waits {
     pub query: bool,
     /// Whether a device metric is in doubt.
     pub metric: bool,
+    /// Whether its roster does not grow, because the outcomes so far look bad.
+    pub doubtful: bool,
     /// Whether devices on its waitlist have checked since the last stage opened.
     pub waitlist: bool,
 }
@@ -72,6 +74,7 @@ impl Counters {
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
             waits: Waits {
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
+                doubtful: view.is_running(round.now) && stage.is_growing && stage.adaptive.is_braked,
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),
                 resends_until: round.reports.grace(view).map(|grace| grace.until),
                 waitlist: ledger.is_some_and(|ledger| ledger.rules().has_passed && ledger.dismissed(true).next().is_some()),

@@ -53,11 +53,7 @@ impl Status<'_> {
             Cause::CopyNotReverted => {
                 format!("Those in cohort {id} keep it, because that cohort has no copy of the revert target.")
             }
-            Cause::DowngradeNotSigned => format!(
-                "Agents that verify signatures refuse {id}, until it is signed and you add its version to the list in `tidegate bundle sign {} --product {} --keys DIR --revert-to VERSIONS`.",
-                release.version.as_ref().map_or("VERSION", |version| version.as_str()),
-                release.product
-            ),
+            Cause::DowngradeNotSigned => format!("However, {}.", self.revert_refusal.as_deref().unwrap_or_default()),
             Cause::RollbackIncomplete => "Some devices are not back yet.".into(),
             Cause::Recalled => RECALLED.into(),
             Cause::Disabled => "Disabled; no device is offered it until you enable it.".into(),
@@ -80,6 +76,9 @@ impl Status<'_> {
             Cause::ReportsUnavailable => blocked("device reports cannot be recorded or judged; it continues when they can"),
             Cause::Suspended => format!("Suspended in {place} by a hold on its targets; it continues when the hold ends."),
             Cause::AwaitingResends => format!("Waiting in {place} for devices to resend reports; it continues {}.", at("soon")),
+            Cause::OutcomesInDoubt => format!(
+                "Waiting in {place}, because some devices have failed, crashed, stalled or are missing; it admits no more until it is clear whether the release is the cause."
+            ),
             Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::QueryUnavailable => held("its Prometheus query returns no data, or cannot be run"),

@@ -12,7 +12,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
     let (release, rollout) = (status.release, &status.release.rollout);
     let lifecycle = match (rollout.state, &status.policy.trigger) {
         (RolloutState::RolledBack, _) => {
-            return [withdrawal(release)].into_iter().chain(revert_limits(inputs, release)).collect();
+            return [withdrawal(release)].into_iter().chain(revert_limits(inputs, status)).collect();
         }
         (RolloutState::Draft, _) if rollout.flag.is_some() => Some(Cause::PublishFailed.into()),
         (RolloutState::Draft, Trigger::After(other)) => Some(Cause::AwaitingRelease.by(ObjectRef::Release(other.clone()))),
@@ -48,15 +48,15 @@ fn successor(inputs: &Statuses, release: &Release) -> Option<ObjectRef> {
 }
 
 /// What keeps the devices of a withdrawn release from its revert target.
-fn revert_limits(inputs: &Statuses, release: &Release) -> Vec<Condition> {
-    let catalog = &inputs.catalog;
+fn revert_limits(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
+    let (catalog, release) = (&inputs.catalog, status.release);
     let Some(Stored { body: target, .. }) =
         release.rollout.revert_to.as_ref().and_then(|id| Some(&**catalog.releases().get(id)?))
     else {
         return Vec::new();
     };
     let by_target = |cause: Cause| cause.by(ObjectRef::Release(target.id.clone()));
-    let unsigned = (inputs.is_revert_refused)(catalog, release).then(|| by_target(Cause::DowngradeNotSigned));
+    let unsigned = status.revert_refusal.as_ref().map(|_| by_target(Cause::DowngradeNotSigned));
     let incomplete = inputs.is_rolling_back(release).then(|| by_target(Cause::RollbackIncomplete));
     if tidegate_model::withdrawal::is_halted(&release.rollout) {
         return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).chain(incomplete).collect();

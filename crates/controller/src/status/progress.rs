@@ -17,6 +17,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
         (Cause::Critical, release.urgency != Urgency::Normal && !is_unconstrained(release, &status.policy, status.as_of)),
         (Cause::QueryUnavailable, waits.query && !has_passed),
         (Cause::MetricInDoubt, waits.metric && !has_passed),
+        (Cause::OutcomesInDoubt, waits.doubtful && !has_passed),
         (Cause::Suspended, release.rollout.frozen_since.is_some()),
         (Cause::UnauthenticatedReports, has_open_gate && inputs.trust.distrusts_gates(&release.product)),
     ];

@@ -311,6 +311,9 @@ pub struct RolloutCounters {
     /// A metric looks worse, and the gate waits for more samples.
     #[prost(bool, tag = "13")]
     pub awaits_metric: bool,
+    /// The outcomes so far look bad, and the roster does not grow.
+    #[prost(bool, tag = "14")]
+    pub awaits_doubtful: bool,
 }
 /// The mean of a device metric, in millionths.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -17,6 +17,7 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
             Some(
                 Cause::UnauthenticatedReports
                 | Cause::AwaitingResends
+                | Cause::OutcomesInDoubt
                 | Cause::TargetsBlocked
                 | Cause::TargetsStranded
                 | Cause::MetricInDoubt,

@@ -1,9 +1,10 @@
 //! The counters behind one rollout's gate and roster, updated one device at a time.
 //!
-//! [`Rules`] turns a device into [`Entry`] values, and the ledger counts equal entries. To update a device, the caller removes its
+//! [`Rules`] turns a device into [`entry::Entry`] values, and the ledger counts equal entries. To update a device, the caller removes its
 //! old row and adds the new one. An entry that starts or ends at a deadline is scheduled, so time passing needs no device rows.
 
 mod candidates;
+mod entries;
 mod entry;
 mod leases;
 mod rules;
@@ -14,7 +15,8 @@ use std::collections::BTreeMap;
 use tidegate_model::{Catalog, DeviceKey, Stage, Timestamp};
 
 use self::candidates::Candidates;
-use self::entry::{Entry, Labels, Period, TRAITS_MAX};
+use self::entries::Entries;
+use self::entry::{Labels, TRAITS_MAX};
 use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
@@ -22,7 +24,6 @@ use crate::adaptive::Membership;
 use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted};
 use crate::adaptive::{Population, Tests, Unsettled, WeakProof};
 use crate::ages::Ages;
-use crate::bucket::add;
 use crate::gate_counts::{Counts, StageCounts};
 use crate::metrics::{Finding, Sums};
 
@@ -118,36 +119,14 @@ pub(crate) struct Candidate<'a> {
     pub(crate) is_present: bool,
 }
 
-/// How many devices have each entry, now and later. No map stores a zero.
-#[derive(Clone, Debug)]
-struct Entries {
-    now: Timestamp,
-    current: BTreeMap<Entry, i64>,
-    scheduled: BTreeMap<(Timestamp, Entry), i64>,
-    /// The scheduled times at which a step may become due.
-    wakeups: BTreeMap<Timestamp, i64>,
-    /// The latest deadline that `current` treats as past.
-    latest_past: Option<Timestamp>,
-    /// The entries of the row that was removed last, which still count. Its next version usually adds most of them again.
-    removed: Vec<(Entry, Period)>,
-}
-
 impl Ledger {
     /// Deadlines apply up to `as_of`; leases begin at `now`.
     pub(crate) fn new(rules: Rules, as_of: Timestamp, now: Timestamp) -> Self {
-        let entries = Entries {
-            now: as_of,
-            current: BTreeMap::new(),
-            scheduled: BTreeMap::new(),
-            wakeups: BTreeMap::new(),
-            latest_past: None,
-            removed: Vec::new(),
-        };
         Self {
             rules,
             built_at: now,
             labels: Labels::default(),
-            entries,
+            entries: Entries::new(as_of),
             candidates: Candidates::default(),
             present: Candidates::default(),
             leases: Leases::new(now),
@@ -224,12 +203,7 @@ impl Ledger {
         let is_outdated = !self.summary.as_ref().is_some_and(is_current);
         let has_changed = self.candidates.expire(now) | self.present.expire(now) | self.entries.advance(now) | is_outdated;
         if has_changed {
-            let current = self
-                .entries
-                .current
-                .iter()
-                .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
-            let summary = summary::of(catalog, &self.rules, &self.labels, current, is_complete);
+            let summary = summary::of(catalog, &self.rules, &self.labels, self.entries.current(), is_complete);
             self.summary = Some(summary.with_metrics(catalog, &self.rules, &self.metrics));
             let ((before, unblocked_at), blocked) = (self.blocked, self.summary().counts.stage.blocked);
             // The time of a freeze is taken out of the stage's age instead.
@@ -292,60 +266,6 @@ impl Ledger {
 
     /// When a step may next become due without a new report.
     pub(crate) fn next_at(&self) -> Option<Timestamp> {
-        self.entries.wakeups.keys().next().copied()
-    }
-}
-
-impl Entries {
-    fn apply(&mut self, entry: Entry, period: Period, change: Change) {
-        if change == Change::Remove {
-            self.removed.push((entry, period));
-        } else if let Some(index) = self.removed.iter().position(|removed| *removed == (entry, period)) {
-            self.removed.swap_remove(index);
-        } else {
-            self.add(entry, period, 1);
-        }
-    }
-
-    fn flush_removed(&mut self) {
-        while let Some((entry, period)) = self.removed.pop() {
-            self.add(entry, period, -1);
-        }
-    }
-
-    fn add(&mut self, entry: Entry, period: Period, delta: i64) {
-        match period.from {
-            Some(from) => self.add_at(from, entry, delta),
-            None => add(&mut self.current, entry, delta),
-        }
-        if let Some(until) = period.until {
-            self.add_at(until, entry, -delta);
-        }
-        if let Some(at) = entry.wakeup(period).filter(|at| *at > self.now) {
-            add(&mut self.wakeups, at, delta);
-        }
-    }
-
-    fn add_at(&mut self, at: Timestamp, entry: Entry, delta: i64) {
-        if at > self.now {
-            return add(&mut self.scheduled, (at, entry), delta);
-        }
-        self.latest_past = self.latest_past.max(Some(at));
-        add(&mut self.current, entry, delta);
-    }
-
-    /// Returns whether any count changed.
-    fn advance(&mut self, now: Timestamp) -> bool {
-        self.flush_removed();
-        self.now = now;
-        let scheduled = self.scheduled.len();
-        while let Some(first) = self.scheduled.first_entry().filter(|first| first.key().0 <= now) {
-            let ((at, entry), delta) = first.remove_entry();
-            self.add_at(at, entry, delta);
-        }
-        while let Some(first) = self.wakeups.first_entry().filter(|first| *first.key() <= now) {
-            self.latest_past = self.latest_past.max(Some(first.remove_entry().0));
-        }
-        self.scheduled.len() < scheduled
+        self.entries.next_wakeup()
     }
 }

@@ -120,7 +120,7 @@ impl Census {
 }
 
 /// How a device relates to the current stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Scope {
     /// The stage admits it, and it did not begin earlier.
     Current,

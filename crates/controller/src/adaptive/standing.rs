@@ -4,7 +4,7 @@ use crate::event::Ending;
 use crate::health::Skip;
 
 /// A device's state in a rollout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Standing {
     /// It has not been offered the release.
     Waiting,
@@ -39,7 +39,7 @@ pub(crate) enum Standing {
 }
 
 /// What proves a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Proof {
     /// Its check after the soak.
     Check,
@@ -52,7 +52,7 @@ pub(crate) enum Proof {
 }
 
 /// What is known of a device that has not finished in time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Stall {
     /// It has checked since its offer, and has not begun.
     NotBegun,

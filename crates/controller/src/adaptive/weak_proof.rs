@@ -11,7 +11,7 @@ use super::{Proof, Standing};
 use crate::limits::{FALSE_ALARMS, MEASURING_POLLS, MEASURING_SOAKS_MAX, REGULAR_DEVICES_MIN, SOAK_POLLS_MIN};
 
 /// Whether a device checks regularly.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Habit {
     Regular,
     Irregular,

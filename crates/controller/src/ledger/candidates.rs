@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use indexmap::IndexSet;
+use rustc_hash::FxBuildHasher;
 use tidegate_model::{DeviceKey, Position, Timestamp};
 
 use super::Change;
@@ -24,32 +26,45 @@ pub(super) struct Rank {
 pub(super) struct Candidate {
     pub(super) rank: Rank,
     pub(super) details: Details,
+    /// When it leaves the active window; `None` if it is registered and has no sighting.
+    pub(super) expires_at: Option<Timestamp>,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+/// What many candidates have in common.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Details {
     pub(super) slices: Slices,
     pub(super) traits: Traits,
-    /// When it leaves the active window; `None` if it is registered and has no sighting.
-    pub(super) expires_at: Option<Timestamp>,
     /// Whether it has a sighting since an adaptive stage opened.
     pub(super) is_present: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Queued {
+    /// An index into [`Candidates::details`].
+    details: usize,
+    expires_at: Timestamp,
+}
+
+/// An `Option` would make [`Queued`] half as large again.
+const NEVER: Timestamp = Timestamp::from_millis(i64::MAX);
+
 /// The first [`ROSTER_KEYS_MAX`] candidates.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Candidates {
-    queue: BTreeMap<Rank, Details>,
+    queue: BTreeMap<Rank, Queued>,
+    details: IndexSet<Details, FxBuildHasher>,
     /// The lowest rank that did not fit. The queue is complete below it.
     dropped_from: Option<Rank>,
 }
 
 impl Candidates {
-    pub(super) fn apply(&mut self, Candidate { rank, details }: Candidate, change: Change) {
+    pub(super) fn apply(&mut self, Candidate { rank, details, expires_at }: Candidate, change: Change) {
         if change == Change::Remove {
             self.queue.remove(&rank);
         } else if self.dropped_from.as_ref().is_none_or(|dropped| rank < *dropped) {
-            self.queue.insert(rank, details);
+            self.queue
+                .insert(rank, Queued { details: self.details.insert_full(details).0, expires_at: expires_at.unwrap_or(NEVER) });
         }
         if self.queue.len() > ROSTER_KEYS_MAX {
             self.dropped_from = self.queue.pop_last().map(|(rank, _)| rank);
@@ -59,7 +74,7 @@ impl Candidates {
     /// Removes expired devices from the front, where they would accumulate. A new sighting adds them again. Returns whether there were any.
     pub(super) fn expire(&mut self, now: Timestamp) -> bool {
         let before = self.queue.len();
-        while let Some(first) = self.queue.first_entry().filter(|first| has_expired(first.get().expires_at, now)) {
+        while let Some(first) = self.queue.first_entry().filter(|first| first.get().expires_at <= now) {
             first.remove();
         }
         self.queue.len() < before
@@ -71,12 +86,8 @@ impl Candidates {
 
     pub(super) fn in_order(&self, only_registered: bool, now: Timestamp) -> impl Iterator<Item = (&Rank, &Details)> {
         let allowed = self.queue.iter().take_while(move |(rank, _)| !(only_registered && rank.is_unregistered));
-        allowed.filter(move |(_, details)| !has_expired(details.expires_at, now))
+        allowed.filter(move |(_, queued)| now < queued.expires_at).map(|(rank, queued)| (rank, &self.details[queued.details]))
     }
-}
-
-fn has_expired(expires_at: Option<Timestamp>, now: Timestamp) -> bool {
-    expires_at.is_some_and(|at| at <= now)
 }
 
 #[cfg(test)]
@@ -89,6 +100,7 @@ mod tests {
         Candidate {
             rank: Rank { is_unregistered: true, is_new: true, position: Position(position as u64), key },
             details: Details::default(),
+            expires_at: None,
         }
     }
 

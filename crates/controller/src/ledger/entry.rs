@@ -12,7 +12,7 @@ use crate::event::Ending;
 use crate::limits::{COMPARISON_ATTRIBUTES, PREVIOUS_VERSION, SLICE_VALUES_MAX, SLICED_ATTRIBUTES_MAX};
 
 /// One fact about a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Entry {
     /// It belongs to the cohort, and its record limits the roster to registered devices.
     Registered,
@@ -69,14 +69,14 @@ pub(super) enum Entry {
 }
 
 /// A device's last crash on an earlier release.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct EarlierCrash {
     pub(super) release: Label,
     pub(super) is_repeat: bool,
 }
 
 /// Whether a sampled device keeps checking.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Presence {
     Punctual,
     Overdue,
@@ -84,7 +84,7 @@ pub(super) enum Presence {
 }
 
 /// A device's attempt in the current stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Attempt {
     pub(super) group: Group,
     pub(super) ending: Option<Ending>,
@@ -99,7 +99,7 @@ pub(super) struct Attempt {
 }
 
 /// The parts of the stage in which a device is also counted separately.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Group {
     pub(super) cell: Option<Label>,
     /// Its value of each attribute in the gate's `isolate`.
@@ -107,7 +107,7 @@ pub(super) struct Group {
 }
 
 /// The slices of an adaptive gate that a device belongs to.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Slices {
     pub(super) model: Option<Label>,
     pub(super) is_windowed: bool,
@@ -121,7 +121,7 @@ pub(super) type Traits = [Option<Label>; TRAITS_MAX];
 pub(crate) const TRAITS_MAX: usize = SLICED_ATTRIBUTES_MAX + 1;
 
 /// A device's standing, with and without its crashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct State {
     pub(super) without_crashes: Standing,
     pub(super) by_crashes: Option<Standing>,
@@ -227,7 +227,7 @@ impl Period {
 }
 
 /// An interned attribute value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Label(NonZeroU32);
 
 /// The attribute values that a ledger has seen.

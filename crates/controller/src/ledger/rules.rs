@@ -343,7 +343,7 @@ impl Rules {
         let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
         let (expires_at, slices) = (self.inactive_at(&row.known), self.slices_of(row, labels));
         let traits = self.traits_of(row, labels);
-        Some(Candidate { rank, details: Details { expires_at, slices, traits, is_present: self.is_present(row) } })
+        Some(Candidate { rank, expires_at, details: Details { slices, traits, is_present: self.is_present(row) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {

@@ -368,6 +368,8 @@ async fn a_mistyped_target_blocks_nothing_and_late_failures_fail_a_repeated_depl
 async fn a_recall_ends_the_wait() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("bundle recall app-2.0.0 --dry-run", 0).await;
+    assert!(!site.run("rollout status app-2.0.0", 0).await.0.contains("recalled"));
     site.run("bundle recall app-2.0.0", 0).await;
     assert_has(&site.run("rollout wait app-2.0.0", 1).await.1, &["its bundle was recalled"]);
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["its bundle is recalled"]);

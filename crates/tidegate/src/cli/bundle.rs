@@ -61,6 +61,9 @@ pub enum Bundle {
         /// Bundle ID
         #[arg(add = complete::bundles())]
         bundle: String,
+        /// Show the effect and the warnings, and change nothing
+        #[arg(long)]
+        dry_run: bool,
         #[command(flatten)]
         request: RequestId,
     },

@@ -49,11 +49,11 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
             pull(client, &read(client, bundle).await?, artifact.as_deref(), to.as_deref()).await
         }
         Bundle::Lock { cohort, product } => bundle_lock::lock(client, output, cohort, product).await,
-        Bundle::Recall { bundle, request } => {
+        Bundle::Recall { bundle, dry_run, request } => {
             let bundle = read(client, bundle).await?;
             let version = bundle.version.as_ref().map_or("VERSION", |version| version.as_str());
             let rollback = format!("tidegate rollback {} --version {version}", bundle.product);
-            write(client, output, Stored { state: BundleState::Recalled, ..bundle }, request).await?;
+            write(client, output, Stored { state: BundleState::Recalled, ..bundle }, request, *dry_run).await?;
             note(format!("devices that run it keep it until you run `{rollback}`"));
             note("if it is signed, `tidegate bundle unsign` makes agents refuse it from any source");
             Ok(())
@@ -75,13 +75,13 @@ async fn push(client: &Client, output: Output, arguments: &Push) -> Outcome {
     ensure_same_content(client, &bundle).await?;
     upload::upload(client, &file).await?;
     deltas::add(client, &mut bundle, std::slice::from_ref(&file), arguments.deltas.count).await?;
-    write(client, output, bundle, &arguments.request).await
+    write(client, output, bundle, &arguments.request, false).await
 }
 
-async fn write(client: &Client, output: Output, bundle: Stored, request: &RequestId) -> Outcome {
+async fn write(client: &Client, output: Output, bundle: Stored, request: &RequestId, is_dry: bool) -> Outcome {
     let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
-    let written = client.submit(&[command], &request_id(client, request)?, Run::Commit).await?;
-    apply::report(output, &written, false);
+    let written = client.submit(&[command], &request_id(client, request)?, if is_dry { Run::Dry } else { Run::Commit }).await?;
+    apply::report(output, &written, is_dry);
     Ok(())
 }
 

@@ -4,9 +4,11 @@ use crate::Sweep;
 use crate::fault::Fault;
 use crate::oracle::Property;
 
+const HISTORIES: u64 = 1_000;
+
 #[test]
 fn no_history_violates_a_property() {
-    let (coverage, failures) = Sweep { histories: 1_000, first: 1, failures: 1, fault: None }.run();
+    let (coverage, failures) = Sweep { histories: HISTORIES, first: 1, failures: 1, fault: None }.run();
     println!("{coverage}");
     assert!(failures.is_empty(), "{}", failures[0]);
     assert!(coverage.rarest_pair() >= 100);
@@ -37,26 +39,27 @@ fn rare_histories_with_rollbacks_violate_no_property() {
     }
 }
 
+/// Each search begins at a seed that is known to find the fault, and stays within the seeds of the sweep.
 #[test]
 fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
-    for (fault, property) in [
-        (Fault::TimeProves, Property::Pacing),
-        (Fault::LostDevicesSeemOnline, Property::Pacing),
-        (Fault::EdgeNeverExpires, Property::Agreement),
-        (Fault::SnapshotMissesRecall, Property::Stops),
-        (Fault::OffersWhileBlind, Property::FailsClosed),
-        (Fault::ResumeSkipsReview, Property::Permissions),
-        (Fault::RevertMissesSplit, Property::Rollbacks),
-        (Fault::RollbackSkipsBroken, Property::Rollbacks),
-        (Fault::QueriesAlwaysHold, Property::Pacing),
-        (Fault::NoUpdateSlots, Property::Capacity),
-        (Fault::MetricsAreLost, Property::Pacing),
-        (Fault::SlotsNeverExpire, Property::Progress),
-        (Fault::NoWaitlist, Property::Pacing),
-        (Fault::StatusIgnoresDisable, Property::Agreement),
-        (Fault::PreviewOmitsUnregistered, Property::Agreement),
+    for (first, fault, property) in [
+        (20, Fault::TimeProves, Property::Pacing),
+        (75, Fault::LostDevicesSeemOnline, Property::Pacing),
+        (432, Fault::EdgeNeverExpires, Property::Agreement),
+        (37, Fault::SnapshotMissesRecall, Property::Stops),
+        (209, Fault::OffersWhileBlind, Property::FailsClosed),
+        (10, Fault::ResumeSkipsReview, Property::Permissions),
+        (61, Fault::RevertMissesSplit, Property::Rollbacks),
+        (19, Fault::RollbackSkipsBroken, Property::Rollbacks),
+        (3, Fault::QueriesAlwaysHold, Property::Pacing),
+        (2, Fault::NoUpdateSlots, Property::Capacity),
+        (39, Fault::MetricsAreLost, Property::Pacing),
+        (21, Fault::SlotsNeverExpire, Property::Progress),
+        (408, Fault::NoWaitlist, Property::Pacing),
+        (12, Fault::StatusIgnoresDisable, Property::Agreement),
+        (1, Fault::PreviewOmitsUnregistered, Property::Agreement),
     ] {
-        let (_, failures) = Sweep { histories: 1_000, first: 1, failures: 1, fault: Some(fault) }.run();
+        let (_, failures) = Sweep { histories: HISTORIES + 1 - first, first, failures: 1, fault: Some(fault) }.run();
         let found = failures.first().unwrap_or_else(|| panic!("{fault:?} goes unnoticed"));
         println!("{fault:?}: {found}");
         assert_eq!(found.violation.property, property);

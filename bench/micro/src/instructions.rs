@@ -1,4 +1,4 @@
-//! Instructions per decision, counted by valgrind. The counts do not depend on machine load, so CI can detect a regression of a
+//! Instructions per decision, counted by valgrind. The counts do not depend on machine load, so a test can detect a regression of a
 //! few percent.
 //!
 //! The binary runs itself under `valgrind --tool=callgrind`, which counts from `begin` to `end` and writes one file each time.

@@ -24,8 +24,6 @@ pub enum Extent {
 const CLIPPY: [&str; 8] = ["clippy", "--workspace", "--all-targets", "--locked", "--quiet", "--", "-D", "warnings"];
 /// How `cargo clippy` passes `-D warnings` to its driver. If that changes, [`rustdoc`] is only slower.
 const CLIPPY_ARGS: &str = "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__";
-const INSTRUCTIONS: [&str; 8] =
-    ["run", "--release", "--locked", "--quiet", "--package=tidegate-micro", "--", "micro", "--instructions"];
 /// `--examples` turns on the features of dev-dependencies, so that rustdoc reuses the dependencies that clippy checked.
 /// `--bins` would include those that share a name, and so an output directory, with their library.
 const DOC: &str = "doc --workspace --no-deps --locked --quiet --lib --examples \
@@ -51,8 +49,6 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
     if extent >= Extent::NoTests {
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
         steps.push(("docs", rustdoc));
-        // Last, because CI builds its binary meanwhile.
-        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
     }
     if extent >= Extent::Full {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));

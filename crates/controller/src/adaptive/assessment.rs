@@ -354,7 +354,11 @@ impl Tests {
 
     /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
     pub(super) fn brakes(&self, population: &Population) -> bool {
-        let census = &population.admitted;
+        let admitted = population.admitted;
+        // A slice that has all overdue devices and no success explains them, and has no more slots itself.
+        let explains = |it: &Census| it.healthy() == 0 && it.overdue() == admitted.overdue() && self.stalls_alone(it, population);
+        let stalled_slice = population.slices().map(|(slice, _)| slice).find(|slice| explains(slice));
+        let census = &stalled_slice.map_or(admitted, |slice| admitted.without_unfinished_of(slice));
         let awaits_stalled = self.is_doubtful(census, census.stalled + census.failed_late)
             || census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0
             || self.awaits_hanging(census);
@@ -416,6 +420,19 @@ mod tests {
         };
         assert_eq!([(3, 2, 15), (1, 3, 16)].map(brakes), [true; 2]);
         assert_eq!([(3, 0, 17), (1, 1, 18), (3, 45, 952)].map(brakes), [false; 3]);
+    }
+
+    #[test]
+    fn stalled_canaries_do_not_delay_the_others_if_their_slice_explains_them() {
+        let brakes = |slices: [(u64, u64); 2]| {
+            let [old, new] = slices.map(|(stalled, proven)| Census { stalled, proven, ..Census::default() });
+            let admitted = Census { stalled: old.stalled + new.stalled, proven: old.proven + new.proven, ..old };
+            let models = [("old".to_owned(), old), ("new".to_owned(), new)].into();
+            let learning = Tests { lost_contact: Some(Weights::between(0.01, 0.03)), ..tests() };
+            learning.brakes(&Population { admitted, models, ..Population::default() })
+        };
+        assert_eq!([[(2, 0), (0, 8)], [(5, 0), (0, 5)]].map(brakes), [false; 2]);
+        assert_eq!([[(1, 0), (0, 9)], [(2, 0), (1, 7)], [(3, 1), (0, 6)]].map(brakes), [true; 3]);
     }
 
     #[test]

@@ -88,6 +88,18 @@ impl Census {
         Self { crashed: self.crashed - self.crashed_once, crashed_once: 0, proven: self.proven + self.crashed_once, ..*self }
     }
 
+    /// The same devices, without those of `part` that have not finished in time.
+    pub(crate) const fn without_unfinished_of(&self, part: &Self) -> Self {
+        Self {
+            stalled: self.stalled - part.stalled,
+            not_begun: self.not_begun - part.not_begun,
+            lost: self.lost - part.lost,
+            hanging: self.hanging - part.hanging,
+            download_errors: self.download_errors - part.download_errors,
+            ..*self
+        }
+    }
+
     /// Devices that have not finished in time.
     pub(crate) const fn unfinished(&self) -> u64 {
         self.stalled + self.lost
@@ -162,6 +174,8 @@ pub(crate) struct Population {
     pub(crate) carried: Census,
     /// Devices that have the release although the stage does not admit them, and those that lost their slot.
     pub(crate) outside: Census,
+    /// Admitted devices whose failure is acknowledged. No census counts them.
+    pub(crate) acknowledged: u64,
 }
 
 impl Population {
@@ -196,6 +210,7 @@ impl Population {
             return self.outside.add(standing, devices);
         }
         self.admitted.add(standing, devices);
+        self.acknowledged += devices * u64::from(matches!(standing, Standing::Acknowledged { .. }));
         self.current.add(standing, devices * u64::from(scope == Scope::Current));
         self.inherited.add(standing, devices * u64::from(scope == Scope::Inherited));
         self.windowed.add(standing, devices * u64::from(is_windowed));

@@ -32,7 +32,7 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
         (census.retrying, "failed once and may retry"),
         (succeeded - census.as_before, if is_in_doubt { "succeeded at first" } else { "healthy" }),
         (census.as_before, "not updated, as by earlier releases"),
-        (baking, "still baking"),
+        (baking, "still baking or yet to check"),
         (census.in_progress, "installing"),
         (census.unfinished(), &detailed("stalled", &[(census.download_errors, "with download errors")])),
         (census.deferred, "deferred"),
@@ -45,6 +45,9 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
 pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: bool) -> Vec<String> {
     let summary = |census: &Census| summary(census, tests.loses_proven() || tests.awaits_crashes || is_withdrawn);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
+    if population.acknowledged > 0 {
+        lines.push(format!("acknowledged failures: {}; each counts again if its device fails anew", population.acknowledged));
+    }
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.
     let has_most_failures = |census: &Census| {

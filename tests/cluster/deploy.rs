@@ -231,6 +231,17 @@ async fn a_held_rollout_is_shown_and_continues() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn advancing_names_the_hold_that_it_overrides() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
+    wait::until("the hold is stored", TIMEOUT, || async {
+        site.run("-o yaml get release app-2.0.0", 0).await.0.contains("NO_DEVICES").then_some(())
+    })
+    .await;
+    assert_has(&site.run("rollout advance app-2.0.0", 0).await.1, &["overrides the hold", "no known device matches it"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_feed_without_evidence_rolls_out_by_time() {
     let site = Site::start(", protocols: [sparkle]").await;
     let feed = || async {

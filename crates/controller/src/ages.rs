@@ -46,6 +46,19 @@ impl Ages {
         self.installed.keys().next_back().copied()
     }
 
+    /// How long the last `devices` to report success have run the release on average, counting at most `max` for each.
+    pub(crate) fn mean_of_last(&self, devices: u64, max: Span, now: Timestamp) -> Option<Span> {
+        let (mut counted, mut total) = (0, Span::ZERO);
+        for (at, more) in self.installed.iter().rev() {
+            let more = more.unsigned_abs().min(devices - counted);
+            (counted, total) = (counted + more, total.plus(now.since(*at).min(max).times(more)));
+            if counted == devices {
+                break;
+            }
+        }
+        total.as_millis().checked_div(counted).map(Span::from_millis)
+    }
+
     /// Adds the outcomes by age to the counts of the rollout's current stage.
     pub(crate) fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, crashes: Counted, counted: &mut StageCounts) {
         counted.by_age = self.tallies(now, crashes);

@@ -11,7 +11,7 @@ use crate::grace::Grace;
 use crate::health::{Health, Seen};
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
+use crate::limits::{LOST_AFTER_DEADLINES, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -167,7 +167,9 @@ impl DeviceReports<'_> {
             matches!(standing, Standing::Stalled(_) | Standing::Lost { .. } | Standing::Hanging)
         });
         let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
-        (!found.is_empty()).then(|| format!("stalled devices include {names}"))
+        let timing = ledger.rules().timing.filter(|_| ledger.summary().population.admitted.stalled > 0);
+        let wait = timing.map(|it| format!("; the gate waits about {} for each", it.deadline.times(LOST_AFTER_DEADLINES)));
+        (!found.is_empty()).then(|| format!("stalled devices include {names}{}", wait.unwrap_or_default()))
     }
 
     /// Names some of the missing and silent devices.

@@ -295,7 +295,8 @@ fn waits(
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts);
             let back = if status.no_rollback().is_some() { "rollout undo" } else { "rollback" };
-            Some(format!("paused, because {cause}: use `{back}`, or `resume --acknowledge`"))
+            let again = view.rollout().acknowledged_at.map(|_| " once the devices that keep failing are under a `repair` hold");
+            Some(format!("paused, because {cause}: use `{back}`, or `resume --acknowledge`{}", again.unwrap_or_default()))
         }
         Cause::Paused => Some("paused: it waits for resume".to_owned()),
         Cause::Scheduled => Some(format!("its trigger fires at {}", condition.until?)),
@@ -406,6 +407,7 @@ fn describe(verdict: Verdict, counts: &GateCounts, is_held: bool) -> String {
         Verdict::Unsettled if counts.is_growing && (counts.adaptive.is_braked || counts.adaptive.is_stalled) => {
             "admits no more devices until more outcomes are known, because some have failed, stalled or are missing".to_owned()
         }
+        Verdict::Baking if counts.adaptive.is_stalled => "cannot pass while so many devices are stalled or missing".to_owned(),
         Verdict::Unsettled if counts.is_growing && is_held => "does not grow while it is held".to_owned(),
         Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
         Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),

@@ -194,7 +194,7 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         let problem = "unregistered devices cannot join registered ones on the roster until you raise cluster_version to 8";
         (HeldCause::NoOffers, problem, "tidegate cluster settings".to_owned())
     } else if is_adaptive && census.started() == 0 {
-        let problem = "no admitted device has been offered the release; each must check within one bake, and report what it runs";
+        let problem = "no admitted device has been offered the release; each must check within one bake, and report a version that can update to it";
         (HeldCause::NoOffers, problem, format!("tidegate check --product {product} --device KEY --explain"))
     } else if let Some(problem) = &lost_proven {
         (HeldCause::NoReports, problem.as_str(), outcomes)
@@ -230,15 +230,14 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
         // No device has tried the release, or it may be at fault.
         None | Some(_) => String::new(),
     };
-    let known = counts.known;
-    let message =
-        format!("stage {stage}{place}: {slice}{problem} ({known} known devices; {numbers}). Investigate with `{command}`{skip}");
+    let known = format!("{} known device{}", counts.known, if counts.known == 1 { "" } else { "s" });
+    let message = format!("stage {stage}{place}: {slice}{problem} ({known}; {numbers}). Investigate with `{command}`{skip}");
     Finding { held: Held { cause, message }, suspicion }
 }
 
 /// The slice that [`describe`] has named. A hold is stored and sent as that text alone.
 pub(crate) fn slice_of(held: &Held) -> Option<&str> {
-    let (_place, finding) = held.message.rsplit_once(" known devices; ")?.0.split_once(": ")?;
+    let (_place, finding) = held.message.rsplit_once(" known device")?.0.split_once(": ")?;
     let (finding, _known) = finding.rsplit_once(" (")?;
     Some(finding.strip_suffix(OUTAGE).unwrap_or(finding).rsplit_once(": ")?.0)
 }

@@ -69,7 +69,9 @@ impl<'c> Downgrade<'c> {
             return self.refusal_of_signed(offered, targets);
         }
         if !self.has_files {
-            return Some(format!("agents with --root refuse {to}, which has no file to sign; choose a version that has one"));
+            return Some(format!(
+                "agents with --root refuse {to}, which has no file to sign; go back to a version that has one, or deploy a higher version than they run"
+            ));
         }
         // Once signed, it has the product's version scheme. Assuming the highest epoch leaves no running version out.
         let any = targets.files.values().map(|file| &file.statement).max_by_key(|it| it.security_epoch);

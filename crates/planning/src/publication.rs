@@ -121,8 +121,11 @@ impl Publications {
                     .collect(),
             ),
             Subject::Advanced(id) => {
-                let (passed, stage) = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages).next_back()?;
-                (pacing::is_paced(stage) && passed.exposure == Exposure::All).then(|| vec![Warning::PacingEnded(id.clone())])
+                let stages = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages);
+                let mut opened = stages.rev().map(|(passed, stage)| (passed.exposure == Exposure::All).then_some(stage));
+                let stage = opened.next()?.filter(|stage| pacing::is_paced(stage))?;
+                let was_open = opened.flatten().any(|earlier| earlier.selector.covers(&stage.selector));
+                (!was_open).then(|| vec![Warning::PacingEnded(id.clone())])
             }
             Subject::Recalled(bundle) => is_written(ObjectRef::Bundle(bundle.clone())).then(|| {
                 let blocks = |release: &&Release| release.bundle == *bundle && release.linked && counts_as_required(release);

@@ -72,7 +72,7 @@ impl Reach {
             }
             RolloutState::Active if release.rollout.stage_state == StageState::Passed => {
                 let next = if policy.auto_complete { "" } else { ", waiting for `rollout complete`" };
-                format!("{when} to {audience}; the last stage has passed{next}")
+                format!("{when} to {audience}; no stage is left{next}")
             }
             RolloutState::Active => {
                 let count = reach.count();

@@ -114,8 +114,10 @@ impl<'a> Slots<'a> {
             self.max_unavailable().and_then(|limit| Some(self.ledger.rules().serial_update()?.times(left.div_ceil(limit))));
         let (rules, admitted) = (self.ledger.rules(), &self.population.admitted);
         let mut growth = self.now.plus(rules.generation()?.times(generations));
-        if let Some(installed_at) = self.ledger.ages().last_installed().filter(|_| admitted.soaking > 0) {
-            let proven_at = installed_at.plus(rules.proof()?).max(self.now);
+        // Generations overlap, so the newest device tells only when the last one ends.
+        let soaking = if generations > 1 { admitted.soaking } else { admitted.soaking.min(1) };
+        if let Some(age) = self.ledger.ages().mean_of_last(soaking, rules.proof()?, self.now) {
+            let proven_at = self.now.plus(Span::from_millis(rules.proof()?.as_millis() - age.as_millis()));
             growth = growth.min(proven_at.plus(rules.generation()?.times(generations - 1)));
         }
         // The stage bakes while it grows.

@@ -103,14 +103,11 @@ impl Status<'_> {
             Cause::ReportsRefused | Cause::ReportsUnavailable => Some(Action::CheckCluster),
             Cause::Suspended | Cause::TargetsBlocked => Some(Action::CheckHolds),
             Cause::QueryUnavailable => Some(Action::CheckQuery),
-            Cause::MetricInDoubt => None,
+            Cause::MetricInDoubt | Cause::OutcomesInDoubt => None,
             Cause::NoDevices | Cause::NoOffers => Some(Action::CheckDevices),
-            Cause::NoUpdateSlot
-            | Cause::NoReports
-            | Cause::DownloadErrors
-            | Cause::TooFewSuccesses
-            | Cause::Inconclusive
-            | Cause::OutcomesInDoubt => Some(Action::CheckOutcomes),
+            Cause::NoUpdateSlot | Cause::NoReports | Cause::DownloadErrors | Cause::TooFewSuccesses | Cause::Inconclusive => {
+                Some(Action::CheckOutcomes)
+            }
             Cause::Superseded
             | Cause::Withdrawn
             | Cause::DeadEnd

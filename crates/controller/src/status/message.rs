@@ -77,7 +77,7 @@ impl Status<'_> {
             Cause::Suspended => format!("Suspended in {place} by a hold on its targets; it continues when the hold ends."),
             Cause::AwaitingResends => format!("Waiting in {place} for devices to resend reports; it continues {}.", at("soon")),
             Cause::OutcomesInDoubt => format!(
-                "Waiting in {place}, because some devices have failed, crashed, stalled or are missing; it admits no more until it is clear whether the release is the cause."
+                "Waiting in {place}, because at least one device has failed, crashed, stalled or is missing; it admits no more until the pending outcomes arrive or time out."
             ),
             Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
@@ -178,7 +178,8 @@ impl Status<'_> {
         if rollout.state == RolloutState::Paused {
             let state = if rollout.gate_failed { "Stopped automatically" } else { "Paused" };
             let since = rollout.paused_at.map(|at| format!(" {}", when(at))).unwrap_or_default();
-            return format!("{state}{since}{because}; it stays paused until you withdraw or resume it.");
+            let how = if rollout.gate_failed { "it, or resume it with --acknowledge" } else { "or resume it" };
+            return format!("{state}{since}{because}; it stays paused until you withdraw {how}.");
         }
         match &rollout.revert_to {
             Some(to) if self.has(Cause::RollbackFailed) => {

@@ -541,6 +541,13 @@ fn advancing_warns_if_it_ends_the_pacing() {
 }
 
 #[test]
+fn pacing_ends_only_once() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.deploy(new("2.0.0"));
+    assert_eq!([(); 2].map(|()| cluster.warnings_of("web-2.0.0", ADVANCE).len()), [1, 0]);
+}
+
+#[test]
 fn recalling_a_required_release_warns_that_it_strands_older_devices() {
     use tidegate_model::{Bundle, BundleState, Document, Spec};
     let mut cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);

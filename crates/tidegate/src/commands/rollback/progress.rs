@@ -119,7 +119,8 @@ async fn failure_advice(client: &Client, target: &str, device: &str, reason: &st
     let last = async |kind| wait::failures(client, target, Some(device), kind, 1).await.pop().map(|(_, what)| what);
     let kinds = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally, InstallEventKind::Crashed];
     let failure = join_all(kinds.map(&last)).await.into_iter().flatten().find(|what| !what.is_empty());
-    let clear = format!("run `tidegate rollout clear {target} --device {device}`, or deploy a fix");
+    let clear =
+        format!("run `tidegate rollout clear {target} --device {device}`, or deploy a fix with a higher version than it runs");
     let remedy = match Reason::parse(reason).is_some_and(Reason::is_offer) {
         _ if is_halted => "The rollback has stopped".to_owned(),
         true if failure.as_ref().is_some_and(|what| what.starts_with(DOWNGRADE_REFUSED)) => {

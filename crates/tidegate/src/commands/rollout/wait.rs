@@ -170,7 +170,7 @@ fn observe_stragglers(rollout: &RolloutSummary) -> Observation {
             it.running
         )
     });
-    let state = "has passed its gates; waiting for the online targets that do not run it yet";
+    let state = "has no stage left; waiting for the online targets that do not run it yet";
     Observation { counts, ..Observation::of(state.to_owned()) }
 }
 

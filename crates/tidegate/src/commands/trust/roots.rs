@@ -37,8 +37,11 @@ pub async fn init(client: &Client, flags: &Roles) -> Outcome {
         "give devices {directory}/root.json for `tidegate-agent --root`, and sign with `tidegate deploy --sign {directory}`"
     ));
     let bundles: Vec<Bundle> = lookup::list(client, ObjectKind::Bundle, Some(product)).await?;
-    let unsigned: Vec<_> =
-        bundles.iter().filter(|bundle| bundle.state == BundleState::Ready).map(|bundle| bundle.id.to_string()).collect();
+    let unsigned: Vec<_> = bundles
+        .iter()
+        .filter(|bundle| bundle.state == BundleState::Ready && !bundle.artifacts.is_empty())
+        .map(|bundle| bundle.id.to_string())
+        .collect();
     if !unsigned.is_empty() {
         note(format!(
             "warning: agents with --root refuse the existing bundles until you run `tidegate bundle sign VERSION --product {product} --keys {directory} --file FILE`: {}",

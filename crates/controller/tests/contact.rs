@@ -21,6 +21,13 @@ fn devices_are_healthy_only_once_they_are_proven() {
 }
 
 #[test]
+fn missing_devices_stay_missing_when_an_operator_advances_the_stage() {
+    let mut fleet = Fleet::continuous(60);
+    fleet.play(4, |_| IS_CUT_OFF).runner.act("r1", crate::support::ADVANCE);
+    assert!(fleet.status().contains("10 missing"), "{}", fleet.status());
+}
+
+#[test]
 fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries() {
     for (size, canaries) in [(5, 1), (300, 10)] {
         let mut fleet = Fleet::new(size);

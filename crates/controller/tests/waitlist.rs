@@ -98,18 +98,18 @@ fn a_waitlist_is_held_while_the_canaries_of_a_slice_do_not_finish() {
 #[test]
 fn status_says_that_one_stalled_canary_stops_the_growth() {
     let mut runner = with_fleet(crate::continuous::continuous("r1", |gate| gate.learn = true), 600);
-    let status = |runner: &Runner| {
+    let status = |runner: &mut Runner| {
         let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
         let statuses = Statuses::new(&runner.state, runner.now);
         let status = statuses.of(runner.release("r1"), counters.values().next());
         (status.cause(), status.estimated_finish.is_some())
     };
     let stalled = runner.offered(600, "r1").pop_first().unwrap();
-    assert_eq!(status(&runner), (Cause::AwaitingOutcomes, true));
+    assert_eq!(status(&mut runner), (Cause::AwaitingOutcomes, true));
     play(&mut runner, 0..600, 3, |device| if device == stalled { &[Downloading] } else { &[Succeeded] });
-    assert_eq!(status(&runner), (Cause::OutcomesInDoubt, false), "{:?}", runner.explain("r1"));
+    assert_eq!(status(&mut runner), (Cause::OutcomesInDoubt, false), "{:?}", runner.explain("r1"));
     runner.reports(stalled, "r1", Succeeded, "");
-    assert_eq!(status(&runner), (Cause::AwaitingOutcomes, true));
+    assert_eq!(status(&mut runner), (Cause::AwaitingOutcomes, true));
 }
 
 #[test]

@@ -105,9 +105,14 @@ impl Timing {
         }
         let awaiting =
             |missing: Option<_>| [Some((None, Standing::Soaking(Proof::Check))), self.silence.and(missing), None, None, None];
+        let is_unchecked = contact.unchecked_since.is_some_and(|at| at <= since);
+        // Passing a stage gives a device that has been missing since its update no new deadline.
+        let missed_at = contact.overdue_after.filter(|_| is_unchecked).map(|after| self.missing_at(soaked_at, after));
+        if missed_at <= self.continued_at && missed_at > self.acknowledged.map(|(at, _)| at) {
+            return awaiting(Some((missed_at, Standing::Missing)));
+        }
         // After completion only its first check is awaited. If that came before its report, the next is logged a little later.
-        let awaits_first = self.is_completed && contact.unchecked_since.is_some_and(|at| at <= since);
-        if let Some(overdue_after) = contact.overdue_after.filter(|_| awaits_first) {
+        if let Some(overdue_after) = contact.overdue_after.filter(|_| self.is_completed && is_unchecked) {
             let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
             let is_acknowledged = self.acknowledged.is_some_and(|(acknowledged_at, _)| at <= acknowledged_at);
             return awaiting(Some((Some(at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Missing })));

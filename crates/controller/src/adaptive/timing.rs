@@ -1,6 +1,6 @@
 //! The time limits of a stage, from its policy and from what the gate has learned about the fleet.
 
-use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, waitlist, withdrawal};
+use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, pacing, waitlist, withdrawal};
 
 use super::learned::{Learned, install_time};
 use crate::bucket::end_of;
@@ -43,6 +43,8 @@ pub(crate) struct Timing {
     pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
     /// Since when checks after the soak are logged: the opening of the stage, or the rollback of a completed release.
     pub(super) logged_since: Option<Timestamp>,
+    /// When it took over from a stage that awaited the same checks.
+    pub(super) continued_at: Option<Timestamp>,
 }
 
 impl Timing {
@@ -74,6 +76,9 @@ impl Timing {
             silence: quota::silence_limit(catalog, view.release(), configured),
             retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
             acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
+            continued_at: rollout
+                .stage_opened_at
+                .filter(|_| gate.learn && pacing::continues_pace(&view.policy, rollout.stage_index as usize)),
             logged_since: if is_completed {
                 withdrawal::rollback_since(rollout)
             } else {

@@ -128,6 +128,8 @@ impl DeviceReports<'_> {
         lines
             .extend((missing + silent > 0 || summary.contact.loses_proven).then(|| self.name_missing(rollout, ledger)).flatten());
         lines.extend((summary.population.admitted.unfinished() > 0).then(|| self.name_stalled(rollout, ledger)).flatten());
+        let fails_again = rollout.rollout().gate_failed && rollout.rollout().acknowledged_at.is_some();
+        lines.extend(fails_again.then(|| self.name_failed(rollout, ledger)).flatten());
         lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
@@ -162,12 +164,21 @@ impl DeviceReports<'_> {
         roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_example).take(MISSING_NAMES_MAX).collect()
     }
 
+    fn name_failed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
+        let found = self.examples(rollout, ledger, |_, _, standing| matches!(standing, Standing::Failed | Standing::RolledBack));
+        let (names, release) = (Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", "), &rollout.release().id);
+        (!found.is_empty()).then(|| format!("failed devices include {names}; see `tidegate events tail --release {release}`"))
+    }
+
     fn name_stalled(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
         let found = self.examples(rollout, ledger, |_, _, standing| {
             matches!(standing, Standing::Stalled(_) | Standing::Lost { .. } | Standing::Hanging)
         });
         let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
-        let timing = ledger.rules().timing.filter(|_| ledger.summary().population.admitted.stalled > 0);
+        let timing = ledger
+            .rules()
+            .timing
+            .filter(|_| ledger.summary().population.admitted.stalled > 0 && rollout.rollout().held().is_none());
         let wait = timing.map(|it| format!("; the gate waits about {} for each", it.deadline.times(LOST_AFTER_DEADLINES)));
         (!found.is_empty()).then(|| format!("stalled devices include {names}{}", wait.unwrap_or_default()))
     }

@@ -351,6 +351,7 @@ fn stage_waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, c
         let end = targets.iter().find(|target| target.domain == domain).and_then(judge::GateTarget::bake_ends_at);
         let end =
             end.filter(|end| *end > round.now && verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
+        let end = end.filter(|_| domain.is_some() || !(counts.adaptive.is_stalled || counts.adaptive.awaits_crashes));
         end.map(|end| format!(" until {end}")).unwrap_or_default()
     };
     let describe = |verdict| describe(verdict, counts, progress.held.is_some());

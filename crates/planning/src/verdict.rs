@@ -94,9 +94,8 @@ impl Targets {
         let active = running + failed + blocked + stranded;
         if exceeds_tolerance(policy, active - running, active) {
             let stranded = if stranded > 0 { format!(", {stranded} stranded on a higher version") } else { String::new() };
-            return Some(format!(
-                "runs on only {running} of {active} active targets: {failed} failed{stranded}, and a hold blocks {blocked}"
-            ));
+            let blocked = if blocked > 0 { format!(", and a hold blocks {blocked}") } else { String::new() };
+            return Some(format!("runs on only {running} of {active} active targets: {failed} failed{stranded}{blocked}"));
         }
         // Crashes add up, so they count only while there is more than one per device and hour.
         (crashes * 2 >= running.max(1) && crashes * 60 > run_minutes)

@@ -58,10 +58,9 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
     if matches!(command, Rollout::Advance { .. })
-        && let Ok((release, _)) = current(client, &transition.release).await
-        && let Some(held) = release.rollout.held()
+        && let Some(held) = fetch_status(client, &transition.release).await.and_then(|status| status.progress?.held)
     {
-        note(format!("warning: advancing overrides the hold of {} in {}", release.id, held.message));
+        note(format!("warning: advancing overrides the hold of {} in {}", transition.release, held.message));
     }
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;

@@ -84,6 +84,13 @@ async fn read(
         Outcomes { succeeded: stages().map(|counts| counts.succeeded).sum(), failed: stages().map(|counts| counts.failed).sum() };
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
+    } else if let missing @ 1.. =
+        stages().map(|counts| counts.running).sum::<u64>().min(running.len() as u64).saturating_sub(absent.len() as u64)
+    {
+        note(format!(
+            "warning: at least {missing} of them have not confirmed the update or have stopped checking; see `tidegate rollout status {}`",
+            release.id
+        ));
     }
     if failing_count > 0 {
         note(format!("{failing_count} of them have been failing since a rollback, and count as failed"));

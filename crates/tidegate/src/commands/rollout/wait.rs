@@ -130,7 +130,7 @@ fn ending(rollout: &RolloutSummary) -> Option<&'static str> {
 pub async fn note_failures(client: &Client, release: &str) {
     for kind in [InstallEventKind::Failed, InstallEventKind::Crashed] {
         for (device, what) in failures(client, release, None, kind, FAILURES_SHOWN).await {
-            note(format!("reported by {device}: {what}").trim_end_matches([':', ' ']));
+            note(format!("reported by {device}: {}", if what.is_empty() { "a failure without details" } else { &what }));
         }
     }
 }

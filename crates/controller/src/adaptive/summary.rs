@@ -46,7 +46,7 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     let summary = |census: &Census| summary(census, tests.loses_proven() || tests.awaits_crashes || is_withdrawn);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     if population.acknowledged > 0 {
-        lines.push(format!("acknowledged failures: {}; each counts again if its device fails anew", population.acknowledged));
+        lines.push(format!("acknowledged failures: {}; the gate counts only new failures", population.acknowledged));
     }
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.

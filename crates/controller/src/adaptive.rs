@@ -5,6 +5,7 @@ mod assessment;
 mod census;
 pub(crate) mod control;
 mod crashes;
+mod forecast;
 mod learned;
 mod overtaken;
 mod slice_set;

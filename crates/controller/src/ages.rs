@@ -46,17 +46,13 @@ impl Ages {
         self.installed.keys().next_back().copied()
     }
 
-    /// How long the last `devices` to report success have run the release on average, counting at most `max` for each.
-    pub(crate) fn mean_of_last(&self, devices: u64, max: Span, now: Timestamp) -> Option<Span> {
-        let (mut counted, mut total) = (0, Span::ZERO);
-        for (at, more) in self.installed.iter().rev() {
-            let more = more.unsigned_abs().min(devices - counted);
-            (counted, total) = (counted + more, total.plus(now.since(*at).min(max).times(more)));
-            if counted == devices {
-                break;
-            }
-        }
-        total.as_millis().checked_div(counted).map(Span::from_millis)
+    /// The ages of the last `devices` to report success, each with its number of devices.
+    pub(crate) fn of_last(&self, mut devices: u64, now: Timestamp) -> impl Iterator<Item = (Span, u64)> {
+        self.installed.iter().rev().map_while(move |(at, more)| {
+            let more = more.unsigned_abs().min(devices);
+            devices -= more;
+            (more > 0).then(|| (now.since(*at), more))
+        })
     }
 
     /// Adds the outcomes by age to the counts of the rollout's current stage.

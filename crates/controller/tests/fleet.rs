@@ -93,7 +93,11 @@ impl Fleet {
 
     /// `script` gets the number of earlier offers.
     pub fn play(&mut self, hours: u64, script: impl Fn(usize) -> Script) -> &mut Self {
-        for _ in 0..hours * HOUR / STEP {
+        self.play_steps(hours * HOUR / STEP, script)
+    }
+
+    pub fn play_steps(&mut self, steps: u64, script: impl Fn(usize) -> Script) -> &mut Self {
+        for _ in 0..steps {
             if self.secs.is_multiple_of(self.interval) {
                 let offered = self.runner.offered(self.size, self.release);
                 let (is_cut, secs) = (self.is_cut, self.secs);

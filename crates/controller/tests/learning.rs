@@ -237,17 +237,3 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     }
     assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Active, "{}", fleet.status());
 }
-
-#[test]
-fn the_estimated_finish_comes_closer_as_devices_are_proven() {
-    let mut fleet = Fleet::new(|_| vec![]);
-    let remaining = |runner: &mut Runner| {
-        let counters = runner.controller.counters(&runner.state, &runner.health, &[release_id("r1")], runner.now);
-        counters[&release_id("r1")].remaining.unwrap().as_millis() / 60_000
-    };
-    // 10, 40, 130 and all devices soak for an hour each, and then the second stage bakes.
-    assert_eq!(remaining(&mut fleet.deploy("r1", true, PUBLISH).runner), 300);
-    fleet.runner.offered(DEVICES, "r1").into_iter().for_each(|device| _ = fleet.runner.notes(device, "r1", Succeeded, ""));
-    fleet.runner.settle();
-    assert_eq!([HOUR / 4, HOUR / 2, HOUR + 1].map(|secs| remaining(fleet.runner.at(secs))), [285, 270, 240]);
-}

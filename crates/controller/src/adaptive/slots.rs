@@ -5,9 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Span, Stage, StepAction, Timestamp, continuous, pacing, update_slots};
 
 use super::assessment::Outlook;
+use super::forecast::{Growth, Pace};
 use super::learned::install_time;
 use super::slice_set::SliceSet;
 use super::{Census, Membership, Overtaken, Population, Tests};
@@ -18,7 +20,8 @@ use crate::ledger::{Candidate, Ledger, Slot};
 use crate::ledgers::Ledgers;
 use crate::limits::{
     ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, EARLY_DEADLINES, EARLY_FACTOR, ESTIMATE_MIN, FIRST_KNOWN_PART, GROWTH_PART_MIN,
-    INSTALL_PERCENTILE, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG, SPARE_KNOWN_PART,
+    INSTALL_PERCENTILE, OVERDUE_INTERVALS, PRESENCE_LAG, PRESENCE_PERIODS, ROSTER_KEYS_MAX, ROUND_PART, SIGHTING_LAG,
+    SPARE_KNOWN_PART,
 };
 use crate::rollout_view::RolloutView;
 
@@ -33,6 +36,8 @@ pub(crate) struct Slots<'a> {
     overtaken: Overtaken<'a>,
     /// See [`Timing::slow_failures`](super::Timing::slow_failures).
     slow_failures: Option<Span>,
+    /// The time within which nearly all installations of this release have succeeded.
+    own_install: Option<Span>,
     now: Timestamp,
 }
 
@@ -47,8 +52,9 @@ impl<'a> Slots<'a> {
     ) -> Option<Self> {
         let (stage, ledger) = (view.stage()?, ledgers.get(view.release())?);
         let (population, overtaken) = (&ledger.summary().population, ledgers.overtaken_by(view.release()));
-        let slow_failures = ledger.rules().timing?.slow_failures(install_time(health, &view.release().id, INSTALL_PERCENTILE));
-        Some(Self { catalog, view, stage, ledger, population, tests: ledger.tests(stage)?, overtaken, slow_failures, now })
+        let own_install = install_time(health, &view.release().id, INSTALL_PERCENTILE);
+        let (tests, slow_failures) = (ledger.tests(stage)?, ledger.rules().timing?.slow_failures(own_install));
+        Some(Self { catalog, view, stage, ledger, population, tests, overtaken, slow_failures, own_install, now })
     }
 
     /// The change of the roster that is due, if any.
@@ -102,27 +108,26 @@ impl<'a> Slots<'a> {
     pub(crate) fn remaining(&self) -> Option<Span> {
         let Exposure::Proven(proven) = self.stage.exposure else { return None };
         let targets = self.ledger.summary().roster_members.min(ROSTER_KEYS_MAX as u64);
-        let (allowance, counted) = (self.allowance()?, self.population.admitted.proven);
-        let once_proven = |slots: &u64| Some(earned(allowance, proven.factor, slots.saturating_sub(counted)).max(slots + 1));
-        let slots = std::iter::successors(Some(allowance), once_proven);
-        let generations = 1 + slots.take_while(|slots| *slots < targets).count() as u64;
+        let (pace, admitted) = (self.pace()?, &self.population.admitted);
         let mut bakes = self.view.policy.stages.iter().map(|stage| stage.gate.as_ref().map_or(Span::ZERO, |gate| gate.bake));
         let own_bake = bakes.nth(self.view.rollout().stage_index as usize)?;
         let own_bake = self.view.rollout().bake_ends_at(None, own_bake).map_or(own_bake, |end| end.since(self.now));
-        let left = targets.saturating_sub(self.population.admitted.started());
-        let serial =
-            self.max_unavailable().and_then(|limit| Some(self.ledger.rules().serial_update()?.times(left.div_ceil(limit))));
-        let (rules, admitted) = (self.ledger.rules(), &self.population.admitted);
-        let mut growth = self.now.plus(rules.generation()?.times(generations));
-        // Generations overlap, so the newest device tells only when the last one ends.
-        let soaking = if generations > 1 { admitted.soaking } else { admitted.soaking.min(1) };
-        if let Some(age) = self.ledger.ages().mean_of_last(soaking, rules.proof()?, self.now) {
-            let proven_at = self.now.plus(Span::from_millis(rules.proof()?.as_millis() - age.as_millis()));
-            growth = growth.min(proven_at.plus(rules.generation()?.times(generations - 1)));
-        }
+        let left = targets.saturating_sub(admitted.started());
+        let serial = self.max_unavailable().map(|limit| pace.serial_update().times(left.div_ceil(limit)));
+        let soaking = self.ledger.ages().of_last(admitted.soaking, self.now);
+        let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets }.duration(pace, admitted, soaking)?;
         // The stage bakes while it grows.
-        let remaining = bakes.fold(growth.since(self.now).max(serial.unwrap_or_default()).max(own_bake), Span::plus);
+        let remaining = bakes.fold(growth.max(serial.unwrap_or_default()).max(own_bake), Span::plus);
         (self.view.is_stage_open() && targets > 0 && remaining >= ESTIMATE_MIN).then_some(remaining)
+    }
+
+    /// `None` unless the gate learns.
+    fn pace(&self) -> Option<Pace> {
+        let (learned, soak) = (self.ledger.rules().learned()?, self.ledger.rules().timing?.soak);
+        // A short bake suggests that devices check more often than they are told to.
+        let assumed = POLL_INTERVAL_DEFAULT.min(Span::from_millis(soak.as_millis() / OVERDUE_INTERVALS));
+        let install = learned.install.or(self.own_install).unwrap_or_default();
+        Some(Pace { check_interval: learned.check_interval.unwrap_or(assumed), install, soak })
     }
 
     /// Says so if an unproven rollout behind this one keeps slots from being used.

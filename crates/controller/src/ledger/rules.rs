@@ -199,23 +199,6 @@ impl Rules {
         self.timing.filter(|timing| timing.learned.is_some()).map_or(Span::ZERO, |timing| timing.deadline).max(self.period())
     }
 
-    /// The usual time from a slot to the check that proves its device; `None` unless the gate learns.
-    pub(crate) fn generation(&self) -> Option<Span> {
-        let interval = self.learned()?.check_interval.unwrap_or_default();
-        Some(interval.plus(self.learned()?.install.unwrap_or(interval)).plus(self.proof()?))
-    }
-
-    /// The part of that which follows the success.
-    pub(crate) fn proof(&self) -> Option<Span> {
-        Some(self.timing?.soak.max(self.learned()?.check_interval.unwrap_or_default()))
-    }
-
-    /// The usual time from a slot to a success under `max_unavailable`, which costs one more check.
-    pub(crate) fn serial_update(&self) -> Option<Span> {
-        let interval = self.learned()?.check_interval.unwrap_or_default();
-        Some(interval.times(2).plus(self.learned()?.install.unwrap_or(interval)))
-    }
-
     pub(crate) fn crash_window(&self) -> Span {
         self.timing.map(|timing| timing.crash_window()).unwrap_or_default()
     }

@@ -167,7 +167,11 @@ impl DeviceReports<'_> {
     fn name_failed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
         let found = self.examples(rollout, ledger, |_, _, standing| matches!(standing, Standing::Failed | Standing::RolledBack));
         let (names, release) = (Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", "), &rollout.release().id);
-        (!found.is_empty()).then(|| format!("failed devices include {names}; see `tidegate events tail --release {release}`"))
+        let (product, key) = (&rollout.release().product, found.first()?.as_str());
+        Some(format!(
+            "failed devices include {names}; see `tidegate events tail --release {release}`. To go on without one, `tidegate apply` \
+             {{kind: hold, id: NAME, product: {product}, scope: {{device: {key:?}}}, hold: repair}}; `deploy` still counts it as failed"
+        ))
     }
 
     fn name_stalled(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {

@@ -28,6 +28,55 @@ fn missing_devices_stay_missing_when_an_operator_advances_the_stage() {
 }
 
 #[test]
+fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
+    for size in [5, 150, 500] {
+        let (mut fleet, mut estimates) = (Fleet::continuous(size).polling().introduced(), Vec::new());
+        while !fleet.runner.release("r1").rollout.was_completed {
+            assert!(fleet.secs < 24 * HOUR, "{}", fleet.status());
+            let Runner { controller, state, health, now, .. } = &mut fleet.runner;
+            let remaining = controller.counters(state, health, &[release_id("r1")], *now)[&release_id("r1")].remaining;
+            estimates.extend(remaining.map(|remaining| fleet.secs + remaining.as_millis() / 1_000));
+            fleet.play_steps(1, |_| SUCCEEDS);
+        }
+        let is_close = |estimate: &u64| estimate.abs_diff(fleet.secs) * 8 <= fleet.secs;
+        assert!(estimates.len() > 10 && estimates.iter().all(is_close), "{size}: {} {estimates:?}", fleet.secs);
+    }
+}
+
+#[test]
+fn status_names_a_device_that_fails_again_after_an_acknowledgement() {
+    let mut fleet = Fleet::continuous(60);
+    fleet.play(1, |_| &[(0, Act::Report(RolledBackLocally))]);
+    assert!(!fleet.status().contains("hold: repair"), "{}", fleet.status());
+    fleet.runner.act_because("r1", tidegate_model::Verb::Resume { acknowledge: true }, "known");
+    let status = fleet.play(2, |_| &[(0, Act::Report(RolledBackLocally))]).status();
+    assert!(status.contains("failed devices include d") && status.contains("hold: repair"), "{status}");
+}
+
+#[test]
+fn completion_after_a_short_soak_gives_missing_devices_no_new_deadline() {
+    let short = Span::from_secs(20);
+    let mut policy = crate::continuous::continuous("r1", |gate| (gate.learn, gate.bake) = (true, short));
+    for stage in &mut policy.stages {
+        if let tidegate_model::Exposure::Proven(proven) = &mut stage.exposure {
+            proven.soak = short;
+        }
+    }
+    for verb in [crate::support::ADVANCE, tidegate_model::Verb::Complete] {
+        let mut fleet = Fleet { interval: 5, ..Fleet::with(policy.clone(), 60) }.introduced();
+        fleet.runner.act("r1", crate::support::ADVANCE);
+        for device in 0..60 {
+            fleet.check(device, true);
+            fleet.runner.notes(device, "r1", Succeeded, "");
+        }
+        fleet.runner.settle();
+        fleet.runner.at(STEP + 60).act_because("r1", verb, "urgent");
+        let rollout = &fleet.runner.release("r1").rollout;
+        assert!(rollout.was_completed && rollout.gate_failed && fleet.status().contains("60 missing"), "{}", fleet.status());
+    }
+}
+
+#[test]
 fn a_release_that_cuts_devices_off_after_their_success_is_held_at_its_canaries() {
     for (size, canaries) in [(5, 1), (300, 10)] {
         let mut fleet = Fleet::new(size);

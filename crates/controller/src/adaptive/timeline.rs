@@ -114,6 +114,7 @@ impl Timing {
         // After completion only its first check is awaited. If that came before its report, the next is logged a little later.
         if let Some(overdue_after) = contact.overdue_after.filter(|_| self.is_completed && is_unchecked) {
             let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
+            let at = missed_at.filter(|_| missed_at <= self.settled_at).map_or(at, |missed_at| missed_at.min(at));
             let is_acknowledged = self.acknowledged.is_some_and(|(acknowledged_at, _)| at <= acknowledged_at);
             return awaiting(Some((Some(at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Missing })));
         }

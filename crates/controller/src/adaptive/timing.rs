@@ -32,6 +32,8 @@ pub(crate) struct Timing {
     pub(super) expects_waits: bool,
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
+    /// When the stage settled. They were logged at least until then.
+    pub(super) settled_at: Option<Timestamp>,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
     pub(super) was_stopped: bool,
     /// Since when it is rolled back, so that nodes pass on few checks of the devices that are still installing it.
@@ -71,6 +73,7 @@ impl Timing {
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
             is_completed,
+            settled_at: rollout.stage_settled_at.filter(|_| is_completed),
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             rolled_back_at: withdrawal::rollback_since(rollout),
             silence: quota::silence_limit(catalog, view.release(), configured),

@@ -58,6 +58,9 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         open_stage(release, policy, next, edit.now);
     } else {
         rollout.stage_state = StageState::Passed;
+        if by == PassedBy::Operator {
+            skip_bake(edit, rollout, policy);
+        }
         if by == PassedBy::Operator && edit.settings.cluster_version >= EXPOSURE_RULES && waitlist::is_open(release, policy) {
             // The gate that was skipped says nothing about the devices on a list from before a widening.
             if (0..index).any(|earlier| pacing::carries_waitlist(release, policy, earlier)) {
@@ -66,6 +69,14 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
                 super::waitlist::end(&mut release.rollout, policy);
             }
         }
+    }
+}
+
+/// Records when an operator ended the stages. A continuous gate gives the devices that are missing by then no new deadline.
+pub(crate) fn skip_bake(edit: &Edit, rollout: &mut Rollout, policy: &Policy) {
+    let is_continuous = policy.stages.last().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.continuous);
+    if is_continuous && edit.settings.cluster_version >= EXPOSURE_RULES {
+        rollout.stage_settled_at = Some(edit.now);
     }
 }
 

@@ -97,6 +97,9 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
         }
     }
     let mut release = request.moved(step);
+    if release.rollout.stage_state != StageState::Passed {
+        stage_change::skip_bake(edit, &mut release.rollout, policy);
+    }
     release.rollout.was_completed = true;
     release.rollout.frozen_since = None;
     waitlist::take_over(edit, &release);

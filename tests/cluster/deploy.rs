@@ -406,7 +406,14 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
         let line = format!("{DEPLOY} --stages all=100 --bake 1s --supersede");
         let (_, err, _) = site.run_with_devices(&line, 1, "succeeded").await;
         assert_eq!(err.contains("do not go down to 2.0.0"), stop != "rollout undo", "{err}");
-        assert_has(&err, &["stranded: canary", "which then get it: tidegate rollback app --version app-3.0.0"]);
+        assert_has(
+            &err,
+            &[
+                "version that was stopped: canary",
+                "stranded: canary",
+                "which then get it: tidegate rollback app --version app-3.0.0",
+            ],
+        );
         site.run("rollout undo app-3.0.0 --revert", 0).await;
         assert_has(&site.run(&line, 1).await.1, &["canary is offered a revert"]);
         canary_runs("app-2.0.0").await;

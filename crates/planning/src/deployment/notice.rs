@@ -72,6 +72,10 @@ pub enum Notice {
     UnknownDevices(Names),
     #[error("no file fits the platform of: {0}")]
     NoFileFits(Names),
+    #[error(
+        "still on a higher version that was stopped: {0}; they get this one only after a rollback. If they cannot roll back, deploy a version above theirs"
+    )]
+    NotReverted(Names),
     #[error("no known device of cohort {1} matches; see `tidegate device list --known --product {0}`")]
     NoMatch(ProductId, CohortId),
     #[error("matching devices in other cohorts do not get this release: {0}; deploy to each with --cohort")]
@@ -100,7 +104,7 @@ impl Notice {
             Self::BakeBelowInterval { .. } | Self::BakeMissesHangs { .. } => "SHORT_BAKE",
             Self::StageSkipped { .. } => "STAGE_SKIPPED",
             Self::BelowHigher { .. } => "BELOW_HIGHER_VERSION",
-            Self::Stranded { .. } | Self::NotLatest { .. } => "NO_DOWNGRADE",
+            Self::Stranded { .. } | Self::NotLatest { .. } | Self::NotReverted(_) => "NO_DOWNGRADE",
             Self::FileReused { .. } => "FILE_REUSED",
             Self::Overridden { .. } => "DEVICES_OVERRIDDEN",
             Self::UnknownDevices(_) => "DEVICES_UNKNOWN",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_eligibility::targets::{Mismatch, Targeting, Targets};
+use tidegate_eligibility::targets::{Installed, Mismatch, Targeting, Targets};
 use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, environment};
 
 use super::{Intent, Names, Notice, Plan};
@@ -34,6 +34,7 @@ pub struct Counter {
     counts: Preview,
     unseen: BTreeSet<DeviceKey>,
     unfit: Names,
+    not_reverted: Names,
     other_cohorts: BTreeSet<CohortId>,
 }
 
@@ -55,6 +56,7 @@ impl Counter {
             counts: Preview::default(),
             unseen: plan.selector.devices.clone(),
             unfit: Names::default(),
+            not_reverted: Names::default(),
             other_cohorts: BTreeSet::new(),
         })
     }
@@ -79,6 +81,10 @@ impl Counter {
             if matches!(targeting, Targeting::Excluded(Mismatch::Platform)) {
                 self.unfit.push(key);
             }
+            let installed = runs.and_then(|runs| Installed::of(&self.after, runs));
+            if installed.is_some_and(|installed| installed.is_stopped() && self.targets.is_below(installed)) {
+                self.not_reverted.push(key);
+            }
         }
     }
 
@@ -92,6 +98,7 @@ impl Counter {
         let notices = [
             Names::from_iter(&self.unseen).non_empty().map(Notice::UnknownDevices),
             self.unfit.clone().non_empty().map(Notice::NoFileFits),
+            self.not_reverted.clone().non_empty().map(Notice::NotReverted),
             is_empty.then(|| Notice::NoMatch(self.product.clone(), self.cohort.clone())),
             Names::from_iter(missed).non_empty().map(Notice::OtherCohorts),
         ];

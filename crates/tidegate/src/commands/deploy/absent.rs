@@ -24,6 +24,16 @@ pub fn lines<'a>(
     lines.into_iter().map(|(_, line)| line)
 }
 
+/// How many of the `attempts` without an outcome cannot be theirs, and so belong to devices that run the release.
+pub fn unconfirmed<'a>(
+    attempts: u64,
+    devices: impl Iterator<Item = (&'a KnownDevice, Absence)>,
+    published_at: Option<Timestamp>,
+) -> u64 {
+    let ranks = devices.map(|(device, absence)| describe(device, "", absence, published_at).0);
+    attempts.saturating_sub(ranks.filter(|rank| *rank < Rank::Waiting).count() as u64)
+}
+
 fn describe(device: &KnownDevice, reason: &str, absence: Absence, published_at: Option<Timestamp>) -> (Rank, String) {
     let (key, runs) = (&device.key, if device.runs.is_empty() { "no known release" } else { &device.runs });
     match (absence, device.seen_at_ms.map(Timestamp::from_millis)) {
@@ -51,6 +61,14 @@ fn describe(device: &KnownDevice, reason: &str, absence: Absence, published_at: 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_devices_that_may_have_begun_account_for_an_attempt() {
+        let seen = |at| KnownDevice { seen_at_ms: Some(at), ..KnownDevice::default() };
+        let (before, during) = (seen(1), seen(9));
+        let rows = [(&before, Absence::Pending), (&during, Absence::Waiting), (&during, Absence::Pending)];
+        assert_eq!([0, 1, 3].map(|attempts| unconfirmed(attempts, rows.into_iter(), Some(Timestamp::from_millis(5)))), [0, 0, 2]);
+    }
 
     #[test]
     fn devices_that_need_attention_come_before_those_that_wait() {

@@ -82,11 +82,11 @@ async fn read(
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
     let reported =
         Outcomes { succeeded: stages().map(|counts| counts.succeeded).sum(), failed: stages().map(|counts| counts.failed).sum() };
+    let attempts = stages().map(|counts| counts.running).sum();
+    let unconfirmed = absent::unconfirmed(attempts, rows.iter().map(|row| (row.0, row.2)), release.rollout.activated_at);
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
-    } else if let missing @ 1.. =
-        stages().map(|counts| counts.running).sum::<u64>().min(running.len() as u64).saturating_sub(absent.len() as u64)
-    {
+    } else if let missing @ 1.. = unconfirmed.min(running.len() as u64) {
         note(format!(
             "warning: at least {missing} of them have not confirmed the update or have stopped checking; see `tidegate rollout status {}`",
             release.id
@@ -125,8 +125,10 @@ async fn read(
         None => format!("to take it back: tidegate rollback {} --version {}", release.product, release.id),
     };
     let left = count(Absence::Ahead) + targets.stranded;
+    let has_failed_since = catalog.releases().get(&release.id).is_some_and(|stored| stored.body.rollout.gate_failed);
+    let late = has_failed_since.then(|| format!("is paused by its gate; see `tidegate rollout status {}`", release.id));
+    let unhealthy = targets.problem(policy).or(late).map(|problem| format!("{problem}\n  {advice}"));
     // Devices that have moved on during its rollout did not leave it for lack of a rollback.
-    let unhealthy = targets.problem(policy).map(|problem| format!("{problem}\n  {advice}"));
     let problem = match release.next.as_ref().filter(|_| !was_awaited) {
         None => unhealthy,
         // An inserted release is only for the devices that cannot have a later one.

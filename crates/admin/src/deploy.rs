@@ -147,7 +147,7 @@ async fn first_outcome(node: &Backends, caller: &Caller, request: &admin::Deploy
 /// Only for a command that was rejected as UNSIGNED, which the state machine reports after it has checked the caller's scope.
 fn dry_run_unsigned(node: &Backends, caller: &Caller, published: &Published, command: Command) -> Result<DryRun> {
     let unguarded = Published { state: published.state.without_trust(), ..published.clone() };
-    let publications = Publications::of(&command);
+    let publications = Publications::of(&command, published.state.catalog());
     let mut run = node.replica.preview_proposal(&unguarded, caller.principal.clone(), command)?;
     warnings::add(node, &mut run.outcome, &publications, &run.after, &published.state);
     let product = run.changes.iter().find_map(|change| run.after.product_named(&change.reference()));

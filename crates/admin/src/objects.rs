@@ -28,8 +28,11 @@ impl Admin {
         let (replica, events) = (&node.replica, &node.events);
         pruning::require_unneeded(replica, events, replica.snapshots.load().state.trust().effective(&write.command)).await?;
         let clears_failures = node.events.clear_evidence(&write).await?;
-        let deleted = deleted_products(node.replica.snapshots.peek().state.trust().effective(&write.command));
-        let publications = Publications::of(node.replica.snapshots.peek().state.trust().effective(&write.command));
+        let (deleted, publications) = {
+            let before = replica.snapshots.peek();
+            let command = before.state.trust().effective(&write.command);
+            (deleted_products(command), Publications::of(command, before.state.catalog()))
+        };
         let result = node.replica.write(write).await;
         // Also if the product was not found, so that a repeated deletion completes an interrupted one.
         if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
@@ -44,7 +47,7 @@ impl Admin {
 
     pub(crate) async fn dry_run(&self, caller: &Caller, request_id: &str, command: Command) -> Result<DryRun> {
         let (node, write) = self.prepare(caller, request_id, command)?;
-        let publications = Publications::of(&write.command);
+        let publications = Publications::of(&write.command, node.replica.snapshots.peek().state.catalog());
         let mut run = node.replica.dry_run(write).await?;
         warnings::add(node, &mut run.outcome, &publications, &run.after, &node.replica.snapshots.peek().state);
         Ok(run)

@@ -53,7 +53,13 @@ impl Admin {
         match is_unneeded.and_then(|()| replica.preview_proposal(&published, proposal.proposer.clone(), command.clone())) {
             Ok(run) if run.changes.is_empty() => {}
             Ok(mut run) => {
-                warnings::add(node, &mut run.outcome, &Publications::of(command), &run.after, &published.state);
+                warnings::add(
+                    node,
+                    &mut run.outcome,
+                    &Publications::of(command, published.state.catalog()),
+                    &run.after,
+                    &published.state,
+                );
                 response.objects = objects(&run);
                 response.effects.extend(run.outcome.warnings.iter().map(|warning| warning.message.clone()));
                 let counted = self.impact(caller, command, &run, Demand::Refresh).await;

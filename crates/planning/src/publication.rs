@@ -1,5 +1,5 @@
 //! Warns about writes that release a version without a gate or below a higher one, or that strand devices. It applies to every API, since only the command
-//! and its result are read.
+//! and the catalog are read.
 
 use std::collections::BTreeSet;
 
@@ -23,6 +23,8 @@ enum Subject {
     Published(ReleaseId),
     Reverted(ReleaseId),
     Advanced(ReleaseId),
+    /// Known before the command is executed.
+    Warned(Warning),
     Adopted(ReleaseId),
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
@@ -47,6 +49,8 @@ pub enum Warning {
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
     PacingEnded(ReleaseId),
+    #[error("advancing overrides the hold of {0}, which began in {1}")]
+    HoldOverridden(ReleaseId, String),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
     #[error(
@@ -57,7 +61,7 @@ pub enum Warning {
 
 impl Publications {
     /// Reads a command before it is executed.
-    pub fn of(command: &Command) -> Self {
+    pub fn of(command: &Command, before: &Catalog) -> Self {
         let subject = |spec: &Spec| match spec {
             Spec::Release(release) if release.adopt => Some(Subject::Adopted(release.id.clone())),
             Spec::Policy(policy) if matches!(policy.trigger, Trigger::After(_)) => {
@@ -81,6 +85,9 @@ impl Publications {
                 }
                 Command::Transition(step) if matches!(step.verb, Verb::Advance { domain: None }) => {
                     subjects.insert(Subject::Advanced(step.release.clone()));
+                    let held = before.releases().get(&step.release).and_then(|stored| stored.body.rollout.held());
+                    subjects
+                        .extend(held.map(|held| Subject::Warned(Warning::HoldOverridden(step.release.clone(), held.message))));
                 }
                 _ => {} // Likewise.
             }
@@ -120,6 +127,7 @@ impl Publications {
                     .map(|(release, cohort)| Warning::CopyNotReverted(release, cohort))
                     .collect(),
             ),
+            Subject::Warned(warning) => Some(vec![warning.clone()]),
             Subject::Advanced(id) => {
                 let stages = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages);
                 let mut opened = stages.rev().map(|(passed, stage)| (passed.exposure == Exposure::All).then_some(stage));
@@ -154,6 +162,7 @@ impl From<&Warning> for types::Warning {
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };

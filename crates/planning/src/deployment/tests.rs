@@ -97,8 +97,9 @@ impl Cluster {
 
     fn warnings_of(&mut self, release: &str, verb: Verb) -> Vec<Warning> {
         let command = Command::Transition(Transition::new(ReleaseId::new(release).unwrap(), verb));
-        self.run(command.clone()).unwrap();
-        Vec::from_iter(Publications::of(&command).warnings(&types::Outcome::default(), self.catalog()))
+        let publications = Publications::of(&command, self.catalog());
+        self.run(command).unwrap();
+        Vec::from_iter(publications.warnings(&types::Outcome::default(), self.catalog()))
     }
 }
 
@@ -563,7 +564,7 @@ fn recalling_a_required_release_warns_that_it_strands_older_devices() {
         outcome.objects.push(Default::default());
         (outcome.objects[0].object, outcome.objects[0].effect) = (object, types::Effect::Changed.into());
         let stranding = Warning::RequiredRecalled(ReleaseId::new(&id).unwrap(), CohortId::new("stable").unwrap());
-        let warnings = Publications::of(&command).warnings(&outcome, cluster.catalog());
+        let warnings = Publications::of(&command, cluster.catalog()).warnings(&outcome, cluster.catalog());
         assert_eq!(Vec::from_iter(warnings), Vec::from_iter(is_required.then_some(stranding)));
     }
 }

@@ -57,11 +57,6 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
     let (on, verb) = verb(command)?;
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
-    if matches!(command, Rollout::Advance { .. })
-        && let Some(held) = fetch_status(client, &transition.release).await.and_then(|status| status.progress?.held)
-    {
-        note(format!("warning: advancing overrides the hold of {} in {}", transition.release, held.message));
-    }
     if !is_confirmed(command) && confirm::is_interactive() {
         confirm_full_exposure(client, &transition).await?;
     }
@@ -258,7 +253,11 @@ async fn confirm_full_exposure(client: &Client, transition: &Transition) -> Outc
     let view = view(&status)?;
     let (catalog, _) = lookup::catalog(client, &view.release.product).await?;
     let impact = Impact::of_command(&catalog, Command::Transition(transition.clone()), view.as_of);
-    reach::confirmation(&view, &impact).map_or(Ok(()), |prompt| confirm::ask(&prompt))
+    let Some(prompt) = reach::confirmation(&view, &impact) else { return Ok(()) };
+    if let Some(held) = status.progress.as_ref().and_then(|progress| progress.held.as_ref()) {
+        note(format!("warning: {} is held in {}", transition.release, held.message));
+    }
+    confirm::ask(&prompt)
 }
 
 /// The rollout's current status; `None` on an error or timeout.

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_machine::State;
 use tidegate_machine::retention::{self, Kept, Plan};
+use tidegate_machine::{State, rollback};
 use tidegate_model::{
     Catalog, ProductId, Release, ReleaseId, RetentionRule, RolloutState, Timestamp, Version, continuous, withdrawal,
 };
@@ -33,7 +33,9 @@ pub fn plan_pruning(
     let running: BTreeSet<&ReleaseId> = health.current_versions(product).filter_map(|(runs, _)| runs).collect();
     let attempts = |id: &ReleaseId| health.trials(id).into_iter().flat_map(|trials| trials.tally.iter()).map(|(group, _)| group);
     // A device that falls back by itself reports the release that it had before.
-    let previous: BTreeSet<_> = running.iter().flat_map(|id| attempts(id)).filter_map(|group| group.before.as_ref()).collect();
+    let mut previous: BTreeSet<_> =
+        running.iter().flat_map(|id| attempts(id)).filter_map(|group| group.before.as_ref()).collect();
+    previous.extend(future_rollback_targets(state, product));
     let is_installing = |id: &ReleaseId| attempts(id).any(|group| matches!(group.state, tally::State::Open { .. }));
     let wanted = |release: &Release| match &release.id {
         id if running.contains(id) || health.offers(product, id).is_some() || is_installing(id) => Some(Kept::InUse),
@@ -44,6 +46,13 @@ pub fn plan_pruning(
         _ => release.rollout.activated_at.filter(|at| now < at.plus(rule.min_age)).map(|_| Kept::Recent),
     };
     retention::plan(state, product, wanted)
+}
+
+/// Where a rollback would lead from the old releases that devices are still offered, even if none runs them now.
+fn future_rollback_targets<'a>(state: &'a State, product: &ProductId) -> impl Iterator<Item = &'a ReleaseId> + use<'a> {
+    let (catalog, needs) = (state.catalog(), retention::plan(state, product, |_| None));
+    let offered = needs.into_iter().filter(|(_, kept)| matches!(kept, Some(Kept::Required | Kept::NotReplaced)));
+    offered.filter_map(|(id, _)| Some(&rollback::last_healthy(catalog, &catalog.releases().get(&id)?.body)?.id))
 }
 
 /// Whether only its record keeps a bad release from being deployed again. `deploy` also refuses a version below a healthy one. It takes

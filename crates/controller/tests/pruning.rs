@@ -70,12 +70,12 @@ fn a_recall_outlasts_pruning() {
 }
 
 #[test]
-fn a_release_stays_if_devices_need_it_to_go_on() {
+fn a_release_stays_with_its_rollback_target_if_devices_need_it_to_go_on() {
     let required = history(|number, spec| spec.required = number == 3);
-    assert_eq!(kept(&required, 2, 0), "r3 REQUIRED, r6 NEWEST, r7 NEWEST");
+    assert_eq!(kept(&required, 2, 0), "r2 ROLLBACK_TARGET, r3 REQUIRED, r6 NEWEST, r7 NEWEST");
     let narrower =
         history(|number, spec| spec.version_requirement = Some(if number < 4 { "<4.0.0" } else { ">=3.0.0" }.to_owned()));
-    assert_eq!(kept(&narrower, 2, 0), "r0 NOT_REPLACED, r3 NOT_REPLACED, r6 NEWEST, r7 NEWEST");
+    assert_eq!(kept(&narrower, 2, 0), "r0 NOT_REPLACED, r2 ROLLBACK_TARGET, r3 NOT_REPLACED, r6 NEWEST, r7 NEWEST");
     let closed = history(|_, spec| spec.version_requirement = None);
     assert_eq!(kept(&closed, 2, 0).matches("NO_WAY_FORWARD").count(), 6);
 }
@@ -102,8 +102,8 @@ fn pruning_deletes_bundles_holds_and_attempts_and_closes_the_gaps() {
     let catalog = runner.state.catalog();
     let edges: Vec<_> =
         catalog.releases().values().map(|it| (it.body.id.as_str(), it.body.next.as_ref().map(ReleaseId::as_str))).collect();
-    assert_eq!(edges, [("r1", Some("r6")), ("r6", Some("r7")), ("r7", None)]);
-    assert_eq!((catalog.bundles().len(), catalog.holds().len()), (3, 0));
+    assert_eq!(edges, [("r0", Some("r1")), ("r1", Some("r6")), ("r6", Some("r7")), ("r7", None)]);
+    assert_eq!((catalog.bundles().len(), catalog.holds().len()), (4, 0));
     let expired = expired_attempts(&runner.state, &runner.health, runner.now);
     runner.health.forget(&expired);
     assert_eq!(runner.health.usage(&os()).attempts, 0);

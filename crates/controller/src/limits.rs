@@ -109,6 +109,9 @@ pub const PRESENCE_PERIODS: u64 = 2;
 
 /// The time that nodes and edges need to begin presence tracking and to deliver its sightings.
 pub const PRESENCE_LAG: Span = Span::from_secs(10);
+
+/// By how much the check that got an offer can seem to follow a quick success, because different nodes date them.
+pub const OFFER_CLOCK_SKEW: Span = Span::from_secs(1);
 /// A device that checks regularly is overdue after this many of its usual intervals.
 pub const OVERDUE_INTERVALS: u64 = 3;
 /// The control group for silence has one in this many devices of a product, within the next two limits, or up to twice as many.

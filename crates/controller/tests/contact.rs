@@ -613,3 +613,22 @@ fn an_offer_that_is_recorded_just_after_its_slot_expired_adds_no_canary() {
     let offered = fleet.runner.at(fleet.secs + 2).offered(100, "r1");
     assert_eq!((offered.len(), offered.intersection(&first).count()), (10, 4));
 }
+
+#[test]
+fn the_check_that_got_a_revert_does_not_undo_it_if_its_node_is_slightly_ahead() {
+    for (later_ms, runs) in [(0, "r0"), (20, "r0"), (5_000, "r1")] {
+        let mut runner = Runner::new();
+        runner.act("r1", PUBLISH).reported(0..1, "r1", Succeeded).at(HOUR).reported(0..1, "r0", Succeeded);
+        let sighting = Sighting {
+            product: os(),
+            device: key("d0"),
+            attributes: [].into(),
+            tags: [].into(),
+            runs: Some(release_id("r1")),
+            offered: Some(release_id("r0")),
+            timing: Some(CheckTiming { at: after(HOUR).plus(Span::from_millis(later_ms)), interval: None }),
+        };
+        runner.health.record_sighting(&sighting, after(HOUR + 6));
+        assert_eq!(runner.health.running_release(&os(), &key("d0")), Some(release_id(runs)), "{later_ms}");
+    }
+}

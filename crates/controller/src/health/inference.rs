@@ -9,7 +9,7 @@ use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, 
 use super::trial::Trial;
 use super::{Attribution, Health, Seen};
 use crate::event::{Event, EventKind, Sighting};
-use crate::limits::{CHECK_MARGINS_PER_BAKE, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
+use crate::limits::{CHECK_MARGINS_PER_BAKE, OFFER_CLOCK_SKEW, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
 use crate::rollout_view::RolloutView;
 
 /// A check that is about to be recorded.
@@ -76,7 +76,8 @@ impl Health {
         let installed =
             checked_at.and(sighting.runs.as_ref()).and_then(|named| seen.runs.as_ref().filter(|known| *known != named));
         let installed_at = installed.and_then(|release| self.trial(release, &sighting.device)?.healthy_since());
-        checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at)
+        let skew = if sighting.offered == seen.runs { OFFER_CLOCK_SKEW } else { Span::ZERO };
+        checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at.plus(skew))
     }
 
     /// A release that the device has installed successfully, and that is newer than what it runs according to the check.

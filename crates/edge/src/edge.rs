@@ -70,7 +70,7 @@ impl Edge {
             return Err(StartFailure::Config(problems));
         }
         let copy = DiskCopy::open(Arc::clone(&platform.vfs), &config.data_dir)?;
-        let lock = lock_dir(&*platform.vfs, &config.data_dir, "edge.lock")?;
+        let lock = lock_dir(&*platform.vfs, &config.data_dir, "edge.lock").await?;
         let networks = Arc::new(Networks::new(&platform, networks::tls_listeners(&config))?);
         let keys = config.cup_keys.as_ref().map(|directory| read_cup_keys(&*platform.vfs, directory));
         let cup_keys = keys.transpose()?.unwrap_or_default();

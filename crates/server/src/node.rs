@@ -64,7 +64,7 @@ impl Node {
         if new_data_dir::is_unfinished(&*platform.vfs, &config.data_dir) {
             return Err(StartFailure::Unfinished(config.data_dir));
         }
-        let lock = lock_dir(&*platform.vfs, &config.data_dir, "server.lock")?;
+        let lock = lock_dir(&*platform.vfs, &config.data_dir, "server.lock").await?;
         let journal = Journal::open(&config.data_dir.join("journal"), JournalBounds::initial())?;
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&platform.spawner)));
         let platform = Platform { spawner: Arc::clone(&threads) as Arc<dyn Spawner>, ..platform };

@@ -99,6 +99,8 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
     next.log_time = state.log_time.max(new.as_of.min(new.at));
     // They may have been rejected since.
     Arc::make_mut(&mut next.trust).proposals.clear();
+    let rules = new.precautions.end_retention.then(|| std::mem::take(&mut Arc::make_mut(&mut next.trust).retention));
+    let ended = rules.filter(|rules| !rules.is_empty()).map(|_| "turned off the retention rules".to_owned());
     let (changes, replaced) = take_precautions(&mut next, new.precautions.commands(state, new.epoch), new)?;
     next.log_time = state.log_time.max(new.at);
     next.changes = ChangeTable::starting_at(config_version);
@@ -111,8 +113,14 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
     let created = new.precautions.admin_token.iter().map(|(name, _)| format!("created token {name}"));
     let revoked = new.precautions.revoked_tokens.iter().map(|name| format!("revoked token {name}"));
     let head = (state.settings.cluster_version >= TRUST).then(|| format!("continues audit head {}", state.audit));
-    let reasons: Vec<String> =
-        std::iter::once(new.reason.clone()).chain(paused).chain(frozen).chain(created).chain(revoked).chain(head).collect();
+    let reasons: Vec<String> = std::iter::once(new.reason.clone())
+        .chain(paused)
+        .chain(frozen)
+        .chain(ended)
+        .chain(created)
+        .chain(revoked)
+        .chain(head)
+        .collect();
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index,

@@ -17,6 +17,8 @@ pub struct Precautions {
     pub pause_rollouts: bool,
     /// Freeze every product. This also stops what cannot be paused: completed releases and overrides.
     pub freeze: bool,
+    /// Turn off all retention rules. Without the fleet state, no release seems to be in use.
+    pub end_retention: bool,
     /// Name and secret hash of an admin token to create.
     pub admin_token: Option<(Principal, Digest)>,
     /// Tokens to revoke.

@@ -385,7 +385,8 @@ fn write_epoch(
     carried: Carried,
 ) -> Result<NewCluster, NewEpochError> {
     let Carried { files_missing, has_fleet_state } = carried;
-    let (next, applied) = begin_epoch(state, new)?;
+    let precautions = Precautions { end_retention: !has_fleet_state, ..new.precautions.clone() };
+    let (next, applied) = begin_epoch(state, &NewEpoch { precautions, ..new.clone() })?;
     // There is no peer to backfill from.
     writer.skip_gap();
     writer.write(Rows::of(applied, next.config_version(), *next.settings()));

@@ -97,6 +97,28 @@ async fn a_restore_keeps_the_fleet_state_and_reuses_no_revision_or_position() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_keeps_retention_rules_only_with_the_fleet_state() {
+    let layout = Layout::new(1);
+    let (running, clients) = start_with_fleet(&layout).await;
+    let (path, mut request) = (layout.data("backup"), admin::SetRetentionRequest::default());
+    request.product.push_str("os");
+    request.rule.insert(admin::RetentionRule::default()).keep = 1;
+    admin::retention_service_client::RetentionServiceClient::new(clients.channel.clone()).set_retention(request).await.unwrap();
+    fetch(&clients, &path).await;
+    drop(clients);
+    stop(running).await;
+
+    for (name, skip_fleet_state) in [("whole", false), ("bare", true)] {
+        let (config, options) = (layout.config(1, name, 2), Options { skip_fleet_state, ..Options::default() });
+        new_epoch::restore(&config, &Platform::system(), &path, options).unwrap();
+        let node = start(config).await;
+        ready(&node).await;
+        assert_eq!(node.services().replica.snapshots.load().state.trust().retention.is_empty(), skip_fleet_state);
+        node.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovery_keeps_the_snapshot_and_the_later_entries_of_the_event_log() {
     let (layout, platform) = (Layout::new(1), Platform::system());
     let (running, clients) = start_with_fleet(&layout).await;

@@ -66,7 +66,13 @@ fn begin(
     // Write the secret first, so that a write error cannot lock the operator out.
     let write_secret = |path| token::write_secret("--new-admin-token", path);
     let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
-    let precautions = Precautions { pause_rollouts: flags.pause_rollouts, freeze: flags.freeze, admin_token, revoked_tokens };
+    let precautions = Precautions {
+        pause_rollouts: flags.pause_rollouts,
+        freeze: flags.freeze,
+        admin_token,
+        revoked_tokens,
+        ..Precautions::default()
+    };
     let mut progress = reporter();
     create(Options {
         precautions,
@@ -97,7 +103,7 @@ fn note_fleet_state(has_fleet_state: bool) {
     note(if has_fleet_state {
         "fleet state: included"
     } else {
-        "warning: no fleet state: known devices, install outcomes, hawkBit actions and reboot slots start empty"
+        "warning: no fleet state: known devices, install outcomes, hawkBit actions and reboot slots start empty, and retention rules are turned off"
     });
 }
 

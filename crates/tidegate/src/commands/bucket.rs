@@ -47,7 +47,7 @@ pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcom
 }
 
 /// Runs work on files, and names the bucket if it is why the work stalls or times out.
-pub async fn diagnosing(client: &Client, work: impl Future<Output = Outcome>) -> Outcome {
+pub async fn diagnosing<T>(client: &Client, work: impl Future<Output = Outcome<T>>) -> Outcome<T> {
     let failure = async || {
         let bucket = tokio::time::timeout(DIAGNOSIS_MAX, client.for_files().storage_status())
             .await

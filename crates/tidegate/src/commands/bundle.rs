@@ -35,14 +35,14 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
             let product = product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
             let mut rows = Vec::new();
             for bundle in lookup::list(client, ObjectKind::Bundle, product.as_ref()).await? {
-                rows.extend(rows_of(client, &bundle).await?);
+                rows.extend(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?);
             }
             print(output, &Value::List(rows), &COLUMNS);
             Ok(())
         }
         Bundle::Get { bundle } => {
             let bundle = read(client, bundle).await?;
-            print(output, &Value::List(rows_of(client, &bundle).await?), &COLUMNS);
+            print(output, &Value::List(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?), &COLUMNS);
             Ok(())
         }
         Bundle::Pull { bundle, artifact, to } => {

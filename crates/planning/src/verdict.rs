@@ -81,6 +81,8 @@ pub struct Targets {
     pub blocked: u64,
     /// Those that stay on a higher version, although it was withdrawn or recalled.
     pub stranded: u64,
+    /// Those that run it and have stopped checking, if no gate has judged that.
+    pub missing: u64,
     /// Crashes and failed health checks that were reported for it.
     pub crashes: u64,
     /// The total time for which devices have run it.
@@ -90,12 +92,15 @@ pub struct Targets {
 impl Targets {
     /// Why they are not healthy; `None` if they are, within the tolerance of the last gate.
     pub fn problem(&self, policy: &Policy) -> Option<String> {
-        let Self { running, failed, blocked, stranded, crashes, run_minutes } = *self;
+        let Self { running, failed, blocked, stranded, missing, crashes, run_minutes } = *self;
         let active = running + failed + blocked + stranded;
         if exceeds_tolerance(policy, active - running, active) {
             let stranded = if stranded > 0 { format!(", {stranded} stranded on a higher version") } else { String::new() };
             let blocked = if blocked > 0 { format!(", and a hold blocks {blocked}") } else { String::new() };
             return Some(format!("runs on only {running} of {active} active targets: {failed} failed{stranded}{blocked}"));
+        }
+        if exceeds_tolerance(policy, active - running + missing, active) {
+            return Some(format!("{missing} of {active} active targets have stopped checking since their update"));
         }
         // Crashes add up, so they count only while there is more than one per device and hour.
         (crashes * 2 >= running.max(1) && crashes * 60 > run_minutes)
@@ -140,6 +145,7 @@ mod tests {
         assert!(!is_healthy("", Targets { running: 0, failed: 5, ..five }));
         assert!(!is_healthy("", Targets { blocked: 2, ..five }));
         assert!(!is_healthy("", Targets { stranded: 2, ..five }));
+        assert_eq!([6, 7].map(|missing| is_healthy("", Targets { running: 60, missing, ..five })), [true, false]);
         assert!(is_healthy(", max_failure_percent: 50", Targets { failed: 2, ..five }));
         assert!(!is_healthy("", Targets { crashes: 6, ..five }));
         assert!(is_healthy("", Targets { crashes: 6, run_minutes: 5 * 24 * 60, ..five }));

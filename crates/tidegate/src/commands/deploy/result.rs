@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_client::admin::v1::{FleetAnswer, KnownDevice};
+use tidegate_client::admin::v1::{FleetAnswer, KnownDevice, RolloutProgress};
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
@@ -82,13 +82,14 @@ async fn read(
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
     let reported =
         Outcomes { succeeded: stages().map(|counts| counts.succeeded).sum(), failed: stages().map(|counts| counts.failed).sum() };
-    let attempts = stages().map(|counts| counts.running).sum();
+    let attempts = if matches.is_partial { 0 } else { open_attempts(client, release, &progress).await };
     let unconfirmed = absent::unconfirmed(attempts, rows.iter().map(|row| (row.0, row.2)), release.rollout.activated_at);
+    let unconfirmed = unconfirmed.min(running.len() as u64);
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
-    } else if let missing @ 1.. = unconfirmed.min(running.len() as u64) {
+    } else if unconfirmed > 0 {
         note(format!(
-            "warning: at least {missing} of them have not confirmed the update or have stopped checking; see `tidegate rollout status {}`",
+            "warning: at least {unconfirmed} of them have not confirmed the update or have stopped checking; see `tidegate rollout status {}`",
             release.id
         ));
     }
@@ -98,7 +99,10 @@ async fn read(
     let listed = Outcomes { succeeded: running.len() as u64 - failing_count, failed: count(Absence::Failed) + failing_count };
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
     let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
+    let is_continuous = policy.stages.last().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.continuous);
+    let was_gate_skipped = is_continuous && release.rollout.evidence.is_empty();
     let targets = Targets {
+        missing: if was_gate_skipped { unconfirmed } else { 0 },
         // Their crashes on the release count, so they must too.
         running: running + overtaken,
         failed,
@@ -152,6 +156,17 @@ async fn read(
         note(format!("warning: {unnamed} more do not run it; -o json lists them"));
     }
     Ok(Summary { absent, problem })
+}
+
+/// The attempts without an outcome. Those in `earlier` may have ended while the devices were listed.
+async fn open_attempts(client: &Client, release: &Release, earlier: &RolloutProgress) -> u64 {
+    let count =
+        |progress: &RolloutProgress| progress.stages.iter().filter_map(|stage| stage.counts).map(|it| it.running).sum::<u64>();
+    if count(earlier) == 0 {
+        return 0;
+    }
+    let status = client.rollout_status(&release.id, Consistency::Linearizable).await.ok();
+    status.and_then(|status| status.value.progress).map_or(u64::MAX, |progress| count(&progress)).min(count(earlier))
 }
 
 /// Those of the `running` targets that a rollback has sent back to the release, and that fail on it: the first keys, and their

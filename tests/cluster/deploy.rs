@@ -231,14 +231,16 @@ async fn a_held_rollout_is_shown_and_continues() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn advancing_names_the_hold_that_it_overrides() {
-    let site = Site::start("").await;
-    site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
-    wait::until("the hold is stored", TIMEOUT, || async {
-        site.run("-o yaml get release app-2.0.0", 0).await.0.contains("NO_DEVICES").then_some(())
-    })
-    .await;
-    assert_has(&site.run("rollout advance app-2.0.0", 0).await.1, &["overrides the hold", "no known device matches it"]);
+async fn skipping_a_stage_names_the_hold_that_it_overrides() {
+    for command in ["rollout advance app-2.0.0", "rollout complete app-2.0.0 --reason urgent"] {
+        let site = Site::start("").await;
+        site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
+        wait::until("the hold is stored", TIMEOUT, || async {
+            site.run("-o yaml get release app-2.0.0", 0).await.0.contains("NO_DEVICES").then_some(())
+        })
+        .await;
+        assert_has(&site.run(command, 0).await.1, &["overrides the hold", "no known device matches it"]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -446,7 +448,7 @@ async fn a_hotfix_does_not_pass_its_gates_while_most_targets_are_stranded() {
     .await;
     site.run("rollout undo app-3.0.0", 0).await;
     let (_, err, _) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "succeeded").await;
-    assert_has(&err, &["cannot finish", "stage 1 of 2", "tidegate rollback app --version app-3.0.0"]);
+    assert_has(&err, &["cannot reach most", "stage 1 of 2", "tidegate rollback app --version app-3.0.0"]);
     site.run("rollout undo app-3.0.0 --revert", 0).await;
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ACTIVE"]);
 }

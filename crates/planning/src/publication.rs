@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 
 use tidegate_eligibility::{counts_as_required, missed_by_revert};
 use tidegate_machine::promotion::first_gate;
+use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
-    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, ProductId, Release, ReleaseId,
-    RolloutState, Spec, Trigger, Urgency, Verb, pacing,
+    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, HeldCause, ObjectRef, OverrideId, ProductId, Release,
+    ReleaseId, RolloutState, Spec, Trigger, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -49,14 +50,16 @@ pub enum Warning {
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
     PacingEnded(ReleaseId),
-    #[error("advancing overrides the hold of {0}, which began in {1}")]
-    HoldOverridden(ReleaseId, String),
+    #[error("this overrides the hold of {0}: {1}")]
+    HoldOverridden(ReleaseId, &'static str),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
     #[error(
         "{0} is a required release, so devices below it get no further update in cohort {1}. If they can skip it, set `required: false` on it"
     )]
     RequiredRecalled(ReleaseId, CohortId),
+    #[error("{0} cannot be rolled back to {1} after this recall; see `tidegate rollback --dry-run` for another target")]
+    RollbackTargetRecalled(ReleaseId, ReleaseId),
 }
 
 impl Publications {
@@ -85,13 +88,17 @@ impl Publications {
                 }
                 Command::Transition(step) if matches!(step.verb, Verb::Advance { domain: None }) => {
                     subjects.insert(Subject::Advanced(step.release.clone()));
-                    let held = before.releases().get(&step.release).and_then(|stored| stored.body.rollout.held());
-                    subjects
-                        .extend(held.map(|held| Subject::Warned(Warning::HoldOverridden(step.release.clone(), held.message))));
+                    subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
+                }
+                Command::Transition(step) if step.verb == Verb::Complete => {
+                    subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
                 }
                 _ => {} // Likewise.
             }
         }
+        let recalled = subjects.iter().filter_map(|it| if let Subject::Recalled(bundle) = it { Some(bundle) } else { None });
+        let lost = Vec::from_iter(recalled.flat_map(|bundle| lost_rollback_targets(before, bundle)));
+        subjects.extend(lost.into_iter().map(Subject::Warned));
         Self(subjects)
     }
 
@@ -164,6 +171,7 @@ impl From<&Warning> for types::Warning {
             Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
+            Warning::RollbackTargetRecalled(id, _) => ("ROLLBACK_TARGET_RECALLED", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }
@@ -180,6 +188,33 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     Some(warnings)
+}
+
+/// It omits the stored message, whose counts are from the start of the hold.
+fn overridden_hold(before: &Catalog, release: &ReleaseId) -> Option<Warning> {
+    let cause = match before.releases().get(release)?.body.rollout.held()?.cause {
+        HeldCause::NoDevices => "no known device matches it",
+        HeldCause::NoOffers => "no device has been offered it",
+        HeldCause::NoReports => "devices have not finished the update, or have stopped checking since",
+        HeldCause::DownloadErrors => "devices cannot download it",
+        HeldCause::TooFewSuccesses => "its gate has too little evidence",
+        HeldCause::ReportsRefused => "the cluster refuses the reports of devices",
+    };
+    Some(Warning::HoldOverridden(release.clone(), cause))
+}
+
+/// The latest releases that a rollback would take to a bundle which is about to be recalled.
+fn lost_rollback_targets(before: &Catalog, bundle: &BundleId) -> Vec<Warning> {
+    let Some(stored) = before.bundles().get(bundle).filter(|it| it.body.state != BundleState::Recalled) else {
+        return Vec::new();
+    };
+    let releases = before.releases().values().map(|it| &it.body);
+    let latest = releases.filter(|it| it.product == stored.body.product && it.linked && it.next.is_none());
+    let lost = |release: &Release| {
+        let target = last_healthy(before, release).filter(|target| target.bundle == *bundle)?;
+        Some(Warning::RollbackTargetRecalled(release.id.clone(), target.id.clone()))
+    };
+    latest.filter_map(lost).collect()
 }
 
 fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {

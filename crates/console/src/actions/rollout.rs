@@ -40,7 +40,7 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
         "complete" => simple(
             Verb::Complete,
             "Complete",
-            "All devices of the cohort are offered it. The remaining stages are skipped, and no gate stops it any more.",
+            "All devices of the cohort are offered it. The remaining stages are skipped. Only a continuous gate, as in the built-in policy, can still pause it.",
         ),
         "approve" if release.rollout.approvals.contains(cx.caller.principal()) => {
             return Err(RequestError::field(

@@ -658,3 +658,17 @@ fn an_environment_keeps_a_version_that_it_was_deployed_when_another_reverts_it()
     cluster.transition("web-2.0.0", verb);
     assert_eq!(["test", "prod"].map(|env| cluster.offer("m1", env, "2.0.0")), ["1.0.0", "-"]);
 }
+
+#[test]
+fn a_recall_warns_if_it_takes_the_target_of_a_rollback() {
+    let cluster = Cluster::with_versions(&["1.0.0", "2.0.0", "3.0.0"]);
+    let (catalog, id) = (cluster.catalog(), |text| ReleaseId::new(text).unwrap());
+    let warnings = |release| {
+        let mut bundle = catalog.bundles()[&catalog.releases()[&id(release)].body.bundle].body.clone();
+        bundle.state = tidegate_model::BundleState::Recalled;
+        let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
+        Vec::from_iter(Publications::of(&command, catalog).warnings(&types::Outcome::default(), catalog))
+    };
+    let lost = Warning::RollbackTargetRecalled(id("web-3.0.0"), id("web-2.0.0"));
+    assert_eq!(["web-1.0.0", "web-2.0.0", "web-3.0.0"].map(warnings), [vec![], vec![lost], vec![]]);
+}

@@ -94,7 +94,10 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 // With fewer, the other targets may still pass the gate.
                 let is_majority = 2 * summary.blocked() > summary.targets();
                 if is_majority && Cause::parse(&summary.cause) == Some(Cause::TargetsStranded) {
-                    return Err(Failure::Refused(format!("{release} cannot finish. {}", render::advice(&summary))));
+                    return Err(Failure::Refused(format!(
+                        "{release} cannot reach most of its targets. {}",
+                        render::advice(&summary)
+                    )));
                 }
                 if is_reached {
                     observe_stragglers(&summary)

@@ -260,9 +260,10 @@ async fn devices_that_start_together_download_one_copy() {
     // No device can finish before all have asked for their peers.
     let gate = Arc::clone(&upstream.downloads).lock_owned().await;
     let mut devices = Vec::new();
-    for _ in 0..5 {
+    for number in 1..=5 {
         let mut device = Device::service().await;
-        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        // With its own IP address, no other listener can take the port before the agent has bound it.
+        let address = std::net::TcpListener::bind(format!("127.0.12.{number}:0")).unwrap().local_addr().unwrap();
         device.settings.upstreams = first.settings.upstreams.clone();
         device.settings.sharing = Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 });
         device.start();

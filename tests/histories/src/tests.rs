@@ -8,10 +8,17 @@ const HISTORIES: u64 = 1_000;
 
 #[test]
 fn no_history_violates_a_property() {
-    let (coverage, failures) = Sweep { histories: HISTORIES, first: 1, failures: 1, fault: None }.run();
+    std::thread::scope(|scope| {
+        scope.spawn(|| sweep_half(1));
+        sweep_half(HISTORIES / 2 + 1);
+    });
+}
+
+fn sweep_half(first: u64) {
+    let (coverage, failures) = Sweep { histories: HISTORIES / 2, first, failures: 1, fault: None }.run();
     println!("{coverage}");
     assert!(failures.is_empty(), "{}", failures[0]);
-    assert!(coverage.rarest_pair() >= 100);
+    assert!(coverage.rarest_pair() >= 50);
     let expected = ["deploy", "widen", "deploy --supersede", "promote", "hotfix", "pause", "undo", "undo --revert", "recall"];
     for operation in expected.into_iter().chain(["freeze", "register", "move", "pin", "apply", "restore", "approve", "rollback"])
     {

@@ -84,6 +84,25 @@ async fn undo_stops_at_once_and_its_revert_waits_for_review() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_proposer_of_a_skipped_stage_sees_the_hold_that_it_overrides() {
+    let cluster = start().await;
+    let steps = "
+        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...
+        $ echo 3 > f; tidegate deploy f --product app --version 3.0.0 --bake 1s --no-wait
+        ...
+        $ tidegate -o yaml get release app-3.0.0 2>&1 | grep -om1 NO_DEVICES # retry
+        NO_DEVICES";
+    run(&cluster, steps).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a rollout advance app-3.0.0 2> out; echo $?; grep -o 'warning: this overrides the hold' out
+        6
+        warning: this overrides the hold";
+    run(&cluster, steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_reviewer_of_a_retention_rule_sees_what_it_deletes() {
     let cluster = start().await;
     let steps = "

@@ -1,13 +1,13 @@
 //! The warnings that a node adds to those of the state machine. They are not replicated, so they need no cluster version.
 
 use tidegate_analysis::Analysis;
-use tidegate_machine::State;
 use tidegate_machine::limits::WARNINGS_MAX;
+use tidegate_machine::{Code, State};
 use tidegate_model::{Catalog, ObjectRef};
 use tidegate_planning::publication::Publications;
 use tidegate_proto::types::v1 as types;
 use tidegate_proto::types::v1::object_ref::Kind;
-use tidegate_replica::DryRun;
+use tidegate_replica::{DryRun, RequestError};
 
 use crate::access::Backends;
 use crate::{downgrades, endpoints};
@@ -18,6 +18,16 @@ pub(crate) fn add(node: &Backends, outcome: &mut types::Outcome, publications: &
     let mut warnings = unknown_endpoints(&node.analysis, outcome, after);
     warnings.extend(publications.warnings(outcome, after).iter().map(types::Warning::from));
     outcome.warnings.extend(warnings.into_iter().take(WARNINGS_MAX.saturating_sub(outcome.warnings.len())));
+}
+
+/// A write that awaits review has no outcome, so its proposer gets the warnings with the refusal.
+pub(crate) fn add_to_proposal(mut error: RequestError, publications: &Publications) -> RequestError {
+    if let RequestError::Rejected(rejection) = &mut error
+        && rejection.code.as_str() == Code::ReviewRequired.as_str()
+    {
+        rejection.message.extend(publications.warnings_before().take(WARNINGS_MAX).map(|it| format!("; warning: {it}")));
+    }
+    error
 }
 
 /// The Prometheus endpoints that written policies name and this node lacks. It is no error, because the file may follow.

@@ -50,8 +50,8 @@ pub enum Warning {
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
     PacingEnded(ReleaseId),
-    #[error("this overrides the hold of {0}: {1}")]
-    HoldOverridden(ReleaseId, &'static str),
+    #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
+    HoldOverridden(ReleaseId, HeldCause),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
     #[error(
@@ -100,6 +100,11 @@ impl Publications {
         let lost = Vec::from_iter(recalled.flat_map(|bundle| lost_rollback_targets(before, bundle)));
         subjects.extend(lost.into_iter().map(Subject::Warned));
         Self(subjects)
+    }
+
+    /// The warnings that do not depend on the command's outcome.
+    pub fn warnings_before(&self) -> impl Iterator<Item = &Warning> {
+        self.0.iter().filter_map(|subject| if let Subject::Warned(warning) = subject { Some(warning) } else { None })
     }
 
     /// The warnings, given the command's outcome and the catalog after it. Applying an unchanged manifest has none.
@@ -192,15 +197,18 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
 
 /// It omits the stored message, whose counts are from the start of the hold.
 fn overridden_hold(before: &Catalog, release: &ReleaseId) -> Option<Warning> {
-    let cause = match before.releases().get(release)?.body.rollout.held()?.cause {
+    Some(Warning::HoldOverridden(release.clone(), before.releases().get(release)?.body.rollout.held()?.cause))
+}
+
+const fn describe(cause: HeldCause) -> &'static str {
+    match cause {
         HeldCause::NoDevices => "no known device matches it",
         HeldCause::NoOffers => "no device has been offered it",
         HeldCause::NoReports => "devices have not finished the update, or have stopped checking since",
         HeldCause::DownloadErrors => "devices cannot download it",
         HeldCause::TooFewSuccesses => "its gate has too little evidence",
         HeldCause::ReportsRefused => "the cluster refuses the reports of devices",
-    };
-    Some(Warning::HoldOverridden(release.clone(), cause))
+    }
 }
 
 /// The latest releases that a rollback would take to a bundle which is about to be recalled.

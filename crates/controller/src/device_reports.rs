@@ -11,7 +11,7 @@ use crate::grace::Grace;
 use crate::health::{Health, Seen};
 use crate::ledger::{Ledger, Rules};
 use crate::ledgers::{Ledgers, Unread};
-use crate::limits::{LOST_AFTER_DEADLINES, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
+use crate::limits::{FAILED_NAMES_MAX, LOST_AFTER_DEADLINES, MISSING_NAMES_MAX, MISSING_SEARCH_MAX};
 use crate::metrics::Finding;
 use crate::queries::Queries;
 use crate::rollout_view::RolloutView;
@@ -128,8 +128,7 @@ impl DeviceReports<'_> {
         lines
             .extend((missing + silent > 0 || summary.contact.loses_proven).then(|| self.name_missing(rollout, ledger)).flatten());
         lines.extend((summary.population.admitted.unfinished() > 0).then(|| self.name_stalled(rollout, ledger)).flatten());
-        let fails_again = rollout.rollout().gate_failed && rollout.rollout().acknowledged_at.is_some();
-        lines.extend(fails_again.then(|| self.name_failed(rollout, ledger)).flatten());
+        lines.extend(rollout.rollout().gate_failed.then(|| self.name_failed(rollout, ledger)).flatten());
         lines.extend(summary.lost_proven.iter().map(|(slice, arms)| adaptive::lost_proven_finding(slice.as_deref(), *arms)));
         lines.extend(adaptive::outage_finding(&summary.silence, summary.counted_silence));
         lines.extend(summary.metrics.iter().map(ToString::to_string));
@@ -150,6 +149,7 @@ impl DeviceReports<'_> {
         &self,
         rollout: &RolloutView<'_>,
         ledger: &Ledger,
+        limit: usize,
         matches: impl Fn(&DeviceKey, Option<&Seen>, Standing) -> bool,
     ) -> Vec<DeviceKey> {
         let Some(timing) = ledger.rules().timing else { return Vec::new() };
@@ -161,21 +161,37 @@ impl DeviceReports<'_> {
             let standing = timing.standing(trial.as_deref(), offer, Contact::of(seen.as_deref(), &release.id), self.now);
             matches(key, seen.as_deref(), ledger.summary().weak_proof.apply(standing))
         };
-        roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_example).take(MISSING_NAMES_MAX).collect()
+        roster.iter().cloned().chain(attempted).take(MISSING_SEARCH_MAX).filter(is_example).take(limit).collect()
     }
 
     fn name_failed(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
-        let found = self.examples(rollout, ledger, |_, _, standing| matches!(standing, Standing::Failed | Standing::RolledBack));
-        let (names, release) = (Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", "), &rollout.release().id);
-        let (product, key) = (&rollout.release().product, found.first()?.as_str());
+        let (release, product) = (&rollout.release().id, &rollout.release().product);
+        let is_repeated = rollout.rollout().acknowledged_at.is_some();
+        // An acknowledged device that has not retried yet would cause the next pause.
+        let has_failed = |key: &DeviceKey| {
+            self.health.trial(release, key).is_some_and(|it| it.outcomes.last().is_some_and(|last| last.ending.is_failure()))
+        };
+        let limit = if is_repeated { FAILED_NAMES_MAX } else { MISSING_NAMES_MAX };
+        let found = self.examples(rollout, ledger, limit, |key, _, standing| match standing {
+            Standing::Failed | Standing::RolledBack => true,
+            Standing::Acknowledged { has_rolled_back: false } | Standing::Retrying { .. } => has_failed(key),
+            _ => false,
+        });
+        let (names, key) = (Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", "), found.first()?.as_str());
+        let repair = is_repeated.then(|| {
+            format!(
+                ". To go on without one, `tidegate apply` {{kind: hold, id: NAME, product: {product}, scope: {{device: {key:?}}}, \
+                 hold: repair}}; `deploy` still counts it as failed"
+            )
+        });
         Some(format!(
-            "failed devices include {names}; see `tidegate events tail --release {release}`. To go on without one, `tidegate apply` \
-             {{kind: hold, id: NAME, product: {product}, scope: {{device: {key:?}}}, hold: repair}}; `deploy` still counts it as failed"
+            "failed devices include {names}; see `tidegate events tail --release {release}`{}",
+            repair.unwrap_or_default()
         ))
     }
 
     fn name_stalled(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
-        let found = self.examples(rollout, ledger, |_, _, standing| {
+        let found = self.examples(rollout, ledger, MISSING_NAMES_MAX, |_, _, standing| {
             matches!(standing, Standing::Stalled(_) | Standing::Lost { .. } | Standing::Hanging)
         });
         let names = Vec::from_iter(found.iter().map(DeviceKey::as_str)).join(", ");
@@ -190,7 +206,7 @@ impl DeviceReports<'_> {
     /// Names some of the missing and silent devices.
     fn name_missing(&self, rollout: &RolloutView<'_>, ledger: &Ledger) -> Option<String> {
         let (release, loses_proven) = (rollout.release(), ledger.summary().contact.loses_proven);
-        let found = self.examples(rollout, ledger, |key, seen, standing| {
+        let found = self.examples(rollout, ledger, MISSING_NAMES_MAX, |key, seen, standing| {
             matches!(standing, Standing::Missing | Standing::Silent)
                 || loses_proven && seen.is_some_and(|seen| self.health.is_lost(rollout, key, seen, self.now))
         });

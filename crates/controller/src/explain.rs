@@ -132,6 +132,13 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         progress.waits.extend(admitted.and_then(crate::adaptive::weak_proof_finding));
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
+    let stranded = Some(counted.stage.stranded).filter(|count| *count > 0 && view.rollout().state == RolloutState::Completed);
+    progress.waits.extend(stranded.map(|count| {
+        format!(
+            "targets that are stranded on a higher version: {count}; see `tidegate device versions --product {}`",
+            view.release().product
+        )
+    }));
     progress.waits.extend(failures_outside_stages(health, &view));
     progress.waits.extend(reports.ledgers.get(view.release()).and_then(|ledger| crate::roster::shortfall(&view, ledger)));
     progress.waits.extend(crate::update_slots::describe(catalog, health, reports.ledgers, view.release(), now));

@@ -244,6 +244,8 @@ pub const INDEX_NAMES_MAX: usize = 64;
 pub const INDEX_VALUES_MAX: usize = 1_024;
 /// Missing and silent devices that a status names.
 pub const MISSING_NAMES_MAX: usize = 10;
+/// Failed devices that a status names after an acknowledgement, when each needs a hold.
+pub const FAILED_NAMES_MAX: usize = 100;
 /// The devices that it reads to find them.
 pub const MISSING_SEARCH_MAX: usize = 2_000;
 /// Rows that one step of a query reads.

@@ -47,7 +47,8 @@ fn the_estimated_finish_stays_within_an_eighth_of_the_duration() {
 fn status_names_a_device_that_fails_again_after_an_acknowledgement() {
     let mut fleet = Fleet::continuous(60);
     fleet.play(1, |_| &[(0, Act::Report(RolledBackLocally))]);
-    assert!(!fleet.status().contains("hold: repair"), "{}", fleet.status());
+    let status = fleet.status();
+    assert!(status.contains("failed devices include d") && !status.contains("hold: repair"), "{status}");
     fleet.runner.act_because("r1", tidegate_model::Verb::Resume { acknowledge: true }, "known");
     let status = fleet.play(2, |_| &[(0, Act::Report(RolledBackLocally))]).status();
     assert!(status.contains("failed devices include d") && status.contains("hold: repair"), "{status}");

@@ -91,6 +91,7 @@ impl Status<'_> {
             Cause::GateFailed | Cause::Recalled => {
                 (self.release.linked && self.state() != State::Withdrawn).then_some(Action::Undo)
             }
+            Cause::TargetsStranded if self.awaits_halted_rollback() => Some(Action::CheckDevices),
             Cause::TargetsStranded => Some(Action::Undo),
             Cause::AwaitingApproval => Some(Action::Approve),
             Cause::AwaitingAdvance | Cause::UnauthenticatedReports => Some(Action::Advance),

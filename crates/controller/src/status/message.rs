@@ -80,6 +80,9 @@ impl Status<'_> {
                 "Waiting in {place}, because at least one device has failed, crashed, stalled or is missing; it admits no more until the pending outcomes arrive or time out."
             ),
             Cause::TargetsBlocked => format!("Waiting in {place} for targets that are held, pinned or outside their window."),
+            Cause::TargetsStranded if self.awaits_halted_rollback() => {
+                format!("Waiting in {place} for targets on {id}, whose rollback has stopped. A version above it would reach them.")
+            }
             Cause::TargetsStranded => format!("Waiting in {place} for targets that stay on {id} until you revert it."),
             Cause::QueryUnavailable => held("its Prometheus query returns no data, or cannot be run"),
             Cause::MetricInDoubt => {

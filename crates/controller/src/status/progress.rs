@@ -3,7 +3,7 @@
 use tidegate_eligibility::targets::{Installed, Targets};
 use tidegate_machine::SubStatus;
 use tidegate_machine::stages::{is_unconstrained, last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Gate, ObjectRef, Release, Stage, Timestamp, Urgency};
+use tidegate_model::{Gate, ObjectRef, Release, Stage, Timestamp, Urgency, withdrawal};
 
 use super::cause::{Cause, Condition};
 use super::{AwaitedTargets, Status, Statuses, Waits};
@@ -70,6 +70,12 @@ fn bake_end(status: &Status<'_>, gate: &Gate) -> Option<Timestamp> {
 }
 
 impl Status<'_> {
+    /// Whether it waits for the targets of a release whose rollback has stopped.
+    pub(super) fn awaits_halted_rollback(&self) -> bool {
+        let higher = self.catalog.releases().get(self.object_id(self.main())).filter(|_| self.cause() == Cause::TargetsStranded);
+        higher.is_some_and(|stored| withdrawal::is_halted(&stored.body.rollout))
+    }
+
     pub(super) fn open_domains(&self) -> impl Iterator<Item = &str> {
         self.release.rollout.cells.iter().filter(|(_, cell)| cell.holds_token()).map(|(domain, _)| domain.as_str())
     }

@@ -1,6 +1,7 @@
 //! `deploy` and the policy that it chooses, against devices that speak HTTP.
 
 mod explanations;
+mod interventions;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -2,6 +2,7 @@
 
 use tidegate_eligibility::Reason;
 use tidegate_model::{Policy, Ppm};
+use tidegate_proto::admin::v1::RolloutCounts;
 
 /// The share of failed targets that is too much for a policy that sets no limit, as for the built-in one.
 const STOP_PPM_DEFAULT: u32 = 100_000;
@@ -24,6 +25,13 @@ impl Outcomes {
         let succeeded = known.map_or(self.succeeded.max(reported.succeeded), |known| self.succeeded.min(known - failed));
         Self { succeeded, failed }
     }
+}
+
+/// The devices that have `reported` success, but for which the gate has no outcome in any of its `stages`.
+pub fn missing_after_success(reported: &RolloutCounts, stages: impl Iterator<Item = RolloutCounts>) -> u64 {
+    let (succeeded, open) = stages.fold((0, 0), |(succeeded, open), it| (succeeded + it.succeeded, open + it.running));
+    // The gate also turns successes into failures, and counts offers without a report as open.
+    reported.succeeded.saturating_sub(succeeded).min(open.saturating_sub(reported.running))
 }
 
 /// Why a target does not run the release.
@@ -125,6 +133,14 @@ mod tests {
         let all_failed = Outcomes { succeeded: 0, failed: 5 };
         assert_eq!(Outcomes::default().merge(all_failed, None), all_failed);
         assert_eq!(Outcomes { succeeded: 5, failed: 0 }.merge(all_failed, Some(5)), all_failed);
+    }
+
+    #[test]
+    fn crashed_and_installing_devices_are_not_missing() {
+        let counts = |(succeeded, running)| RolloutCounts { succeeded, running, ..RolloutCounts::default() };
+        let missing = |stages: [_; 2]| missing_after_success(&counts((100, 5)), stages.into_iter().map(counts));
+        assert_eq!(missing([(0, 10), (70, 25)]), 30);
+        assert_eq!([missing([(0, 0), (70, 5)]), missing([(10, 0), (90, 40)])], [0, 0]);
     }
 
     #[test]

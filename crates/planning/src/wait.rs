@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidegate_controller::status::Cause;
 use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
-use tidegate_model::{Invalid, Policy, RolloutState, Stage, StageState};
+use tidegate_model::{Invalid, Policy, Release, RolloutState, Span, Stage, StageState};
 use tidegate_proto::admin::v1::RolloutSummary;
 
 use crate::RolloutView;
@@ -66,9 +66,28 @@ pub struct Stragglers {
     /// When an outcome last arrived, or online targets were last waiting for a gate.
     moved_at: Option<Duration>,
     was_listed: bool,
+    /// Whether the next poll is the first since all targets were admitted without a gate.
+    is_newly_open: bool,
+}
+
+/// Whether an operator, and not its continuous gate, ended the last stage of a finished rollout.
+pub fn was_gate_skipped(release: &Release, policy: &Policy) -> bool {
+    release.rollout.evidence.is_empty() && policy.stages.last().and_then(|it| it.gate.as_ref()).is_some_and(|it| it.continuous)
+}
+
+fn last_period(policy: &Policy) -> Option<Span> {
+    policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period)
 }
 
 impl Stragglers {
+    /// For a wait that begins at this view. If the last gate was skipped less than a bake ago, its targets may not have checked yet.
+    pub fn at(view: &RolloutView<'_>) -> Self {
+        let (rollout, policy) = (&view.release.rollout, view.policy());
+        let opened_at = rollout.stage_settled_at.max(rollout.acknowledged_at);
+        let is_recent = opened_at.zip(last_period(&policy)).is_some_and(|(at, period)| view.as_of < at.plus(period));
+        Self { is_newly_open: is_recent && was_gate_skipped(view.release, &policy), ..Self::default() }
+    }
+
     /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
         let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
@@ -80,7 +99,7 @@ impl Stragglers {
         let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
         let has_list_changed = std::mem::replace(&mut self.was_listed, has(Cause::WaitlistOnline)) != has(Cause::WaitlistOnline);
         let is_gated = has(Cause::Baking) || has(Cause::AwaitingOutcomes);
-        if has_outcome || has_list_changed || is_gated && online > 0 {
+        if std::mem::take(&mut self.is_newly_open) || has_outcome || has_list_changed || is_gated && online > 0 {
             self.moved_at = Some(elapsed);
         }
         // The leader stops counting when the rollout has finished.
@@ -90,8 +109,7 @@ impl Stragglers {
         let has_more = counts.running > 0 || outcomes < self.expected;
         let listed_bakes = if counts.running > 0 { WAITLIST_INSTALL_BAKES } else { WAITLIST_BAKES };
         let bakes = if has(Cause::WaitlistOnline) { listed_bakes } else { u64::from(has_more) };
-        let period = policy.stages.last().filter(|stage| stage.is_adaptive()).and_then(Stage::period);
-        self.moved_at.zip(period).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
+        self.moved_at.zip(last_period(policy)).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
     }
 }
 
@@ -168,6 +186,24 @@ mod tests {
         assert_eq!(waits(&[(99, 4, 0, &[Cause::Waitlist]), (100, 5, 0, &[Cause::Waitlist])]), [false, false]);
         let polls = [(100, 5, 0, ONLINE), (120, 6, 0, ONLINE), (145, 6, 0, ONLINE), (150, 6, 0, ONLINE)];
         assert_eq!(waits(&polls), [true, true, true, false]);
+    }
+
+    #[test]
+    fn a_wait_that_begins_soon_after_a_skipped_gate_awaits_the_online_targets() {
+        let gate = "{adaptive: true, continuous: true, tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
+        let (policy, mut release) = (policy(&format!("{{name: a, gate: {gate}}}")), release("r1", RolloutState::Completed, None));
+        let skipped_at = view(&release).as_of;
+        release.rollout.stage_settled_at = Some(skipped_at);
+        let waits = |secs_later, online| {
+            let mut rollout = RolloutSummary::default();
+            (rollout.total_counts, rollout.online) = (Some(Default::default()), Some(online));
+            let view =
+                RolloutView { policy: Some(&policy), as_of: skipped_at.plus(Span::from_secs(secs_later)), ..view(&release) };
+            let mut stragglers = Stragglers::at(&view);
+            [0, 9, 10].map(|secs| stragglers.are_updating(&rollout, &policy, Duration::from_secs(secs)))
+        };
+        assert_eq!(waits(9, 33), [true, true, false]);
+        assert_eq!([waits(10, 33), waits(9, 0)], [[false; 3]; 2]);
     }
 
     #[test]

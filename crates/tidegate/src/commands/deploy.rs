@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
+use tidegate_planning::wait::was_gate_skipped;
 
 use super::change;
 use super::release::{Caller, Created, create};
@@ -78,5 +79,6 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     let stuck = || reached.slots_advice().map(|advice| format!("cannot reach its other targets\n  {advice}"));
     let Some(problem) = summary.and_then(|summary| summary.problem).or_else(stuck) else { return Ok(()) };
     wait::note_failures(client, release.as_str()).await;
-    Err(Failure::Refused(format!("{release} has passed its gates, but {problem}")))
+    let ended = if was_gate_skipped(&reached.release, &reached.policy) { "has no stage left" } else { "has passed its gates" };
+    Err(Failure::Refused(format!("{release} {ended}, but {problem}")))
 }

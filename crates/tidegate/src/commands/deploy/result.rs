@@ -7,8 +7,10 @@ use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
 use tidegate_model::continuous::successors;
+use tidegate_model::withdrawal::is_halted;
 use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector};
-use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance};
+use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance, missing_after_success};
+use tidegate_planning::wait::was_gate_skipped;
 use tidegate_planning::{comparison, plural};
 
 use super::absent;
@@ -42,7 +44,7 @@ pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector, 
 
 async fn read(
     client: &Client,
-    Reached { release, policy, progress, was_awaited, .. }: &Reached,
+    Reached { release, policy, progress, was_awaited, summary }: &Reached,
     selector: &Selector,
     is_inserted: bool,
 ) -> Outcome<Summary> {
@@ -82,12 +84,16 @@ async fn read(
     let stages = || progress.stages.iter().filter_map(|stage| stage.counts);
     let reported =
         Outcomes { succeeded: stages().map(|counts| counts.succeeded).sum(), failed: stages().map(|counts| counts.failed).sum() };
-    let attempts = if matches.is_partial { 0 } else { open_attempts(client, release, &progress).await };
-    let unconfirmed = absent::unconfirmed(attempts, rows.iter().map(|row| (row.0, row.2)), release.rollout.activated_at);
-    let unconfirmed = unconfirmed.min(running.len() as u64);
+    let unconfirmed = if matches.is_partial {
+        missing_after_success(&summary.total_counts.unwrap_or_default(), stages())
+    } else {
+        let (attempts, absent) = (open_attempts(client, release, &progress).await, rows.iter().map(|row| (row.0, row.2)));
+        absent::unconfirmed(attempts, absent, release.rollout.activated_at).min(running.len() as u64)
+    };
     if matches.is_partial {
         note(format!("of all devices, {} have succeeded and {} have failed", reported.succeeded, reported.failed));
-    } else if unconfirmed > 0 {
+    }
+    if unconfirmed > 0 {
         note(format!(
             "warning: at least {unconfirmed} of them have not confirmed the update or have stopped checking; see `tidegate rollout status {}`",
             release.id
@@ -98,11 +104,10 @@ async fn read(
     }
     let listed = Outcomes { succeeded: running.len() as u64 - failing_count, failed: count(Absence::Failed) + failing_count };
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
-    let Outcomes { succeeded: running, failed } = listed.merge(reported, known);
-    let is_continuous = policy.stages.last().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.continuous);
-    let was_gate_skipped = is_continuous && release.rollout.evidence.is_empty();
+    let Outcomes { succeeded: running, failed } =
+        listed.merge(Outcomes { succeeded: reported.succeeded + unconfirmed, ..reported }, known);
     let targets = Targets {
-        missing: if was_gate_skipped { unconfirmed } else { 0 },
+        missing: if was_gate_skipped(release, policy) { unconfirmed } else { 0 },
         // Their crashes on the release count, so they must too.
         running: running + overtaken,
         failed,
@@ -115,6 +120,10 @@ async fn read(
         Some((KnownDevice { key, .. }, reason, _)) if Reason::parse(reason) == Some(Reason::OfferRevert) => format!(
             "{key} is offered a revert: repeat the command when it is done, or see `tidegate device history {key} --product {}`",
             release.product
+        ),
+        Some((device, ..)) if release_of(device).is_some_and(|own| is_halted(&own.rollout)) => format!(
+            "the rollback of {0} has stopped; deploy a version above it, or see `tidegate rollout status {0}`",
+            device.runs
         ),
         Some((KnownDevice { runs, .. }, ..)) => {
             format!(

@@ -161,7 +161,10 @@ fn print_details(summary: &RolloutSummary, status: &RolloutStatus) {
     }
     let unavailable =
         || vec!["device progress is unavailable: the leader is unreachable, or has not loaded the fleet state".to_owned()];
-    let has_ended = summary.lifecycle == RolloutState::RolledBack.as_str() && summary.cause != Cause::GateFailed.as_str();
+    let was_skipped =
+        super::view(status).is_ok_and(|view| tidegate_planning::wait::was_gate_skipped(view.release, &view.policy()));
+    let has_ended = summary.lifecycle == RolloutState::RolledBack.as_str() && summary.cause != Cause::GateFailed.as_str()
+        || summary.lifecycle == RolloutState::Completed.as_str() && was_skipped;
     let mut lines = status.progress.as_ref().map_or_else(unavailable, |progress| progress_lines(progress, has_ended));
     // With refused reports, the leader's only wait repeats the held line.
     let is_refused = Cause::parse(&summary.cause) == Some(Cause::ReportsRefused) && summary.held.is_some();

@@ -41,7 +41,8 @@ pub struct Reached {
     pub progress: Option<RolloutProgress>,
     /// Whether it met the condition only during the wait.
     pub was_awaited: bool,
-    summary: RolloutSummary,
+    /// Its status.
+    pub summary: RolloutSummary,
 }
 
 impl Reached {
@@ -62,7 +63,7 @@ pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
 pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, timeout: Option<Duration>) -> Outcome<Reached> {
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
-    let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
+    let (mut narrator, mut stragglers) = (Narrator::default(), None);
     let (mut was_awaited, mut stages) = (false, None);
     loop {
         let now = match fetch::one(client, release).await {
@@ -70,6 +71,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
                 let until = until.within(*stages.get_or_insert(view.policy().stages.len()), &view.policy());
                 let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
+                let stragglers = stragglers.get_or_insert_with(|| Stragglers::at(&view));
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
                 if is_reached && !(until == Until::Finished && is_moving) {
                     return Ok(Reached {

@@ -1,0 +1,59 @@
+//! `deploy` and status after an operator has skipped a gate or rolled back.
+
+use serde_json::json;
+use tidegate_harness::wait;
+
+use super::{ACTIVE, DEPLOY, Site, TIMEOUT, assert_has};
+
+async fn await_status(site: &Site, release: &str, text: &str) -> String {
+    wait::until("the status has the text", TIMEOUT, || async {
+        Some(site.run(&format!("rollout status {release}"), 0).await.0).filter(|status| status.contains(text))
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repeated_deploy_waits_for_installations_after_a_skipped_gate() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("rollout complete app-2.0.0 --reason urgent", 0).await;
+    site.report("d1", "downloading").await;
+    let status = await_status(&site, "app-2.0.0", "1 without an outcome").await;
+    assert!(!status.contains("; gate:"), "{status}");
+    assert_has(&site.run(&format!("{DEPLOY} --for 2s"), 5).await.1, &["waiting for the online targets"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hotfix_does_not_suggest_a_rollback_that_has_stopped() {
+    let site = Site::start("").await;
+    let ahead = || (0..60).map(|number| format!("ahead-{number}"));
+    let report = async |release: &str, kind: &str| {
+        let event = |device| json!({"event_id": format!("{device}-{kind}"), "product": "app", "device": device, "release": release, "kind": kind});
+        let events = ahead().map(event).collect();
+        wait::until("the events are accepted", TIMEOUT, || async {
+            site.cluster.device(0).report(&events, TIMEOUT).await.ok()?.status.is_success().then_some(())
+        })
+        .await;
+    };
+    site.introduce(&ACTIVE).await;
+    site.run("deploy FILE --product app --version 3.0.0 --no-wait", 0).await;
+    wait::until("most devices are known to run 3.0.0", TIMEOUT, || async {
+        for device in ahead() {
+            site.check(&device, "app-3.0.0").await;
+        }
+        (site.run("device list --known --product app", 0).await.0.matches("ahead-").count() == 60).then_some(())
+    })
+    .await;
+    report("app-3.0.0", "succeeded").await;
+    site.run("rollback app --no-wait", 0).await;
+    report("app-1.0.0", "failed").await;
+    await_status(&site, "app-3.0.0", "--acknowledge").await;
+
+    let hotfix = format!("{DEPLOY} --bake 1s");
+    let (_, err, _) = site.run_with_devices(&hotfix, 1, "succeeded").await;
+    assert_has(&err, &["whose rollback has stopped", "Next: tidegate device list"]);
+    site.run("rollout complete app-2.0.0 --reason urgent", 0).await;
+    await_status(&site, "app-2.0.0", "stranded on a higher version: 60").await;
+    assert_has(&site.run(&hotfix, 1).await.1, &["has no stage left", "deploy a version above it"]);
+}

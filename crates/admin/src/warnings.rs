@@ -21,11 +21,16 @@ pub(crate) fn add(node: &Backends, outcome: &mut types::Outcome, publications: &
 }
 
 /// A write that awaits review has no outcome, so its proposer gets the warnings with the refusal.
-pub(crate) fn add_to_proposal(mut error: RequestError, publications: &Publications) -> RequestError {
+pub(crate) fn add_to_proposal(node: &Backends, mut error: RequestError, publications: &Publications) -> RequestError {
+    let published = node.replica.snapshots.load();
     if let RequestError::Rejected(rejection) = &mut error
-        && rejection.code.as_str() == Code::ReviewRequired.as_str()
+        && rejection.code == Code::ReviewRequired.as_str()
+        && let Some(proposal) = rejection.current_version.and_then(|id| published.state.trust().proposals.get(&id))
+        && let Some(command) = proposal.command.clone()
+        && let Ok(run) = node.replica.preview_proposal(&published, proposal.proposer.clone(), command)
     {
-        rejection.message.extend(publications.warnings_before().take(WARNINGS_MAX).map(|it| format!("; warning: {it}")));
+        let warnings = publications.warnings(&run.outcome, &run.after);
+        rejection.message.extend(warnings.iter().take(WARNINGS_MAX).map(|warning| format!("; warning: {warning}")));
     }
     error
 }

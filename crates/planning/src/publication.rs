@@ -102,11 +102,6 @@ impl Publications {
         Self(subjects)
     }
 
-    /// The warnings that do not depend on the command's outcome.
-    pub fn warnings_before(&self) -> impl Iterator<Item = &Warning> {
-        self.0.iter().filter_map(|subject| if let Subject::Warned(warning) = subject { Some(warning) } else { None })
-    }
-
     /// The warnings, given the command's outcome and the catalog after it. Applying an unchanged manifest has none.
     pub fn warnings(&self, outcome: &types::Outcome, after: &Catalog) -> BTreeSet<Warning> {
         if self.0.is_empty() {
@@ -211,18 +206,20 @@ const fn describe(cause: HeldCause) -> &'static str {
     }
 }
 
-/// The latest releases that a rollback would take to a bundle which is about to be recalled.
+/// The releases that a rollback would take to a bundle which is about to be recalled: the latest ones, and those that follow it.
 fn lost_rollback_targets(before: &Catalog, bundle: &BundleId) -> Vec<Warning> {
     let Some(stored) = before.bundles().get(bundle).filter(|it| it.body.state != BundleState::Recalled) else {
         return Vec::new();
     };
-    let releases = before.releases().values().map(|it| &it.body);
-    let latest = releases.filter(|it| it.product == stored.body.product && it.linked && it.next.is_none());
+    let published = || before.releases().values().map(|it| &it.body).filter(|it| it.product == stored.body.product && it.linked);
+    let next = published().filter(|it| it.bundle == *bundle).filter_map(|it| {
+        tidegate_model::continuous::successors(before, it).find(|later| later.rollout.state != RolloutState::RolledBack)
+    });
     let lost = |release: &Release| {
         let target = last_healthy(before, release).filter(|target| target.bundle == *bundle)?;
         Some(Warning::RollbackTargetRecalled(release.id.clone(), target.id.clone()))
     };
-    latest.filter_map(lost).collect()
+    published().filter(|it| it.next.is_none()).chain(next).filter_map(lost).collect()
 }
 
 fn of_follower(catalog: &Catalog, cohort: &Cohort) -> Option<Vec<Warning>> {

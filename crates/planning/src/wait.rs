@@ -5,7 +5,7 @@ use std::time::Duration;
 use tidegate_controller::status::Cause;
 use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
 use tidegate_model::{Invalid, Policy, Release, RolloutState, Span, Stage, StageState};
-use tidegate_proto::admin::v1::RolloutSummary;
+use tidegate_proto::admin::v1::{RolloutProgress, RolloutSummary};
 
 use crate::RolloutView;
 
@@ -66,8 +66,8 @@ pub struct Stragglers {
     /// When an outcome last arrived, or online targets were last waiting for a gate.
     moved_at: Option<Duration>,
     was_listed: bool,
-    /// Whether the next poll is the first since all targets were admitted without a gate.
-    is_newly_open: bool,
+    /// The outcomes that there will be once all targets have reported, if all are awaited.
+    expected_of_all: Option<u64>,
 }
 
 /// Whether an operator, and not its continuous gate, ended the last stage of a finished rollout.
@@ -80,12 +80,24 @@ fn last_period(policy: &Policy) -> Option<Span> {
 }
 
 impl Stragglers {
-    /// For a wait that begins at this view. If the last gate was skipped less than a bake ago, its targets may not have checked yet.
-    pub fn at(view: &RolloutView<'_>) -> Self {
+    /// Takes note of a finished rollout. If its last gate was skipped less than a bake ago, its targets have had no time to show that
+    /// they are online, so all are awaited.
+    pub fn note_finished(&mut self, view: &RolloutView<'_>, progress: Option<&RolloutProgress>, elapsed: Duration) {
         let (rollout, policy) = (&view.release.rollout, view.policy());
-        let opened_at = rollout.stage_settled_at.max(rollout.acknowledged_at);
-        let is_recent = opened_at.zip(last_period(&policy)).is_some_and(|(at, period)| view.as_of < at.plus(period));
-        Self { is_newly_open: is_recent && was_gate_skipped(view.release, &policy), ..Self::default() }
+        if self.expected_of_all.is_none() {
+            let opened_at = rollout.stage_settled_at.max(rollout.acknowledged_at);
+            let is_recent = opened_at.zip(last_period(&policy)).is_some_and(|(at, period)| view.as_of < at.plus(period));
+            if !is_recent || !was_gate_skipped(view.release, &policy) {
+                return;
+            }
+            self.moved_at = Some(elapsed);
+        }
+        // The outcomes include those of earlier stages for other targets.
+        let expected = progress.zip(policy.stages.get(view.stage_index())).map(|(progress, own)| {
+            let others = policy.stages.iter().zip(&progress.stages).filter(|(stage, _)| !own.selector.covers(&stage.selector));
+            progress.known + others.filter_map(|(_, stage)| stage.counts).map(|it| it.succeeded + it.failed).sum::<u64>()
+        });
+        self.expected_of_all = Some(expected.unwrap_or(u64::MAX));
     }
 
     /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
@@ -99,14 +111,14 @@ impl Stragglers {
         let has_outcome = self.outcomes.replace(outcomes).is_some_and(|before| before < outcomes);
         let has_list_changed = std::mem::replace(&mut self.was_listed, has(Cause::WaitlistOnline)) != has(Cause::WaitlistOnline);
         let is_gated = has(Cause::Baking) || has(Cause::AwaitingOutcomes);
-        if std::mem::take(&mut self.is_newly_open) || has_outcome || has_list_changed || is_gated && online > 0 {
+        if has_outcome || has_list_changed || is_gated && online > 0 {
             self.moved_at = Some(elapsed);
         }
         // The leader stops counting when the rollout has finished.
         if online > 0 || is_gated {
             self.expected = outcomes + counts.running + online;
         }
-        let has_more = counts.running > 0 || outcomes < self.expected;
+        let has_more = counts.running > 0 || outcomes < self.expected_of_all.unwrap_or(self.expected);
         let listed_bakes = if counts.running > 0 { WAITLIST_INSTALL_BAKES } else { WAITLIST_BAKES };
         let bakes = if has(Cause::WaitlistOnline) { listed_bakes } else { u64::from(has_more) };
         self.moved_at.zip(last_period(policy)).is_some_and(|(at, period)| elapsed < at + Duration::from(period.times(bakes)))
@@ -189,17 +201,18 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_that_begins_soon_after_a_skipped_gate_awaits_the_online_targets() {
+    fn a_wait_that_begins_soon_after_a_skipped_gate_awaits_all_targets() {
         let gate = "{adaptive: true, continuous: true, tolerate_percent: 1, stop_percent: 10, bake: 10s, deadline: 10s}";
         let (policy, mut release) = (policy(&format!("{{name: a, gate: {gate}}}")), release("r1", RolloutState::Completed, None));
         let skipped_at = view(&release).as_of;
         release.rollout.stage_settled_at = Some(skipped_at);
-        let waits = |secs_later, online| {
+        let waits = |secs_later, known| {
             let mut rollout = RolloutSummary::default();
-            (rollout.total_counts, rollout.online) = (Some(Default::default()), Some(online));
+            rollout.total_counts = Some(Default::default());
             let view =
                 RolloutView { policy: Some(&policy), as_of: skipped_at.plus(Span::from_secs(secs_later)), ..view(&release) };
-            let mut stragglers = Stragglers::at(&view);
+            let mut stragglers = Stragglers::default();
+            stragglers.note_finished(&view, Some(&RolloutProgress { known, ..RolloutProgress::default() }), Duration::ZERO);
             [0, 9, 10].map(|secs| stragglers.are_updating(&rollout, &policy, Duration::from_secs(secs)))
         };
         assert_eq!(waits(9, 33), [true, true, false]);

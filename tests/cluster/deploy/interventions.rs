@@ -1,4 +1,4 @@
-//! `deploy` and status after an operator has skipped a gate or rolled back.
+//! `deploy` and status after an operator has skipped a gate, rolled back or recalled.
 
 use serde_json::json;
 use tidegate_harness::wait;
@@ -13,15 +13,15 @@ async fn await_status(site: &Site, release: &str, text: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repeated_deploy_waits_for_installations_after_a_skipped_gate() {
+async fn a_repeated_deploy_waits_for_the_next_checks_after_a_skipped_gate() {
     let site = Site::start("").await;
     site.introduce(&ACTIVE).await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     site.run("rollout complete app-2.0.0 --reason urgent", 0).await;
-    site.report("d1", "downloading").await;
-    let status = await_status(&site, "app-2.0.0", "1 without an outcome").await;
+    let status = await_status(&site, "app-2.0.0", "0 tried").await;
     assert!(!status.contains("; gate:"), "{status}");
     assert_has(&site.run(&format!("{DEPLOY} --for 2s"), 5).await.1, &["waiting for the online targets"]);
+    assert_eq!(site.run_with_devices(DEPLOY, 0, "succeeded").await.2, ACTIVE.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,4 +56,17 @@ async fn a_hotfix_does_not_suggest_a_rollback_that_has_stopped() {
     site.run("rollout complete app-2.0.0 --reason urgent", 0).await;
     await_status(&site, "app-2.0.0", "stranded on a higher version: 60").await;
     assert_has(&site.run(&hotfix, 1).await.1, &["has no stage left", "deploy a version above it"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_recall_names_the_release_that_loses_its_rollback_target() {
+    let site = Site::start("").await;
+    for version in ["2.0.0", "3.0.0"] {
+        site.run(&format!("deploy FILE --product app --version {version} --no-wait"), 0).await;
+        site.run(&format!("rollout complete app-{version} --reason test"), 0).await;
+    }
+    for (recalled, later) in [("app-1.0.0", "app-2.0.0"), ("app-2.0.0", "app-3.0.0")] {
+        let (out, err) = site.run(&format!("bundle recall {recalled} --dry-run"), 0).await;
+        assert_has(&(out + &err), &[&format!("{later} cannot be rolled back to {recalled}")]);
+    }
 }

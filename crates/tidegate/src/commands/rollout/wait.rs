@@ -63,7 +63,7 @@ pub fn parse_timeout(text: Option<&str>) -> Outcome<Option<Duration>> {
 pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, timeout: Option<Duration>) -> Outcome<Reached> {
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
-    let (mut narrator, mut stragglers) = (Narrator::default(), None);
+    let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
     let (mut was_awaited, mut stages) = (false, None);
     loop {
         let now = match fetch::one(client, release).await {
@@ -71,7 +71,9 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 let (progress, view) = (read.value.progress.as_ref(), super::view(&read.value)?);
                 let until = until.within(*stages.get_or_insert(view.policy().stages.len()), &view.policy());
                 let is_reached = until.is_reached(&view).map_err(Failure::flag("--until"))?;
-                let stragglers = stragglers.get_or_insert_with(|| Stragglers::at(&view));
+                if is_reached {
+                    stragglers.note_finished(&view, progress, started.elapsed());
+                }
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
                 if is_reached && !(until == Until::Finished && is_moving) {
                     return Ok(Reached {

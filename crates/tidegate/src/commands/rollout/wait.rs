@@ -104,7 +104,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                     )));
                 }
                 if is_reached {
-                    observe_stragglers(&summary)
+                    observe_stragglers(&summary, progress.map(|it| it.known))
                 } else {
                     observe(&summary, progress, has_other_targets(&view.policy(), view.stage_index()))
                 }
@@ -167,11 +167,14 @@ fn has_other_targets(policy: &Policy, current: usize) -> bool {
 }
 
 /// The gate's own counts end when it passes, so this has those of all stages.
-fn observe_stragglers(rollout: &RolloutSummary) -> Observation {
+fn observe_stragglers(rollout: &RolloutSummary, known: Option<u64>) -> Observation {
     let counts = rollout.total_counts.map(|it| {
         format!(
             "has reached {}: {} succeeded, {} failed, {} without an outcome",
-            plural(it.attempted, "device"),
+            match known.filter(|known| *known > it.attempted) {
+                Some(known) => format!("{} of {}", it.attempted, plural(known, "known device")),
+                None => plural(it.attempted, "device"),
+            },
             it.succeeded,
             it.failed,
             it.running
@@ -246,8 +249,8 @@ mod tests {
         rollout.total_counts =
             Some(tidegate_model::Outcomes { attempted: 50, succeeded: 40, running: 10, ..Default::default() }.into());
         assert_eq!(
-            observe_stragglers(&rollout).counts.unwrap(),
-            "has reached 50 devices: 40 succeeded, 0 failed, 10 without an outcome"
+            observe_stragglers(&rollout, Some(60)).counts.unwrap(),
+            "has reached 50 of 60 known devices: 40 succeeded, 0 failed, 10 without an outcome"
         );
     }
 

@@ -96,9 +96,9 @@ async fn the_proposer_of_a_skipped_stage_sees_the_hold_that_it_overrides() {
     run(&cluster, steps).await;
     require_review(&cluster).await;
     let steps = "
-        $ tidegate --token-file a rollout advance app-3.0.0 2> out; echo $?; grep -o 'warning: this overrides the hold' out
+        $ tidegate --token-file a rollout advance app-3.0.0 2> out; echo $?; grep -o 'warning: HOLD_OVERRIDDEN' out
         6
-        warning: this overrides the hold";
+        warning: HOLD_OVERRIDDEN";
     run(&cluster, steps).await;
 }
 

@@ -16,8 +16,19 @@ use crate::{downgrades, endpoints};
 pub(crate) fn add(node: &Backends, outcome: &mut types::Outcome, publications: &Publications, after: &Catalog, state: &State) {
     downgrades::warn(outcome, after, state);
     let mut warnings = unknown_endpoints(&node.analysis, outcome, after);
-    warnings.extend(publications.warnings(outcome, after).iter().map(types::Warning::from));
+    warnings.extend(of_publications(node, publications, outcome, after));
     outcome.warnings.extend(warnings.into_iter().take(WARNINGS_MAX.saturating_sub(outcome.warnings.len())));
+}
+
+fn of_publications(
+    node: &Backends,
+    publications: &Publications,
+    outcome: &types::Outcome,
+    after: &Catalog,
+) -> Vec<types::Warning> {
+    let mut warnings = publications.warnings(outcome, after);
+    warnings.extend(publications.skipped_failures(|| node.events.evidence()));
+    warnings.iter().map(types::Warning::from).collect()
 }
 
 /// A write that awaits review has no outcome, so its proposer gets the warnings with the refusal.
@@ -29,8 +40,8 @@ pub(crate) fn add_to_proposal(node: &Backends, mut error: RequestError, publicat
         && let Some(command) = proposal.command.clone()
         && let Ok(run) = node.replica.preview_proposal(&published, proposal.proposer.clone(), command)
     {
-        let warnings = publications.warnings(&run.outcome, &run.after);
-        rejection.message.extend(warnings.iter().take(WARNINGS_MAX).map(|warning| format!("; warning: {warning}")));
+        let warnings = of_publications(node, publications, &run.outcome, &run.after);
+        rejection.message.extend(warnings.iter().take(WARNINGS_MAX).map(|it| format!("; warning: {}: {}", it.code, it.message)));
     }
     error
 }

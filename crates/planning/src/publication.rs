@@ -24,6 +24,8 @@ enum Subject {
     Published(ReleaseId),
     Reverted(ReleaseId),
     Advanced(ReleaseId),
+    /// Its adaptive gate has no verdict yet.
+    Skipped(ReleaseId),
     /// Known before the command is executed.
     Warned(Warning),
     Adopted(ReleaseId),
@@ -50,6 +52,8 @@ pub enum Warning {
     CopyNotReverted(ReleaseId, CohortId),
     #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
     PacingEnded(ReleaseId),
+    #[error("this skips the gate of {0}, although {1} of {2} devices that tried it have failed")]
+    FailuresSkipped(ReleaseId, u64, u64),
     #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
     HoldOverridden(ReleaseId, HeldCause),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
@@ -89,9 +93,11 @@ impl Publications {
                 Command::Transition(step) if matches!(step.verb, Verb::Advance { domain: None }) => {
                     subjects.insert(Subject::Advanced(step.release.clone()));
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
+                    subjects.extend(skipped_gate(before, &step.release));
                 }
                 Command::Transition(step) if step.verb == Verb::Complete => {
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
+                    subjects.extend(skipped_gate(before, &step.release));
                 }
                 _ => {} // Likewise.
             }
@@ -100,6 +106,16 @@ impl Publications {
         let lost = Vec::from_iter(recalled.flat_map(|bundle| lost_rollback_targets(before, bundle)));
         subjects.extend(lost.into_iter().map(Subject::Warned));
         Self(subjects)
+    }
+
+    /// The warnings about failures that a skipped gate has not judged. Most commands do not call `evidence`.
+    pub fn skipped_failures(&self, evidence: impl Fn() -> tidegate_controller::Health) -> impl Iterator<Item = Warning> {
+        self.0.iter().filter_map(move |subject| {
+            let Subject::Skipped(id) = subject else { return None };
+            let (failed, tried) =
+                evidence().outcomes(id).values().fold((0, 0), |sum, it| (sum.0 + it.failed, sum.1 + it.attempted));
+            (failed > 0).then(|| Warning::FailuresSkipped(id.clone(), failed, tried))
+        })
     }
 
     /// The warnings, given the command's outcome and the catalog after it. Applying an unchanged manifest has none.
@@ -135,6 +151,7 @@ impl Publications {
                     .collect(),
             ),
             Subject::Warned(warning) => Some(vec![warning.clone()]),
+            Subject::Skipped(_) => None,
             Subject::Advanced(id) => {
                 let stages = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages);
                 let mut opened = stages.rev().map(|(passed, stage)| (passed.exposure == Exposure::All).then_some(stage));
@@ -169,6 +186,7 @@ impl From<&Warning> for types::Warning {
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::FailuresSkipped(id, ..) => ("FAILURES_SKIPPED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
             Warning::RollbackTargetRecalled(id, _) => ("ROLLBACK_TARGET_RECALLED", ObjectRef::Release(id)),
@@ -188,6 +206,12 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     Some(warnings)
+}
+
+fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {
+    let rollout = &before.releases().get(release)?.body.rollout;
+    let stage = before.policies().get(release)?.body.stages.get(rollout.stage_index as usize)?;
+    (stage.is_adaptive() && rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
 }
 
 /// It omits the stored message, whose counts are from the start of the hold.

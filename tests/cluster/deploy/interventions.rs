@@ -1,4 +1,4 @@
-//! `deploy` and status after an operator has skipped a gate, rolled back or recalled.
+//! `deploy` and status after an operator has skipped a gate or rolled back.
 
 use serde_json::json;
 use tidegate_harness::wait;
@@ -59,14 +59,13 @@ async fn a_hotfix_does_not_suggest_a_rollback_that_has_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_recall_names_the_release_that_loses_its_rollback_target() {
-    let site = Site::start("").await;
-    for version in ["2.0.0", "3.0.0"] {
-        site.run(&format!("deploy FILE --product app --version {version} --no-wait"), 0).await;
-        site.run(&format!("rollout complete app-{version} --reason test"), 0).await;
-    }
-    for (recalled, later) in [("app-1.0.0", "app-2.0.0"), ("app-2.0.0", "app-3.0.0")] {
-        let (out, err) = site.run(&format!("bundle recall {recalled} --dry-run"), 0).await;
-        assert_has(&(out + &err), &[&format!("{later} cannot be rolled back to {recalled}")]);
+async fn skipping_a_gate_names_the_failures_so_far() {
+    for command in ["rollout advance app-2.0.0 --reason urgent", "rollout complete app-2.0.0 --reason urgent"] {
+        let site = Site::start("").await;
+        site.introduce(&ACTIVE).await;
+        site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+        site.report("d1", "failed").await;
+        await_status(&site, "app-2.0.0", "1 tried").await;
+        assert_has(&site.run(command, 0).await.1, &["FAILURES_SKIPPED", "1 of 1 devices"]);
     }
 }

@@ -669,6 +669,9 @@ fn a_recall_warns_if_it_takes_the_target_of_a_rollback() {
         let command = Command::Apply(vec![Document { spec: Spec::Bundle(bundle), expected_version: None }]);
         Vec::from_iter(Publications::of(&command, catalog).warnings(&types::Outcome::default(), catalog))
     };
-    let lost = Warning::RollbackTargetRecalled(id("web-3.0.0"), id("web-2.0.0"));
-    assert_eq!(["web-1.0.0", "web-2.0.0", "web-3.0.0"].map(warnings), [vec![], vec![lost], vec![]]);
+    let lost = |from, to| vec![Warning::RollbackTargetRecalled(id(from), id(to))];
+    assert_eq!(
+        ["web-1.0.0", "web-2.0.0", "web-3.0.0"].map(warnings),
+        [lost("web-2.0.0", "web-1.0.0"), lost("web-3.0.0", "web-2.0.0"), vec![]]
+    );
 }

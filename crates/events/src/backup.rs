@@ -1,6 +1,10 @@
 //! Freezes the fleet state of a running node for a backup.
 
+use std::io;
+use std::sync::Arc;
+
 use tidegate_consensus::Frozen;
+use tidegate_machine::settings::FLEET_STORE;
 use tidegate_replica::{RequestError, Result};
 use tokio::time::Instant;
 
@@ -19,7 +23,20 @@ impl Events {
         self.log.read_index(Instant::now() + BACKUP_BARRIER_TIMEOUT).await.map_err(|error| RequestError::NotServing {
             reason: format!("cannot read the event log: {error}; a backup with --no-fleet-state does not need it"),
         })?;
-        let epoch = self.replica.published()?.state.epoch();
-        Ok(Some(Box::new(self.records.freeze(self.replica.config.cluster_id, epoch))))
+        let (cluster_id, epoch) = (self.replica.config.cluster_id, self.replica.published()?.state.epoch());
+        if self.replica.cluster_version() >= FLEET_STORE {
+            let (records, archive) = (Arc::clone(&self.records), Arc::clone(&self.archive));
+            let freeze = move || {
+                let purged_erasures = archive.store.scrub_state().map_err(io::Error::other)?.generation;
+                records.freeze_files(cluster_id, epoch, purged_erasures)
+            };
+            match self.replica.blocking("fleet store backup", freeze).await? {
+                Ok(Some(copy)) => return Ok(Some(Box::new(copy))),
+                Ok(None) => {}
+                // A backup must also work on a full disk.
+                Err(error) => tracing::warn!(%error, "cannot copy the files of the fleet store, backing up its rows instead"),
+            }
+        }
+        Ok(Some(Box::new(self.records.freeze(cluster_id, epoch))))
     }
 }

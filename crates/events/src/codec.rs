@@ -28,6 +28,8 @@ const FIRST_FORMAT: u32 = 1;
 
 /// The format of a snapshot that refers to the fleet store.
 const REFERENCE_FORMAT: u32 = 3;
+/// The format of a state that contains the files of a fleet store.
+const STORE_COPY_FORMAT: u32 = 4;
 
 /// A decoded entry.
 pub(crate) struct Entry {
@@ -341,6 +343,17 @@ pub(crate) fn decode_reference(record: &[u8], cluster_id: u128) -> Result<Option
         }
         _ => Ok(None),
     }
+}
+
+/// The first record of a [copy of a fleet store](crate::store_copy). Released CLIs read it to verify a backup, so it must not require a
+/// newer reader. No released node gets further, because none supports the cluster version.
+pub(crate) fn encode_store_copy(cluster_id: u128, epoch: u64) -> Vec<u8> {
+    encode_meta(storage::EventStateMeta { format: STORE_COPY_FORMAT, min_reader: FORMAT, ..new_meta(cluster_id, epoch) })
+}
+
+/// Whether this is such a record.
+pub(crate) fn is_store_copy(record: &[u8], cluster_id: u128) -> bool {
+    decode_meta(record, cluster_id).is_ok_and(|meta| meta.format == STORE_COPY_FORMAT)
 }
 
 pub(crate) fn encode_meta(meta: storage::EventStateMeta) -> Vec<u8> {

@@ -101,13 +101,21 @@ impl FleetStores {
 
     /// Opens the store in `path`, and returns its state. Blocks.
     pub(crate) fn open(&self, path: PathBuf) -> io::Result<(LogState, Arc<FleetStore>)> {
+        self.open_of_epoch(path, Some(self.epoch)).inspect(|(_, store)| store.set_referenced())
+    }
+
+    /// The same for a store from a backup. Its index is one of an earlier epoch, so a restart does not use it before its next write.
+    pub(crate) fn open_restored(&self, path: PathBuf) -> io::Result<(LogState, Arc<FleetStore>)> {
+        self.open_of_epoch(path, None).map(|(state, store)| (LogState { next_index: 0, ..state }, store))
+    }
+
+    fn open_of_epoch(&self, path: PathBuf, epoch: Option<u64>) -> io::Result<(LogState, Arc<FleetStore>)> {
         let files = SortedStore::open(Arc::clone(&self.platform.vfs), &path, self.cache_bytes / FLEET_BLOCK_CACHE_PART)?;
         let store = self.store_at(path);
-        let state = stored_state::read(self.cached(files.view()), Arc::clone(&self.fault), self.cluster_id, self.epoch)?;
+        let state = stored_state::read(self.cached(files.view()), Arc::clone(&self.fault), self.cluster_id, epoch)?;
         self.usage.0.store(files.bytes(), Ordering::Relaxed);
         store.writes().is_garbage = Some(garbage_of(&state.health));
         store.files.get_or_init(|| files);
-        store.set_referenced();
         Ok((state, store))
     }
 

@@ -1,4 +1,5 @@
-//! Turns a snapshot into a state. The snapshot either has all rows, or refers to a fleet store that has reached its index.
+//! Turns a snapshot into a state. The snapshot has all rows, has the files of a fleet store (after a restore), or refers to a fleet
+//! store that has reached its index.
 //!
 //! Any such store will do, whichever node wrote it: it has only committed entries, and those that it is ahead are skipped when they
 //! arrive. So a new node, a lagging one and one with a damaged store all fetch the files of a peer.
@@ -9,9 +10,9 @@ use std::sync::Arc;
 
 use tidegate_consensus::InstallError;
 
-use crate::codec;
 use crate::fleet_store::{FleetStore, FleetStores};
 use crate::log_state::LogState;
+use crate::{codec, store_copy};
 
 type Loaded = (LogState, Arc<FleetStore>);
 
@@ -38,6 +39,9 @@ impl Installer {
     pub(crate) fn load(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<Loaded, InstallError> {
         let mut records = records.peekable();
         let first = records.peek().and_then(|first| first.as_ref().ok());
+        if first.is_some_and(|first| codec::is_store_copy(first, self.stores.cluster_id)) {
+            return self.load_files(records.skip(1)).map_err(InstallError::Read);
+        }
         let Some(next_index) = first.map(|first| codec::decode_reference(first, self.stores.cluster_id)).transpose()?.flatten()
         else {
             return self.load_rows(&mut records);
@@ -68,6 +72,14 @@ impl Installer {
         };
         let decoded = codec::decode_snapshot(records, self.stores.cluster_id, &mut flush).inspect_err(|_| store.discard())?;
         Ok((decoded.state, store))
+    }
+
+    fn load_files(&mut self, records: impl Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<Loaded> {
+        self.remove_leftovers();
+        let path = self.stores.new_path();
+        store_copy::unpack(records, Arc::clone(&self.stores.platform.vfs), &path)?;
+        let loaded = self.stores.open_restored(path.clone()).and_then(|(state, store)| store.verify().map(|()| (state, store)));
+        loaded.inspect_err(|_| self.remove(&path))
     }
 
     fn open_leftover(&mut self, next_index: u64) -> io::Result<Loaded> {

@@ -66,6 +66,7 @@ mod shedding;
 mod state;
 mod status;
 mod step_retries;
+mod store_copy;
 mod store_transfer;
 mod stored_rows;
 mod stored_state;

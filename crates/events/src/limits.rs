@@ -218,3 +218,5 @@ pub const STORE_REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 pub const STORE_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// How soon a stopping node abandons a transfer.
 pub const STORE_CANCEL_INTERVAL: Duration = Duration::from_millis(200);
+/// Bytes of a table in one record of a backup. A restore copies the records to a snapshot, whose own have at most 1 MiB.
+pub const STORE_COPY_RECORD_BYTES: usize = 256 * 1024;

@@ -30,15 +30,15 @@ pub(crate) fn encode(state: &LogState, cluster_id: u128, epoch: u64) -> Option<(
     Some((KEY.to_vec(), row.encode_to_vec()))
 }
 
-/// The state of a store, which must belong to this cluster and epoch.
-pub(crate) fn read(files: CachedView, fault: Arc<RunFault>, cluster_id: u128, epoch: u64) -> io::Result<LogState> {
+/// The state of a store, which must belong to this cluster, and to `epoch` if that is given.
+pub(crate) fn read(files: CachedView, fault: Arc<RunFault>, cluster_id: u128, epoch: Option<u64>) -> io::Result<LogState> {
     let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidData, reason);
     let bytes = files.view.get(&KEY)?.ok_or_else(|| invalid("it is incomplete".to_owned()))?;
     let row = FleetStoreState::decode(bytes.as_ref())?;
     if row.format != FORMAT {
         return Err(invalid(format!("it has format {}, but this build reads {FORMAT}", row.format)));
     }
-    if row.cluster_id[..] != cluster_id.to_be_bytes() || row.epoch != epoch {
+    if row.cluster_id[..] != cluster_id.to_be_bytes() || epoch.is_some_and(|epoch| row.epoch != epoch) {
         return Err(invalid("it belongs to another cluster or epoch".to_owned()));
     }
     let rows = Arc::new(StoredRows::new(Some(files), fault));

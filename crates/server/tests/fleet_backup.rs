@@ -1,15 +1,19 @@
 //! A new epoch keeps the fleet state: evidence, event ids and registers.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 
 use bytes::Bytes;
+use prost::Message as _;
 use tidegate_controller::health::rows::HealthRow;
-use tidegate_platform::Platform;
+use tidegate_model::{DeviceKey, ProductId};
+use tidegate_platform::{Platform, StdVfs};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
-use tidegate_proto::storage::v1::RegisterWrite;
+use tidegate_proto::storage::v1::{EventStateRecord, RegisterWrite, event_state_record};
+use tidegate_server::backup::{self, read_configuration};
 use tidegate_server::new_epoch::{self, NewEpochError, Options, Progress, StoppedEventLog};
-use tidegate_server::{Node, StartFailure};
+use tidegate_server::{Config, Node, StartFailure};
 
 use crate::new_epoch::{Layout, fetch, fetch_with, stop};
 use crate::nodes::{Clients, product, ready, start, until};
@@ -93,6 +97,58 @@ async fn a_restore_keeps_the_fleet_state_and_reuses_no_revision_or_position() {
     ready(&second).await;
     assert_eq!(positions(&second).await, expected);
     drop(clients);
+    stop(vec![second, first]).await;
+}
+
+/// Verifies a backup, and returns whether it has the files of a fleet store.
+fn has_store_files(path: &Path) -> bool {
+    backup::read(&StdVfs, path, &mut |_, _| {}).unwrap();
+    let first = read_configuration(&StdVfs, path).unwrap().0.next().unwrap().unwrap();
+    matches!(EventStateRecord::decode(&first[..]).unwrap().kind, Some(event_state_record::Kind::Meta(meta)) if meta.format == 4)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_fleet_is_backed_up_and_restored_as_files() {
+    let (layout, platform) = (Layout::new(2), Platform::system());
+    let config = |id, name, epoch| Config { fleet_cache_bytes: 65_536, ..layout.config(id, name, epoch) };
+    let running = vec![start(config(1, "n1", 1)).await, start(config(2, "n2", 1)).await];
+    ready(&running[0]).await;
+    let clients = Clients::to(&running[0]).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    clients.record(events(0..300)).await.unwrap();
+    until("a fleet store", || layout.data("n1/events/fleet").exists()).await;
+    clients.record(events(300..310)).await.unwrap();
+    let lost_revision = write_register(&running[0], "installed").await;
+    let (files, rows, kept) = (layout.data("files"), layout.data("rows"), fleet_state(&running[0]));
+    fetch(&clients, &files).await;
+    let (os, erased) = (ProductId::new("os").unwrap(), DeviceKey::new("d7").unwrap());
+    running[0].services().events.forget_devices(&os, vec![erased]).await.unwrap();
+    fetch(&clients, &rows).await;
+    assert_eq!([has_store_files(&files), has_store_files(&rows)], [true, false], "the files still contain the erased device");
+    drop(clients);
+    stop(running).await;
+
+    new_epoch::restore(&config(1, "restored", 2), &platform, &files, Options::default()).unwrap();
+    assert!(new_epoch::recover(&config(1, "recovered", 3), &platform, &layout.data("restored"), Options::default()).is_ok());
+    let recovered = start(config(1, "recovered", 3)).await;
+    assert_eq!(fleet_state(&recovered), kept);
+    recovered.shutdown().await;
+
+    let first = start(config(1, "restored", 2)).await;
+    ready(&first).await;
+    assert_eq!(fleet_state(&first), kept);
+    let retried = Clients::to(&first).await.record(events(0..312)).await.unwrap();
+    assert_eq!((retried.accepted, retried.duplicates), (2, 310));
+    assert!(write_register(&first, "new").await > lost_revision);
+    let kept = fleet_state(&first);
+    first.shutdown().await;
+
+    let (first, second) = (start(config(1, "restored", 2)).await, start(config(2, "joined", 2)).await);
+    ready(&first).await;
+    let request = admin::JoinRequest { peer_addr: format!("127.0.0.1:{}", layout.ports[1]) };
+    Clients::to(&first).await.cluster().join(request).await.unwrap();
+    until("the same fleet state", || fleet_state(&first) == kept && fleet_state(&second) == kept).await;
     stop(vec![second, first]).await;
 }
 

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
+use tidegate_consensus::Frozen as _;
 use tidegate_controller::{Attribution, Event, EventKind};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Salt};
 use tidegate_platform::Platform;
@@ -73,6 +74,86 @@ async fn a_store_of_the_first_format_is_read() {
     let loaded = load(new.path(), snapshot, Some(files)).unwrap();
     assert_eq!((loaded.next_index, loaded.health.counters()), (8, state().health.counters()));
     assert_eq!(records_of(loaded), records_of(state()));
+}
+
+/// A running store with this state.
+fn running(directory: &Path, state: LogState) -> Records {
+    let records = Records::default();
+    records.install(state, Some(stores(directory).empty()));
+    records.flush().unwrap();
+    records
+}
+
+/// The records of a backup with its files.
+fn copy_of(records: &Records) -> io::Result<Vec<Vec<u8>>> {
+    let (copy, mut written) = (records.freeze_files(CLUSTER, 1, 1)?.unwrap(), Vec::new());
+    let mut sink = |record: &[u8]| {
+        written.push(record.to_vec());
+        Ok(())
+    };
+    copy.write(&mut sink).map(|()| written)
+}
+
+/// Installs them in a later epoch.
+fn restore(directory: &Path, records: &[Vec<u8>]) -> Result<LogState, String> {
+    let mut installer = Installer::new(FleetStores { epoch: 2, ..stores(directory) }, false, Box::new(|_, _| unreachable!()));
+    let loaded = installer.load(&mut records.iter().cloned().map(Ok));
+    loaded.map(|(state, _)| state).map_err(|error| tidegate_platform::causes(&error))
+}
+
+#[tokio::test]
+async fn a_copy_of_the_files_restores_the_state_without_its_index() {
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let current = copy_of(&running(old.path(), state())).unwrap();
+    for records in [frozen("event-state-v4.bin", || current.clone()), current] {
+        let restored = restore(new.path(), &records).unwrap();
+        assert_eq!((restored.next_index, restored.health.counters()), (0, state().health.counters()));
+        assert_eq!(records_of(restored), records_of(state()));
+        let as_rows = codec::decode_snapshot(&mut records.into_iter().map(Ok), CLUSTER, &mut |_| {});
+        assert!(as_rows.is_err(), "a reader of rows must not take it for an empty state");
+    }
+}
+
+#[tokio::test]
+async fn a_table_of_several_chunks_is_copied_whole() {
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut state = state();
+    // Scattered keys, which do not compress.
+    let devices = (0..24_000_u64).map(|number| number.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    devices.for_each(|device| _ = state.health.record(&event("os", device, device), None, at(0)));
+    let records = copy_of(&running(old.path(), state.clone())).unwrap();
+    assert!(records.iter().map(Vec::len).sum::<usize>() > 1 << 20);
+    assert!(records_of(restore(new.path(), &records).unwrap()) == records_of(state));
+}
+
+#[tokio::test]
+async fn an_incomplete_or_damaged_copy_is_refused_and_leaves_no_files() {
+    let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let whole = copy_of(&running(old.path(), state())).unwrap();
+    let mut damaged = whole.clone();
+    damaged[1][100] ^= 1;
+    let without = |index| [&whole[..index], &whole[index + 1..]].concat();
+    for records in [damaged, without(1), without(whole.len() - 1)] {
+        assert!(restore(new.path(), &records).is_err());
+        assert_eq!(std::fs::read_dir(new.path()).unwrap().count(), 0);
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_store_is_not_copied() {
+    let directory = tempfile::tempdir().unwrap();
+    let (records, path) = (running(directory.path(), state()), directory.path().join("1/tables/0"));
+    let mut table = std::fs::read(&path).unwrap();
+    table[100] ^= 1;
+    std::fs::write(path, table).unwrap();
+    assert_eq!(copy_of(&records).unwrap_err().kind(), io::ErrorKind::InvalidData);
+}
+
+#[tokio::test]
+async fn files_that_may_contain_an_erased_device_are_not_copied() {
+    let directory = tempfile::tempdir().unwrap();
+    let records = running(directory.path(), state());
+    assert_eq!([0, 1].map(|purged| records.freeze_files(CLUSTER, 1, purged).unwrap().is_some()), [false, true]);
 }
 
 #[tokio::test]

@@ -85,16 +85,22 @@ impl SortedFiles {
 
     /// Compares the tables with their checksums, for as long as `is_wanted`. Damage is `InvalidData`.
     pub fn verify(&self, is_wanted: impl Fn() -> bool) -> io::Result<()> {
-        for table in self.tables.iter().take_while(|_| is_wanted()) {
-            let mut hasher = ChecksummedWriter::new(io::sink());
-            for offset in (0..self.vfs.len(&table.path)?).step_by(SORTED_CHUNK_BYTES) {
-                hasher.write_all(&self.chunk(table.id(), offset)?)?;
-            }
-            if hasher.checksum() != table.checksum() {
-                return Err(damaged(&table.path));
-            }
+        self.tables.iter().take_while(|_| is_wanted()).try_for_each(|table| self.read_table(table, &mut |_, _| Ok(())))
+    }
+
+    /// Passes the tables to `sink` in chunks, each with its table and offset. Fails with `InvalidData` at the end of a damaged table.
+    pub fn read(&self, mut sink: impl FnMut(u64, u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        self.tables.iter().try_for_each(|table| self.read_table(table, &mut |offset, chunk| sink(table.id(), offset, chunk)))
+    }
+
+    fn read_table(&self, table: &Table, sink: &mut impl FnMut(u64, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        let mut hasher = ChecksummedWriter::new(io::sink());
+        for offset in (0..self.vfs.len(&table.path)?).step_by(SORTED_CHUNK_BYTES) {
+            let chunk = self.chunk(table.id(), offset)?;
+            hasher.write_all(&chunk)?;
+            sink(offset, &chunk)?;
         }
-        Ok(())
+        if hasher.checksum() == table.checksum() { Ok(()) } else { Err(damaged(&table.path)) }
     }
 }
 

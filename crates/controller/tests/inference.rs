@@ -6,7 +6,7 @@ use tidegate_controller::EventKind::{Downloading, Failed, Rebooting, RolledBackL
 use tidegate_controller::{Event, IngestResult, Sighting};
 use tidegate_model::{Gate, Ppm, Span, Timestamp, Verb};
 
-use crate::support::{HOUR, Runner, after, canary, event, key, os, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, after, canary, event, key, os, release_id};
 
 /// With a bake of one minute, the margin is ten seconds.
 fn runner() -> Runner {
@@ -62,6 +62,55 @@ fn a_device_that_obeys_a_revert_has_not_failed() {
         runner.act("r1", Verb::Withdraw { revert_to, revert_share: Ppm::EVERYBODY, open_barrier: false }).at(20);
         let (sighting, event) = check(&runner, Some("r0"), Some(15));
         assert_eq!((sighting.runs, event.map(|event| event.kind)), (Some(release_id("r0")), implied));
+    }
+}
+
+/// The release that a check of `d1` with `r0` blames, an hour from now.
+fn blamed(runner: &mut Runner) -> Option<String> {
+    let secs = runner.now.since(after(0)).as_millis() / 1_000 + HOUR;
+    let event = check(runner.at(secs), Some("r0"), Some(secs)).1.filter(|event| event.kind == RolledBackLocally);
+    event.map(|event| event.release.unwrap().to_string())
+}
+
+fn revert() -> Verb {
+    Verb::Withdraw { revert_to: Some(release_id("r0")), revert_share: Ppm::EVERYBODY, open_barrier: false }
+}
+
+#[test]
+fn a_revert_does_not_excuse_a_fallback_from_the_next_release() {
+    let mut runner = runner();
+    runner.at(5).reported(1..2, "r1", Succeeded).act("r1", revert()).act("r2", PUBLISH);
+    assert_eq!(blamed(&mut runner), None);
+    assert_eq!(blamed(runner.reported(1..2, "r2", Succeeded)).as_deref(), Some("r2"));
+}
+
+#[test]
+fn a_revert_of_a_later_release_excuses_only_what_the_device_had_installed_before() {
+    for (installs, expected) in [(["r1", "r2"], None), (["r2", "r1"], Some("r1"))] {
+        let mut runner = runner();
+        runner.act_because("r1", Verb::Complete, "test").act("r2", PUBLISH);
+        runner.at(5).reported(1..2, installs[0], Succeeded).at(9).reported(1..2, installs[1], Succeeded).act("r2", revert());
+        assert_eq!(blamed(&mut runner).as_deref(), expected, "{installs:?}");
+    }
+}
+
+#[test]
+fn a_fallback_across_several_releases_counts_first_for_the_newest() {
+    let mut runner = runner();
+    runner.reported(1..2, "r1", Succeeded).act_because("r1", Verb::Complete, "test").act("r2", PUBLISH);
+    assert_eq!(blamed(runner.at(5).reported(1..2, "r2", Succeeded)).as_deref(), Some("r2"));
+}
+
+#[test]
+fn a_fallback_to_a_factory_version_is_found_whatever_the_device_is_offered() {
+    let mut runner = runner();
+    runner.reported(1..2, "r1", Succeeded).at(HOUR);
+    for (version, offered, implied) in [("0.9", None, true), ("0.9", Some("r2"), true), ("9.9.0", None, false)] {
+        let attributes = [("tidegate.version".to_owned(), version.to_owned())].into();
+        let mut sighting = Sighting { attributes, offered: offered.map(release_id), ..check(&runner, None, None).0 };
+        let event = runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(HOUR)), runner.now);
+        let expected = implied.then(|| (RolledBackLocally, Some(release_id("r1"))));
+        assert_eq!(event.map(|event| (event.kind, event.release)), expected, "{version} {offered:?}");
     }
 }
 

@@ -4,10 +4,12 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, waitlist};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, Version, waitlist};
 
+use super::facts::VERSION_ATTRIBUTE;
 use super::trial::Trial;
 use super::{Attribution, Health, Seen};
+use crate::after::version_of;
 use crate::event::{Event, EventKind, Sighting};
 use crate::limits::{CHECK_MARGINS_PER_BAKE, OFFER_CLOCK_SKEW, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
 use crate::rollout_view::RolloutView;
@@ -45,12 +47,7 @@ impl Health {
         let Some((release, trial, installed_at)) = self.contradicted_success(&check) else {
             return self.implied_success(&check);
         };
-        // A reverted device is not blamed, so its check needs no margin.
-        let is_after = check.is_after(&release, installed_at);
-        if (is_after || checked_at.is_some_and(|at| at > installed_at)) && self.was_reverted(&check, &release) {
-            return self.implied_success(&check);
-        }
-        if !is_after {
+        if !check.is_after(&release, installed_at) {
             sighting.runs = None;
             return None;
         }
@@ -80,25 +77,39 @@ impl Health {
         checked_at.zip(installed_at).is_some_and(|(checked_at, installed_at)| checked_at < installed_at.plus(skew))
     }
 
-    /// A release that the device has installed successfully, and that is newer than what it runs according to the check.
+    /// The newest release that the device has installed successfully and has left for an older one, unless it was sent back.
     fn contradicted_success(&self, check: &Check<'_>) -> Option<(ReleaseId, Arc<Trial>, Timestamp)> {
         let next = |release: &ReleaseId| check.catalog.releases().get(release)?.body.next.clone();
-        // A version that was never released here is older than the release that the device was offered for it.
-        let offered = || check.sighting.offered.clone().filter(|_| check.checked_at.is_some());
-        let first = check.sighting.runs.as_ref().map_or_else(offered, next);
-        std::iter::successors(first, next).take(STEPS_BACK_MAX).find_map(|release| {
+        let first = check.sighting.runs.as_ref().map_or_else(|| self.above_unreleased(check), next);
+        let left = std::iter::successors(first, next).take(STEPS_BACK_MAX).filter_map(|release| {
             let trial = self.trial(&release, &check.sighting.device)?;
-            let (installed_at, failed_at) = trial.lifetime()?;
-            failed_at.is_none().then_some((release, trial, installed_at))
-        })
+            let (installed_at, None) = trial.lifetime()? else { return None };
+            // A reverted device is not blamed, so its check needs no margin.
+            let is_later = check.is_after(&release, installed_at) || check.checked_at > Some(installed_at);
+            (!(is_later && self.was_reverted(check, &release, installed_at))).then_some((release, trial, installed_at))
+        });
+        left.last()
     }
 
-    /// Whether an operator has sent the device back from this release, or from a later one that it tried.
-    fn was_reverted(&self, check: &Check<'_>, release: &ReleaseId) -> bool {
+    /// If the check names a version that was never released here, a release that is newer: the device's recorded one if that has a
+    /// higher version, or else the one that it is offered.
+    fn above_unreleased(&self, Check { catalog, sighting, checked_at, .. }: &Check<'_>) -> Option<ReleaseId> {
+        let recorded = || {
+            let product = &catalog.products().get(&sighting.product)?.body;
+            let named = Version::read(product.version_scheme, sighting.attributes.get(VERSION_ATTRIBUTE)?)?;
+            let runs = self.running_release(&sighting.product, &sighting.device)?;
+            named.is_below(&version_of(catalog, product, &catalog.releases().get(&runs)?.body)?).then_some(runs)
+        };
+        checked_at.and_then(|_| recorded().or_else(|| sighting.offered.clone()))
+    }
+
+    /// Whether an operator has sent the device back from this release, or from a later one that it has tried since it installed this.
+    fn was_reverted(&self, check: &Check<'_>, release: &ReleaseId, installed_at: Timestamp) -> bool {
         let find = |id: &ReleaseId| check.catalog.releases().get(id).map(|stored| &stored.body);
         let path = std::iter::successors(find(release), |release| find(release.next.as_ref()?)).take(STEPS_BACK_MAX);
-        path.filter(|later| self.trial(&later.id, &check.sighting.device).is_some())
-            .any(|later| later.rollout.revert_to.as_ref().is_some_and(|to| to != release))
+        path.filter(|later| later.rollout.revert_to.as_ref().is_some_and(|to| to != release))
+            .filter_map(|later| self.trial(&later.id, &check.sighting.device))
+            .any(|trial| trial.reported_at.is_none_or(|at| at >= installed_at))
     }
 
     /// A device that restarted into the release, is offered it again and has begun another attempt did not boot it. The check alone is

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 
-use tidegate_model::cadence::{Cadence, LocalCadence, WAITING_GAP_MIN};
+use tidegate_model::cadence::{Cadence, LocalCadence, WAITING_GAP_MIN, advised_gaps};
 use tidegate_model::{Span, Timestamp};
 
 use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL};
@@ -183,12 +183,12 @@ impl Lookup<'_> {
     }
 
     /// Notes the time of the check, and returns the device's usual interval. Only the gap before an idle check counts that is unchanged,
-    /// or follows another idle one of a device that keeps changing. A device that waits for a release is idle unless it polls rapidly.
-    /// Concurrent checks may lose a gap, which lengthens the interval.
+    /// or follows another idle one of a device that keeps changing. A device that waits for a release is idle unless it polls rapidly,
+    /// and faster than `advised`. Concurrent checks may lose a gap, which lengthens the interval.
     pub(crate) fn measure(&mut self, is_idle: bool, is_waiting: bool, advised: Span, now: Timestamp) -> Option<Measured> {
         let (_, pace) = self.slot?;
         let before = self.pace();
-        let is_idle = is_idle || is_waiting && age(before, now) >= WAITING_GAP_MIN;
+        let is_idle = is_idle || is_waiting && age(before, now) >= WAITING_GAP_MIN.min(*advised_gaps(advised).start());
         self.after |= if is_idle { IDLE_BIT } else { 0 };
         let (mut cadence, mut follows_advice) = (cadence(before), before & FOLLOWS_ADVICE_BIT != 0);
         let is_new = cadence.usual().is_none();

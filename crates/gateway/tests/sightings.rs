@@ -129,8 +129,9 @@ async fn a_device_that_reports_its_uptime_is_marked_and_still_checks_regularly()
 
 #[tokio::test(start_paused = true)]
 async fn checks_during_a_rollout_are_regular_unless_they_are_rapid_polls() {
-    for (secs, interval) in [(5, Some("0")), (10, Some("10000"))] {
+    for (secs, advised, interval) in [(5, 300, Some("0")), (10, 300, Some("10000")), (4, 4, Some("4000")), (2, 4, Some("0"))] {
         let (mut process, request) = (Process::new().await, request("d1", "os-r0"));
+        process.edit(|product| product.poll_interval = Some(Span::from_secs(advised))).await;
         for _ in 0..10 {
             let token = DeviceToken::default();
             process.sightings.record(process.snapshot.catalog(), &request, CheckOutcome::Waiting, &token, process.now);

@@ -62,7 +62,7 @@ pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
-    /// The active targets without an offer. Until the last stage has passed, only the blocked ones.
+    /// The active targets that need an offer. Until the last stage has passed, only the blocked ones.
     pub(crate) unstarted: Population,
     /// Under a gate that learns, the targets that lost their slot, and have not been seen since the stage opened.
     pub(crate) absent: Population,

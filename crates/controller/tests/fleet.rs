@@ -38,8 +38,10 @@ pub struct Fleet {
     pub logged_checks: usize,
     /// Whether a device has no power at this time.
     pub is_cut: fn(usize, u64) -> bool,
-    /// The devices of a rare model, which the release cuts off.
+    /// The devices of a rare model.
     pub rare: usize,
+    /// What they do. By default, the release cuts them off.
+    pub rare_script: Script,
     pub release: &'static str,
 }
 
@@ -87,6 +89,7 @@ impl Fleet {
             logged_checks: 0,
             is_cut,
             rare: 0,
+            rare_script: IS_CUT_OFF,
             release: "r1",
         }
     }
@@ -110,7 +113,7 @@ impl Fleet {
                         self.check(device, is_offered);
                         let turn = self.offered.len();
                         if is_offered {
-                            let script = if device < self.rare { IS_CUT_OFF } else { script(turn) };
+                            let script = if device < self.rare { self.rare_script } else { script(turn) };
                             self.offered.entry(device).or_insert((script, self.secs));
                         }
                     }

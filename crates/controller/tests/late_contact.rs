@@ -1,6 +1,6 @@
 //! Checks as evidence after the last stage: on a waitlist, and after completion.
 
-use tidegate_controller::EventKind::Succeeded;
+use tidegate_controller::EventKind::{Deferred, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{HeldCause, Verb};
 
@@ -134,6 +134,28 @@ fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
     assert!(fleet.status().contains("1 missing, 4 healthy") && fleet.succeeded_and_silent() == (4, 1), "{}", fleet.status());
     let logged = fleet.logged_checks;
     assert_eq!(fleet.play(5, |_| SUCCEEDS).logged_checks, logged);
+}
+
+#[test]
+fn a_completed_release_is_paused_once_it_has_cut_off_clearly_more_than_a_quarter() {
+    for (cut_off, expected) in [(5, COMPLETED), (14, "Paused all - MORE_SILENT")] {
+        let is_cut = |device, secs| device >= 15 && (1..30 * HOUR).contains(&secs);
+        let mut fleet = Fleet { is_cut, ..Fleet::continuous(30) }.introduced();
+        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
+        fleet.play(4, |turn| if turn < 15 + cut_off { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", expected);
+    }
+}
+
+#[test]
+fn a_slice_that_has_only_deferred_keeps_its_canary_limit_after_completion() {
+    for (rare, has_waitlist) in [(25, true), (8, false)] {
+        let mut fleet = Fleet { rare, rare_script: &[(0, Act::Report(Deferred))], ..Fleet::continuous(75) }.introduced();
+        fleet.play(30, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert_eq!(fleet.offered.len(), 75, "every device has had a turn");
+        assert_eq!(fleet.runner.offered(rare, "r1").len(), rare.min(10));
+        assert_eq!(!fleet.runner.release("r1").rollout.dismissed.is_empty(), has_waitlist);
+    }
 }
 
 #[test]

@@ -246,12 +246,14 @@ impl Tests {
         Some(if is_reported { failure } else { Failure::Silence })
     }
 
-    /// Whether most updated devices have lost contact, overall or in a slice. A completed rollout has no roster that a hold could limit.
+    /// Whether most updated devices have lost contact, overall or in a slice, or so many that as many strikes would fail the gate.
+    /// A completed rollout has no roster that a hold could limit.
     fn is_cut_off(&self, population: &Population) -> bool {
         let Population { admitted, outside, .. } = population;
         let (missing, silent) = (admitted.missing + outside.missing, admitted.silent + outside.silent);
-        let is_most = missing + silent >= MAJORITY_FAILURES_MIN.max(admitted.healthy() + outside.healthy() + 1);
-        missing > 0 && (is_most || self.loses_slice(population))
+        let (lost, healthy) = (missing + silent, admitted.healthy() + outside.healthy());
+        let is_many = lost >= MAJORITY_FAILURES_MIN.max(healthy + 1) || self.strikes.stop(lost, healthy, FALSE_ALARMS);
+        missing > 0 && (is_many || self.loses_slice(population))
     }
 
     /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.

@@ -52,7 +52,7 @@ pub(super) enum Entry {
     LateCrash { excused_by: Option<Label> },
     /// It is an active target without an offer, and a hold, a closed window or an override keeps it from the release.
     Blocked { group: Group, is_admitted: bool, is_stranded: bool },
-    /// It is an active target without an offer, and is blocked or the last stage has passed.
+    /// It is an active target without an offer, and is blocked or the last stage has passed. Then also one that has yielded its slot.
     Unstarted(Slices),
     /// The same for one of its [`Traits`].
     UnstartedInSlice(Label),

@@ -21,6 +21,7 @@ use tidegate_model::{
 
 use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
+use super::leases::Slot;
 use crate::adaptive::{End, Habit, Learned, Timing};
 use crate::bucket::end_of;
 use crate::contact::ContactSamples;
@@ -241,19 +242,20 @@ impl Rules {
             return;
         }
         let group = self.group_of(&row.known, labels);
-        if self.is_member(row) && !self.has_started(row) {
-            let while_active = Period::until(self.inactive_at(&row.known));
-            if self.has_passed || row.is_blocked() {
-                emit(Entry::Unstarted(self.slices_of(row, labels)), while_active);
-                let traits = self.traits_of(row, labels).into_iter().flatten();
-                traits.for_each(|slice| emit(Entry::UnstartedInSlice(slice), while_active));
-            }
-            if row.is_blocked() {
-                let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
-                emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row), is_stranded }, while_active);
-            } else if pacing::is_paced(&self.stage) && self.is_present(row) {
-                emit(Entry::Present, while_active);
-            }
+        let is_unstarted = self.is_member(row) && !self.has_started(row);
+        let while_active = || Period::until(self.inactive_at(&row.known));
+        // A device that has yielded its slot needs a new offer, so the waitlist must pace it too.
+        let has_yielded = self.has_passed && self.slot(row) == Some(Slot::Dismissed);
+        if has_yielded || is_unstarted && (self.has_passed || row.is_blocked()) {
+            emit(Entry::Unstarted(self.slices_of(row, labels)), while_active());
+            let traits = self.traits_of(row, labels).into_iter().flatten();
+            traits.for_each(|slice| emit(Entry::UnstartedInSlice(slice), while_active()));
+        }
+        if is_unstarted && row.is_blocked() {
+            let is_stranded = row.targeting == Targeting::Blocked(Reason::DowngradeBlocked);
+            emit(Entry::Blocked { group, is_admitted: self.admits_at_end(row), is_stranded }, while_active());
+        } else if is_unstarted && pacing::is_paced(&self.stage) && self.is_present(row) {
+            emit(Entry::Present, while_active());
         }
         if let Some(timing) = &self.timing {
             return self.standing_entries(timing, row, group, labels, &mut emit);

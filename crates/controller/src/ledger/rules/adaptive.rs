@@ -155,7 +155,7 @@ impl Rules {
     }
 
     /// The device's state, if its slot may be reassigned or has been.
-    fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
+    pub(super) fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
         if !(row.is_on_roster || row.is_dismissed)
             || !self.stage.reassigns_slots()
             || self.is_completed()

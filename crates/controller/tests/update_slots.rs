@@ -78,6 +78,22 @@ fn a_percentage_counts_the_targets_that_are_blocked() {
 }
 
 #[test]
+fn absent_devices_are_not_tried_one_at_a_time() {
+    let mut policy = limited(Some("1"));
+    policy.stages.iter_mut().flat_map(|stage| &mut stage.gate).for_each(|gate| gate.learn = true);
+    let (mut runner, mut updated) = (Runner::new(), BTreeSet::new());
+    runner.sees(0..60, &[]).at(60).apply(vec![Spec::Policy(policy)]).act("r1", crate::support::PUBLISH);
+    for step in 1..=6 * 30 {
+        let roster = runner.at(step * HOUR / 6).release("r1").rollout.admitted.clone();
+        let next = (0..20).find(|device| roster.contains(&key(&format!("d{device}"))) && updated.insert(*device));
+        next.into_iter()
+            .for_each(|device| _ = runner.offers(device..device + 1, &[], Some("r1")).reports(device, "r1", Succeeded, ""));
+    }
+    assert_eq!(updated.len(), 20, "{:?}", runner.explain("r1").waits);
+    runner.expect("r1", "Completed all -");
+}
+
+#[test]
 fn a_device_that_runs_a_copy_of_its_last_offer_frees_a_slot_that_it_no_longer_needs() {
     let mut runner = queued("2");
     assert_eq!(slots(&mut runner), "d0 d1");

@@ -407,7 +407,16 @@ impl<'a> Slots<'a> {
         }
         // The lease of a slot would run out while its device waits for an update slot.
         let updating = admitted.waiting + admitted.in_progress + admitted.retrying;
-        self.within_slices(self.max_unavailable().map_or(free, |limit| free.min(limit.saturating_sub(updating) as usize)))
+        let leases = self.max_unavailable().map(|limit| (limit + self.spare_leases()).saturating_sub(updating));
+        self.within_slices(leases.map_or(free, |leases| free.min(leases as usize)))
+    }
+
+    /// The leases beyond `max_unavailable`: while no device updates, as many as absent devices have wasted. A few at a time, it would take
+    /// ever longer to try the rest, because leases grow with the stage's age. Update slots still limit those that turn out to be online.
+    fn spare_leases(&self) -> u64 {
+        let (admitted, last_success) = (&self.population.admitted, self.ledger.ages().last_installed());
+        let is_quiet = last_success.is_none_or(|at| at.plus(self.ledger.rules().period()) <= self.now);
+        if is_quiet && admitted.in_progress + admitted.retrying == 0 { self.ledger.summary().absent.admitted.total() } else { 0 }
     }
 
     /// The first `free` candidates that have a slot in each of their slices.

@@ -1,6 +1,7 @@
 //! Plans a release that does not exist yet.
 
 use tidegate_machine::stages::can_continue_behind;
+use tidegate_model::withdrawal::rollback_since;
 use tidegate_model::{Command, Document, HeldCause, Release, RolloutState, Spec, StageState, Transition, Verb, continuous};
 
 use super::order::{self, Allowed};
@@ -38,6 +39,10 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         let notice = if behind.rollout.stage_state == StageState::Passed { Notice::StaysBehind } else { Notice::ContinuesBehind };
         plan.notices.extend((becomes_latest && behind.rollout.state != RolloutState::Paused).then(|| notice(behind.id.clone())));
         plan.notices.extend(policy::keep_limit(cx.catalog, behind, policy.as_mut()));
+    } else if let Some(latest) =
+        graph::latest(cx.catalog, target).filter(|it| next.is_none() && rollback_since(&it.rollout).is_some())
+    {
+        plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
     }
     if becomes_latest && !wanted.supersede {
         let are_silent = |it: &&Release| it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);

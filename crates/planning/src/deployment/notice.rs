@@ -31,7 +31,9 @@ pub enum Notice {
     StaysBehind(ReleaseId),
     #[error("{0} is superseded: it is withdrawn permanently, and its devices keep it until they get a higher version")]
     Supersedes(ReleaseId),
-    #[error("keeping --max-unavailable {1} of {0}, because both rollouts share one limit; set the flag to change it")]
+    #[error(
+        "keeping --max-unavailable {1} of {0}, because the limit of the new release applies to both; set the flag to change it"
+    )]
     LimitKept(ReleaseId, MaxUnavailable),
     #[error("this ends --max-unavailable {1} of {0}, because the first stage of the new release has no gate")]
     LimitEnded(ReleaseId, MaxUnavailable),

@@ -35,7 +35,7 @@ pub(super) fn choose(request: &Request<'_>, notices: &mut Vec<Notice>) -> Result
     Ok(policy)
 }
 
-/// Gives a policy without `max_unavailable` that of the rollout which continues `behind` it, because only the latest limit applies.
+/// Gives a policy without `max_unavailable` that of the rollout or rollback which continues `behind` it, because only the latest limit applies.
 pub(super) fn keep_limit(catalog: &Catalog, behind: &Release, policy: Option<&mut DefaultPolicy>) -> Option<Notice> {
     let limit = update_slots::limit(catalog, continuous::latest(catalog, behind))?;
     let stages = policy.map(|policy| &mut policy.stages[..]).unwrap_or_default();

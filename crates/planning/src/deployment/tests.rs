@@ -229,6 +229,18 @@ fn the_limit_of_a_rollout_is_kept_in_a_draft_and_across_a_withdrawn_release() {
 }
 
 #[test]
+fn a_fix_keeps_the_limit_of_the_rollback_before_it() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    let limit = MaxUnavailable::parse("3").unwrap();
+    let bad = cluster.deploy(NewRelease { max_unavailable: Some(limit), ..new("2.0.0") }).release;
+    let (catalog, options) = (cluster.catalog(), crate::rollback::Options::default());
+    let rollback = crate::rollback::plan(catalog, &catalog.releases()[&bad].body, &options, cluster.version());
+    cluster.run(rollback.command.unwrap()).unwrap();
+    assert!(cluster.deploy(new("3.0.0")).notices.contains(&Notice::LimitKept(bad, limit)));
+    assert_eq!(cluster.stages("web-3.0.0")[0].gate.as_ref().unwrap().max_unavailable, Some(limit));
+}
+
+#[test]
 fn superseding_announces_every_rollout_that_it_withdraws() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
     let older = ["2.0.0", "3.0.0"].map(|version| cluster.deploy(new(version)).release);

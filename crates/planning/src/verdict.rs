@@ -98,6 +98,13 @@ pub struct Targets {
 }
 
 impl Targets {
+    /// Whether they crash at most twice as often as on an earlier release, which had so many `crashes` in `run_minutes`.
+    pub fn crash_as_before(&self, crashes: u64, run_minutes: u64) -> bool {
+        // The time of a device counts in whole hours.
+        let time = |minutes: u64| u128::from(minutes.max(self.running * 60).max(1));
+        u128::from(self.crashes) * time(run_minutes) <= 2 * u128::from(crashes) * time(self.run_minutes)
+    }
+
     /// Why they are not healthy; `None` if they are, within the tolerance of the last gate.
     pub fn problem(&self, policy: &Policy) -> Option<String> {
         let Self { running, failed, blocked, stranded, missing, crashes, run_minutes } = *self;
@@ -149,6 +156,13 @@ mod tests {
             assert_eq!(Absence::of(Some(Reason::HoldWindow), Some(by_version)), by_version);
         }
         assert_eq!(Absence::of(Some(Reason::HoldWindow), None), Absence::HeldBack);
+    }
+
+    #[test]
+    fn crashes_are_usual_up_to_twice_the_earlier_rate() {
+        let (fresh, week) = (Targets { running: 5, crashes: 3, ..Targets::default() }, 5 * 7 * 24 * 60);
+        let earlier = [(2, 0), (1, 0), (0, 0), (1_000, week), (10, week)];
+        assert_eq!(earlier.map(|(crashes, minutes)| fresh.crash_as_before(crashes, minutes)), [true, false, false, true, false]);
     }
 
     #[test]

@@ -6,9 +6,10 @@ use tidegate_client::admin::v1::{FleetAnswer, KnownDevice, RolloutProgress};
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::{self as eligible, Installed};
+use tidegate_machine::rollback;
 use tidegate_model::continuous::successors;
 use tidegate_model::withdrawal::is_halted;
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Release, Selector};
+use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, Release, Selector};
 use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance, missing_after_success};
 use tidegate_planning::wait::was_gate_skipped;
 use tidegate_planning::{comparison, plural};
@@ -116,6 +117,7 @@ async fn read(
         crashes: progress.crashes,
         run_minutes: progress.run_minutes,
     };
+    let targets = without_usual_crashes(client, &catalog, release, policy, targets).await;
     let advice = match stranded.first().filter(|_| Targets { stranded: 0, ..targets }.problem(policy).is_none()) {
         Some((KnownDevice { key, .. }, reason, _)) if Reason::parse(reason) == Some(Reason::OfferRevert) => format!(
             "{key} is offered a revert: repeat the command when it is done, or see `tidegate device history {key} --product {}`",
@@ -165,6 +167,24 @@ async fn read(
         note(format!("warning: {unnamed} more do not run it; -o json lists them"));
     }
     Ok(Summary { absent, problem })
+}
+
+/// Drops the crashes if the release that a rollback would lead to had about as many.
+async fn without_usual_crashes(
+    client: &Client,
+    catalog: &Catalog,
+    release: &Release,
+    policy: &Policy,
+    targets: Targets,
+) -> Targets {
+    let without = Targets { crashes: 0, ..targets };
+    // The progress of an old release can take a scan of the fleet.
+    let is_decisive = targets.problem(policy) != without.problem(policy);
+    let Some(Ok(plan)) = is_decisive.then(|| rollback::plan(catalog, release, rollback::Target::Default, false)) else {
+        return targets;
+    };
+    let earlier = client.rollout_status(&plan.target, Consistency::Linearizable).await.ok().and_then(|read| read.value.progress);
+    if earlier.is_some_and(|earlier| targets.crash_as_before(earlier.crashes, earlier.run_minutes)) { without } else { targets }
 }
 
 /// The attempts without an outcome. Those in `earlier` may have ended while the devices were listed.

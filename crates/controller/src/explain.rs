@@ -302,7 +302,10 @@ fn waits(
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts);
             let back = if status.no_rollback().is_some() { "rollout undo" } else { "rollback" };
-            let again = view.rollout().acknowledged_at.map(|_| " once the devices that keep failing are under a `repair` hold");
+            let blames_devices =
+                !matches!(ReasonCode::of(view.release()), Some(ReasonCode::QueryFailed | ReasonCode::MetricFailed));
+            let again = view.rollout().acknowledged_at.filter(|_| blames_devices);
+            let again = again.map(|_| " once the devices that keep failing are under a `repair` hold");
             Some(format!("paused, because {cause}: use `{back}`, or `resume --acknowledge`{}", again.unwrap_or_default()))
         }
         Cause::Paused => Some("paused: it waits for resume".to_owned()),

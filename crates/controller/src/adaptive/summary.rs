@@ -100,7 +100,9 @@ pub(crate) fn overdue_slice(population: &Population) -> Option<String> {
     let windowed = population.is_partly_windowed().then(|| (WINDOWED_SLICE.to_owned(), &population.windowed));
     let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
     let has_most = |it: &Census| it.overdue() > it.healthy().max(1) && 2 * it.overdue() > population.admitted.overdue();
-    let causes = slices.filter(|(_, census)| has_most(census) && !is_bystander(census, population));
+    // Devices that are still baking may be cut off too.
+    let has_contrast = |it: &Census| it.missing == 0 || population.admitted.proven > it.proven;
+    let causes = slices.filter(|(_, census)| has_most(census) && has_contrast(census) && !is_bystander(census, population));
     causes.min_by_key(|(_, census)| (std::cmp::Reverse(census.overdue()), census.healthy())).map(|(name, _)| name)
 }
 
@@ -130,7 +132,7 @@ pub(crate) fn crashes(comparison: &Comparison, counted: Counted, window: Span) -
     let (own, before, others) = (comparison.updated.now, comparison.updated.before, comparison.not_updated);
     let verdict = if counted == Counted::None { "; that is within the usual rate, so they are no failures" } else { "" };
     let others = if others.devices > 0 {
-        format!(", and {} of {} on earlier releases", others.affected, others.devices)
+        format!(", and {} of {} on earlier releases, not counting crashes on a stopped one", others.affected, others.devices)
     } else {
         String::new()
     };
@@ -185,6 +187,16 @@ mod tests {
             overdue_slice(&Population { admitted: census(others + 4, 53), models, ..Population::default() })
         };
         assert_eq!([named(1), named(7)], [Some("model corgi".to_owned()), None]);
+    }
+
+    #[test]
+    fn a_hold_names_no_model_while_the_others_may_be_cut_off_too() {
+        let named = |others: Census| {
+            let models = [("akita".to_owned(), others), ("corgi".to_owned(), Census { missing: 4, ..Census::default() })].into();
+            overdue_slice(&Population { admitted: Census { missing: 4, ..others }, models, ..Population::default() })
+        };
+        let others = [(0, 6), (6, 0)].map(|(proven, soaking)| Census { proven, soaking, ..Census::default() });
+        assert_eq!(others.map(named), [None, Some("model corgi".to_owned())]);
     }
 
     #[test]

@@ -93,7 +93,12 @@ pub async fn print_crashes(client: &Client, release: &ReleaseId, status: &Rollou
     let mut causes = Vec::from_iter(devices);
     causes.sort_by_key(|(_, devices)| Reverse(devices.len()));
     for (what, devices) in causes.iter().take(CRASH_CAUSES_SHOWN) {
-        print_line(format!("{}, such as on {}: {what}", plural(devices.len(), "recent crash"), devices[0]));
+        let share = if count as u64 == CRASHES_READ {
+            format!("{} of the last {count} crashes", devices.len())
+        } else {
+            plural(devices.len(), "recent crash")
+        };
+        print_line(format!("{share}, such as on {}: {what}", devices[0]));
     }
 }
 

@@ -122,7 +122,7 @@ named_enum! {
         Completed = "COMPLETED",
         /// Devices have failed since, and its gate is not continuous, so it is still offered.
         Failing = "FAILING",
-        /// Targets that were offline or blocked at its last gate wait for a slot.
+        /// Targets that were offline, blocked or deferring at its last gate wait for a slot.
         Waitlist = "WAITLIST",
         /// Some of them are online.
         WaitlistOnline = "WAITLIST_ONLINE",

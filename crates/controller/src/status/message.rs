@@ -126,10 +126,10 @@ impl Status<'_> {
                 "Targets on the waitlist of an earlier stage get it in steps, once the last stage has passed.".into()
             }
             Cause::Waitlist if self.held.is_some() => {
-                format!("Targets that were offline or blocked at its last gate ({}) do not get it meanwhile.", rollout.dismissed.len())
+                format!("Targets that had not begun by its last gate ({}) do not get it meanwhile.", rollout.dismissed.len())
             }
             Cause::Waitlist => format!(
-                "Targets that were offline or blocked at its last gate ({}) get it in steps, as the first of them prove it; \
+                "Targets that were offline, blocked or deferring at its last gate ({}) get it in steps, as the first of them prove it; \
                  `tidegate rollout advance {id}` offers it to them at once.",
                 rollout.dismissed.len()
             ),

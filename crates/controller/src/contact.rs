@@ -179,11 +179,11 @@ impl Health {
                 let reported_at = installing_since(&*self.trial(&open.release, device)?, || Some(seen.at), patience);
                 return Some(last_at.unwrap_or_default().max(reported_at?).plus(ROLLBACK_INSTALL_MIN));
             }
-            // After completion, only silence after a restart counts.
-            let has_restarted = || self.trial(&open.release, device).is_some_and(|trial| trial.rebooted_at.is_some());
-            (waitlist::is_watched(catalog, &stored.body) || has_restarted() && continuous::is_on(catalog, &stored.body))
-                .then_some(())?;
             let deadline = RolloutView::of(catalog, stored).stage()?.gate.as_ref().filter(|gate| gate.adaptive)?.deadline?;
+            if !waitlist::is_watched(catalog, &stored.body) {
+                let reported_at = open.reported_at.filter(|_| continuous::is_on(catalog, &stored.body))?;
+                return Some(next_logged_wait(deadline, reported_at, last_at));
+            }
             Some(last_at.max(open.reported_at)?.plus(cadence::log_interval(deadline)))
         });
         let waiting = seen.offered.as_ref().filter(|_| seen.has_pending_offer()).and_then(|release| {
@@ -208,10 +208,11 @@ impl Health {
     }
 }
 
-/// From when the next check of a device with an offer is logged. It may wait for days, so that happens ever more rarely.
-pub(crate) fn next_logged_wait(deadline: Span, offered_at: Timestamp, last_at: Option<Timestamp>) -> Timestamp {
-    let last_at = last_at.map_or(offered_at, |at| at.max(offered_at));
-    last_at.plus(Span::from_millis(deadline.max(last_at.since(offered_at)).as_millis() / 2))
+/// From when the next check of a device is logged that has waited `since` its offer or report. It may wait for days, so that happens
+/// ever more rarely.
+pub(crate) fn next_logged_wait(deadline: Span, since: Timestamp, last_at: Option<Timestamp>) -> Timestamp {
+    let last_at = last_at.map_or(since, |at| at.max(since));
+    last_at.plus(Span::from_millis(deadline.max(last_at.since(since)).as_millis() / 2))
 }
 
 /// The last report of an installation that may still finish. A device that was seen long after it has given up.

@@ -3,7 +3,7 @@
 //! A missing report then says nothing about a device, and a missing failure nothing about a release. So during a grace period the
 //! rollout's ledger stays at the time at which reports stopped, and the rollout takes no step except to fail.
 
-use tidegate_model::{Catalog, Span, Timestamp, waitlist};
+use tidegate_model::{Catalog, Span, Timestamp, continuous, waitlist};
 
 use crate::limits::{BACKOFF_MAX, BACKOFF_PER_OUTAGE, FLAPPING_MAX, OUTAGE_MIN, RESEND_DELAY_MAX};
 use crate::quota;
@@ -64,7 +64,7 @@ fn resent_by(to: Timestamp, length: Span) -> Timestamp {
     to.plus(length.times(BACKOFF_PER_OUTAGE).min(BACKOFF_MAX)).plus(RESEND_DELAY_MAX)
 }
 
-/// Whether an outage would give any rollout a grace period.
+/// Whether an outage would make any rollout wait. A completed one only counts silence later then, which is not worth keep-alive entries.
 #[must_use]
 pub fn is_any_rollout_gated(catalog: &Catalog) -> bool {
     catalog
@@ -77,7 +77,7 @@ impl Grace {
     /// The grace period that is running at `now`, after `outage` or after the rollout's quota hold.
     pub(crate) fn of(catalog: &Catalog, view: &RolloutView<'_>, outage: Option<Outage>, now: Timestamp) -> Option<Self> {
         let rollout = view.rollout();
-        if !view.is_watched() || !view.has_gate() {
+        if !continuous::is_monitored(catalog, view.release()) || !view.has_gate() {
             return None;
         }
         // A clock that was set back must not prolong it.

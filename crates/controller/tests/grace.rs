@@ -20,7 +20,7 @@ fn installing() -> Runner {
 }
 
 /// No controller runs between these times.
-fn outage(runner: &mut Runner, from: u64, to: u64) -> &mut Runner {
+pub fn outage(runner: &mut Runner, from: u64, to: u64) -> &mut Runner {
     runner.at(from).now = after(to);
     let previous = runner.controller.outage;
     runner.controller.outage = Outage::ending(after(to), Span::from_secs(to - from)).map(|outage| outage.after(previous));

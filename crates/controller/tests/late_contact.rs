@@ -1,6 +1,6 @@
 //! Checks as evidence after the last stage: on a waitlist, and after completion.
 
-use tidegate_controller::EventKind::{Deferred, Succeeded};
+use tidegate_controller::EventKind::{Deferred, Installing, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{HeldCause, Verb};
 
@@ -139,12 +139,65 @@ fn a_completed_release_is_paused_once_it_has_cut_off_most_devices() {
 #[test]
 fn a_completed_release_is_paused_once_it_has_cut_off_clearly_more_than_a_quarter() {
     for (cut_off, expected) in [(5, COMPLETED), (14, "Paused all - MORE_SILENT")] {
-        let is_cut = |device, secs| device >= 15 && (1..30 * HOUR).contains(&secs);
-        let mut fleet = Fleet { is_cut, ..Fleet::continuous(30) }.introduced();
-        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
-        assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
+        let mut fleet = with_latecomers();
         fleet.play(4, |turn| if turn < 15 + cut_off { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", expected);
     }
+}
+
+/// Half of 30 devices return after completion, and need no slot.
+fn with_latecomers() -> Fleet {
+    let mut fleet =
+        Fleet { is_cut: |device, secs| device >= 15 && (1..30 * HOUR).contains(&secs), ..Fleet::continuous(30) }.introduced();
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    assert!(fleet.runner.release("r1").rollout.dismissed.is_empty(), "there is no waitlist");
+    fleet
+}
+
+#[test]
+fn a_completed_release_is_paused_once_devices_die_while_they_install_it() {
+    const AT_ONCE: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
+    const AFTER_WAITING: Script = &[(0, Act::Report(Installing)), (6 * HOUR, Act::GoOffline)];
+    for (script, hours) in [(AT_ONCE, 4), (AFTER_WAITING, 12)] {
+        let mut fleet = with_latecomers();
+        fleet.play(hours, |_| script).runner.expect("r1", "Paused all - MORE_SILENT");
+        fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
+        fleet.play(12, |_| script).runner.expect("r1", "Completed all - retired");
+    }
+}
+
+#[test]
+fn after_completion_the_checks_of_devices_that_wait_are_logged_ever_more_rarely() {
+    const WAITS: Script = &[(0, Act::Report(Installing))];
+    let mut fleet = with_latecomers();
+    let mut logged_on = |_| {
+        let before = fleet.logged_checks;
+        fleet.play(24, |_| WAITS).runner.expect("r1", COMPLETED);
+        assert!(!fleet.status().contains("missing"), "{}", fleet.status());
+        (fleet.logged_checks - before) / 15
+    };
+    let per_device = [0, 1, 2].map(&mut logged_on);
+    assert!(per_device[0] <= 12 && per_device[1] <= 2 && per_device[2] <= 1, "{per_device:?} of 72 a day");
+}
+
+#[test]
+fn an_outage_of_the_cluster_pauses_no_completed_release_whose_devices_wait() {
+    const WAITS: Script = &[(0, Act::Report(Installing))];
+    let mut fleet = with_latecomers();
+    let from = fleet.play(3, |_| WAITS).secs;
+    fleet.secs += 6 * HOUR;
+    crate::grace::outage(&mut fleet.runner, from, fleet.secs).expect("r1", COMPLETED);
+    let mut lost =
+        Fleet { runner: fleet.runner.clone(), offered: fleet.offered.clone(), is_cut: |device, _| device >= 15, ..fleet };
+    fleet.play(3, |_| WAITS).runner.expect("r1", COMPLETED);
+    lost.play(3, |_| WAITS).runner.expect("r1", "Paused all - MORE_SILENT");
+}
+
+#[test]
+fn a_few_devices_that_are_switched_off_while_they_wait_stop_no_completed_release() {
+    const IS_SWITCHED_OFF: Script = &[(0, Act::Report(Installing)), (2 * HOUR, Act::GoOffline)];
+    let mut fleet = with_latecomers();
+    fleet.play(24, |turn| if turn < 20 { IS_SWITCHED_OFF } else { SUCCEEDS }).runner.expect("r1", COMPLETED);
+    assert!(fleet.status().contains("5 missing"), "{}", fleet.status());
 }
 
 #[test]

@@ -41,6 +41,8 @@ pub(crate) struct Suppression {
     pub(crate) interval: Span,
     /// For how long at most if they have metrics, which a gate compares after completion too.
     pub(crate) with_metrics: Option<Span>,
+    /// For how long at most if an update is withheld. The device may be installing a completed release, whose gate needs signs of life.
+    pub(crate) if_waiting: Option<Span>,
     /// Changes when the same check may be recorded differently: in a new epoch or product, or with another release of that name.
     pub(crate) context: u64,
     /// How often the product tells its devices to check.
@@ -64,7 +66,8 @@ impl SightingIntervals {
             let interval =
                 tracking.get(&stored.body.id).map_or(interval, |it| interval.min(it.interval).min(SIGHTING_REPEAT_SHORT));
             let advised = stored.body.check_interval().unwrap_or(POLL_INTERVAL_DEFAULT);
-            let default = Suppression { interval, advised, with_metrics: None, context: hash((source.0, stored.created)) };
+            let context = hash((source.0, stored.created));
+            let default = Suppression { interval, advised, with_metrics: None, if_waiting: None, context };
             products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
         }
         let releases = || catalog.releases().values().map(|stored| &stored.body);
@@ -74,17 +77,23 @@ impl SightingIntervals {
             let Some(ProductIntervals { default, .. }) = products.get_mut(&release.product) else { continue };
             default.interval = control.into_iter().fold(default.interval.min(SIGHTING_REPEAT_SHORT), Span::min);
         }
+        for release in releases().filter(|it| continuous::is_on(catalog, it)) {
+            let Some(ProductIntervals { default, .. }) = products.get_mut(&release.product) else { continue };
+            default.if_waiting = default.if_waiting.into_iter().chain(install_interval(catalog, release)).min();
+        }
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };
             let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
             let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
             let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
-            let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| continuous::is_on(catalog, release));
+            let is_gated = continuous::is_on(catalog, release);
+            let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| is_gated);
             for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
                 let suppression = product.software.entry(hash(name)).or_insert(product.default);
                 suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
                 suppression.interval = contact.map_or(suppression.interval, |contact| contact.min(suppression.interval));
                 suppression.with_metrics = suppression.with_metrics.into_iter().chain(with_metrics).min();
+                suppression.if_waiting = suppression.if_waiting.filter(|_| !is_gated);
             }
         }
         Self { source, products }
@@ -100,6 +109,7 @@ impl SightingIntervals {
             return Suppression {
                 interval: SIGHTING_REPEAT_SHORT,
                 with_metrics: None,
+                if_waiting: None,
                 context: 0,
                 advised: POLL_INTERVAL_DEFAULT,
             };
@@ -114,6 +124,11 @@ impl SightingIntervals {
 fn soak_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
     let policy = catalog.policies().get(&release.id).filter(|_| waitlist::is_watched(catalog, release))?;
     cadence::soak(release, &policy.body).map(cadence::repeat_interval)
+}
+
+fn install_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
+    let stage = catalog.policies().get(&release.id)?.body.stages.get(release.rollout.stage_index as usize)?;
+    stage.gate.as_ref()?.deadline.map(cadence::log_interval)
 }
 
 fn source(snapshot: &Snapshot) -> (u64, u64) {

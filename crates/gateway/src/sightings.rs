@@ -157,7 +157,8 @@ impl Sightings {
                     if confirmations > 0 { suppression.interval.min(SIGHTING_REPEAT_SHORT) } else { suppression.interval };
                 let has_metrics = || request.attributes.iter().any(|(name, _)| metrics::is_metric(name));
                 let is_sampled = suppression.with_metrics.is_some_and(|interval| age >= interval && has_metrics());
-                let is_due = age > Span::ZERO && (offered.is_some() || age >= interval || is_sampled);
+                let may_install = outcome != CheckOutcome::Idle && suppression.if_waiting.is_some_and(|interval| age >= interval);
+                let is_due = age > Span::ZERO && (offered.is_some() || age >= interval || is_sampled || may_install);
                 // The first measurement must survive a restart, and serve the nodes that have seen fewer checks.
                 if !is_due && !measured.is_some_and(|measured| measured.is_new) {
                     return;

@@ -9,7 +9,7 @@ use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::limits::{SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_BYTES_MAX};
 use tidegate_gateway::{CheckOutcome, Delivery, DeviceToken, Sightings};
 use tidegate_model::cadence::{CHANGING_ATTRIBUTE, INTERVAL_ATTRIBUTE};
-use tidegate_model::{Product, Span, Timestamp};
+use tidegate_model::{Gate, Product, Span, Timestamp};
 use tidegate_proto::edge::v1::Sighting;
 
 use crate::support::{self, NOW};
@@ -19,6 +19,8 @@ struct Process {
     sightings: Sightings,
     snapshot: Snapshot,
     now: Timestamp,
+    /// The outcome of a check without an offer.
+    without_offer: CheckOutcome<'static>,
 }
 
 fn request<'a>(device: &'a str, release: &'a str) -> Request<'a> {
@@ -27,7 +29,8 @@ fn request<'a>(device: &'a str, release: &'a str) -> Request<'a> {
 
 impl Process {
     async fn new() -> Self {
-        let process = Self { sightings: Sightings::default(), snapshot: support::snapshot(7), now: NOW };
+        let process =
+            Self { sightings: Sightings::default(), snapshot: support::snapshot(7), now: NOW, without_offer: CheckOutcome::Idle };
         process.tick(Delivery::Confirmed).await;
         process
     }
@@ -39,7 +42,7 @@ impl Process {
     }
 
     fn check(&self, request: &Request<'_>, offered: Option<&str>) {
-        let outcome = offered.map_or(CheckOutcome::Idle, CheckOutcome::Offered);
+        let outcome = offered.map_or(self.without_offer, CheckOutcome::Offered);
         self.sightings.record(self.snapshot.catalog(), request, outcome, &DeviceToken::default(), self.now);
     }
 
@@ -102,6 +105,18 @@ async fn during_a_rollout_it_is_recorded_every_five_minutes_however_it_names_its
     ] {
         assert_eq!(process.minutes_recorded(&named, 14).await, [0, 3, 8, 13], "{named:?}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn under_a_continuous_gate_a_withheld_update_is_recorded_three_times_per_deadline() {
+    let mut process = Process::new().await;
+    let gate = Gate { adaptive: true, continuous: true, deadline: Some(Span::from_secs(30 * 60)), ..Gate::default() };
+    process.snapshot = support::with_gate(&process.snapshot, gate);
+    process.tick(Delivery::Confirmed).await;
+    assert_eq!(process.minutes_recorded(&request("idle", "os-r0"), 24).await, [0, 3]);
+    process.without_offer = CheckOutcome::Waiting;
+    assert_eq!(process.minutes_recorded(&request("waiting", "os-r0"), 24).await, [0, 3, 13, 23]);
+    assert_eq!(process.minutes_recorded(&request("updated", "os-r1"), 24).await, [0, 3]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -177,18 +177,23 @@ impl Timing {
         let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
             return self.not_installing(began_at, contact, trial.reported_at.is_some());
         };
-        // After completion, the checks of a device that waits are not logged.
-        let silence = self.silence.filter(|_| !self.is_completed || trial.rebooted_at.is_some());
-        let Some(silence) = silence else { return always(Standing::InProgress) };
+        let Some(silence) = self.silence else { return always(Standing::InProgress) };
         // A device that still checks waits for a window, a lock or its user. After `rebooting`, it may have fallen back instead. A gate
         // that learns then leaves it stalled, and any other takes it to be silent.
         let checked_at =
             contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || self.learned.is_some()));
-        let quiet_since = checked_at.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
+        let awaited_from =
+            if self.is_completed { Some(next_logged_wait(self.configured, reported_at, checked_at)) } else { checked_at };
+        let quiet_since = awaited_from.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
-        let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
-        let silent = (Some(silent_at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Silent });
+        // After completion, missing devices pause the release too.
+        let counts_at = if self.is_completed { missing_at } else { silent_at };
+        let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| counts_at <= at);
+        let lost = |at, standing| (Some(at), if is_acknowledged { ACKNOWLEDGED } else { standing });
+        // Nor is there a control group then, which would show that devices which were waiting have only been switched off.
+        let silent =
+            lost(silent_at, if self.is_completed && checked_at.is_some() { Standing::Missing } else { Standing::Silent });
         // Only a device that is not silent outlasts this.
         let stalled_after = self.stalled_after().max(if checked_at.is_none() { self.own_silence } else { Span::ZERO });
         let stalled = (Some(end_of(began_at, stalled_after)), Standing::Stalled(Stall::Other));
@@ -199,7 +204,7 @@ impl Timing {
         if checked_at.is_some() && self.rolled_back_at.is_some_and(|at| at < missing_at) {
             return [Some((None, Standing::InProgress)), stalled, deferred, None, None];
         }
-        let missing = (missing_at < silent_at).then_some((Some(missing_at), Standing::Missing));
+        let missing = (missing_at < silent_at).then_some(lost(missing_at, Standing::Missing));
         [Some((None, Standing::InProgress)), stalled, deferred, missing, Some(silent)]
     }
 

@@ -18,9 +18,9 @@ use tidegate_gateway::{
     ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{
-    Artifact, Bundle, BundleId, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests, GraphPlacement,
-    InstallMode, Object, Outcomes, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Span,
-    Stored, Timestamp, Urgency, VersionText,
+    Artifact, Bundle, BundleId, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests, Exposure, Gate,
+    GraphPlacement, InstallMode, Object, Outcomes, Policy, Product, ProductId, Release, ReleaseId, Requirement, Rollout,
+    RolloutState, Salt, Selector, Span, Stage, Stored, Timestamp, Urgency, VersionText,
 };
 use tidegate_platform::{Platform, SeededRandom};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
@@ -175,6 +175,22 @@ pub fn with_edited_os(snapshot: &Snapshot, edit: impl FnOnce(&mut Product)) -> S
     let mut product = Arc::clone(catalog.products().get("os").unwrap());
     edit(&mut Arc::make_mut(&mut product).body);
     let change = CatalogChange::Put(Object::Product(product));
+    catalog.apply(&change);
+    compile(snapshot, &catalog, &[change], Stamp { config_version: snapshot.stamp().config_version + 1, ..snapshot.stamp() })
+}
+
+/// The next snapshot, in which this gate decides on `os-r1`.
+pub fn with_gate(snapshot: &Snapshot, gate: Gate) -> Snapshot {
+    let stages = vec![Stage {
+        name: "all".to_owned(),
+        selector: Selector::default(),
+        exposure: Exposure::All,
+        domains: None,
+        gate: Some(gate),
+    }];
+    let change =
+        CatalogChange::Put(Object::Policy(stored(9, Policy { stages, ..Policy::implicit(ReleaseId::new("os-r1").unwrap()) })));
+    let mut catalog = snapshot.catalog().clone();
     catalog.apply(&change);
     compile(snapshot, &catalog, &[change], Stamp { config_version: snapshot.stamp().config_version + 1, ..snapshot.stamp() })
 }

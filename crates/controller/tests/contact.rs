@@ -55,7 +55,7 @@ fn status_names_a_device_that_fails_again_after_an_acknowledgement() {
 }
 
 #[test]
-fn completion_after_a_short_soak_gives_missing_devices_no_new_deadline() {
+fn skipping_a_gate_after_a_short_soak_gives_missing_devices_no_new_deadline() {
     let short = Span::from_secs(20);
     let mut policy = crate::continuous::continuous("r1", |gate| (gate.learn, gate.bake) = (true, short));
     for stage in &mut policy.stages {
@@ -65,15 +65,15 @@ fn completion_after_a_short_soak_gives_missing_devices_no_new_deadline() {
     }
     for verb in [crate::support::ADVANCE, tidegate_model::Verb::Complete] {
         let mut fleet = Fleet { interval: 5, ..Fleet::with(policy.clone(), 60) }.introduced();
-        fleet.runner.act("r1", crate::support::ADVANCE);
         for device in 0..60 {
             fleet.check(device, true);
             fleet.runner.notes(device, "r1", Succeeded, "");
         }
         fleet.runner.settle();
-        fleet.runner.at(STEP + 60).act_because("r1", verb, "urgent");
+        assert!(!fleet.runner.at(STEP + 60).release("r1").rollout.gate_failed, "{}", fleet.status());
+        fleet.runner.act_because("r1", verb, "urgent");
         let rollout = &fleet.runner.release("r1").rollout;
-        assert!(rollout.was_completed && rollout.gate_failed && fleet.status().contains("60 missing"), "{}", fleet.status());
+        assert!(rollout.gate_failed && fleet.status().contains("60 missing"), "{}", fleet.status());
     }
 }
 

@@ -2,7 +2,7 @@
 
 use tidegate_controller::EventKind::{Deferred, Installing, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
-use tidegate_model::{HeldCause, Verb};
+use tidegate_model::{HeldCause, Policy, RolloutState, StageState, Verb};
 
 use crate::fleet::{Act, COMPLETED, Fleet, IS_CUT_OFF, STEP, SUCCEEDS, Script};
 use crate::support::{HOUR, release_id};
@@ -142,6 +142,51 @@ fn a_completed_release_is_paused_once_it_has_cut_off_clearly_more_than_a_quarter
         let mut fleet = with_latecomers();
         fleet.play(4, |turn| if turn < 15 + cut_off { IS_CUT_OFF } else { SUCCEEDS }).runner.expect("r1", expected);
     }
+}
+
+#[test]
+fn a_release_that_awaits_its_completion_is_paused_once_it_has_cut_off_most_devices() {
+    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let mut fleet =
+        Fleet { is_cut: |device, secs| device >= 2 && (1..30 * HOUR).contains(&secs), ..Fleet::with(policy, 5) }.introduced();
+    let passed = fleet.play(29, |_| SUCCEEDS).runner.shows("r1");
+    assert_eq!(fleet.runner.release("r1").rollout.stage_state, StageState::Passed, "{passed}");
+    assert_paused_until_acknowledged(fleet.play(8, |_| IS_CUT_OFF));
+}
+
+#[test]
+fn a_release_that_was_advanced_to_everybody_is_paused_once_it_has_cut_off_most_devices() {
+    // The canaries are missing after the advance, or before it.
+    for hours in [0, 8] {
+        let mut fleet = Fleet::continuous(40).introduced();
+        fleet.play(hours, |_| IS_CUT_OFF).runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
+        assert_paused_until_acknowledged(fleet.play(8, |_| IS_CUT_OFF));
+    }
+}
+
+#[test]
+fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need_no_slot() {
+    for (new, is_paused) in [(3, false), (8, true)] {
+        let mut fleet =
+            Fleet { is_cut: |device, secs| (2..60).contains(&device) && secs > 0, ..Fleet::continuous(60) }.introduced();
+        fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+        assert_eq!(fleet.runner.release("r1").rollout.dismissed.len(), 58);
+        fleet.size += new;
+        fleet.play(8, |_| IS_CUT_OFF);
+        if is_paused {
+            assert_paused_until_acknowledged(&mut fleet);
+        } else {
+            fleet.runner.expect("r1", COMPLETED);
+            assert!(fleet.status().contains("3 missing"), "{}", fleet.status());
+        }
+    }
+}
+
+fn assert_paused_until_acknowledged(fleet: &mut Fleet) {
+    let rollout = &fleet.runner.release("r1").rollout;
+    assert!(rollout.state == RolloutState::Paused && rollout.reason == "MORE_SILENT", "{}", fleet.runner.shows("r1"));
+    fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "retired");
+    assert!(!fleet.play(8, |_| SUCCEEDS).runner.release("r1").rollout.gate_failed, "{}", fleet.status());
 }
 
 /// Half of 30 devices return after completion, and need no slot.

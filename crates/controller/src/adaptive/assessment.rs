@@ -88,6 +88,10 @@ pub(crate) struct Tests {
     is_step: bool,
     /// After completion, only a significant result fails the gate.
     is_completed: bool,
+    /// See [`Timing::is_unpaced`].
+    is_unpaced: bool,
+    /// See [`Timing::has_waitlist`].
+    has_waitlist: bool,
 }
 
 impl Tests {
@@ -124,6 +128,8 @@ impl Tests {
             has_roster,
             is_step,
             is_completed,
+            is_unpaced: timing.is_unpaced,
+            has_waitlist: timing.has_waitlist,
         })
     }
 
@@ -152,6 +158,7 @@ impl Tests {
                 || outlook.targets.is_some_and(|targets| self.cannot_pass(admitted, targets));
             self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
         };
+        let failure = failure.or_else(|| self.outruns_hold(population).then_some(Failure::Silence));
         let slices = population.slice_count();
         let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
         let is_conclusive = self.failures.pass(admitted.failed, admitted.proven) || admitted.pending() + admitted.stalled == 0;
@@ -236,9 +243,7 @@ impl Tests {
         if is_majority(admitted, admitted.started()) {
             return self.significant_failure(population).or(Some(Failure::SmallSample));
         }
-        let Some(failure) = self.significant_failure(population) else {
-            return self.is_cut_off(population).then_some(Failure::Silence);
-        };
+        let failure = self.significant_failure(population)?;
         let slices = population.slices().map(|(census, _)| (census, population.slice_count()));
         let mut all = [admitted, current, outside].into_iter().map(|census| (census, 1)).chain(slices);
         let is_reported =
@@ -246,8 +251,15 @@ impl Tests {
         Some(if is_reported { failure } else { Failure::Silence })
     }
 
+    /// Whether devices lose contact that a hold would not protect: all of them, or those beside a waitlist, which need no slot.
+    fn outruns_hold(&self, population: &Population) -> bool {
+        let outside = &population.outside;
+        let loses_others =
+            outside.missing > 0 && self.strikes.stop(outside.missing + outside.silent, outside.healthy(), FALSE_ALARMS);
+        self.is_unpaced && self.is_cut_off(population) || self.has_waitlist && loses_others
+    }
+
     /// Whether most updated devices have lost contact, overall or in a slice, or so many that as many strikes would fail the gate.
-    /// A completed rollout has no roster that a hold could limit.
     fn is_cut_off(&self, population: &Population) -> bool {
         let Population { admitted, outside, .. } = population;
         let (missing, silent) = (admitted.missing + outside.missing, admitted.silent + outside.silent);
@@ -411,6 +423,8 @@ mod tests {
             has_roster: true,
             is_step: false,
             is_completed: false,
+            is_unpaced: false,
+            has_waitlist: false,
         }
     }
 

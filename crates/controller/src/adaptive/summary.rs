@@ -81,7 +81,7 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
         lines.push(NONE_FINISHED.to_owned());
     }
     lines.extend(weak_proof(&population.admitted).filter(|_| !is_withdrawn));
-    if population.outside.strikes() > 0 {
+    if population.outside.strikes() + population.outside.missing > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
     }
     lines

@@ -115,8 +115,7 @@ impl Timing {
         if let Some(overdue_after) = contact.overdue_after.filter(|_| self.is_completed && is_unchecked) {
             let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
             let at = missed_at.filter(|_| missed_at <= self.settled_at).map_or(at, |missed_at| missed_at.min(at));
-            let is_acknowledged = self.acknowledged.is_some_and(|(acknowledged_at, _)| at <= acknowledged_at);
-            return awaiting(Some((Some(at), if is_acknowledged { ACKNOWLEDGED } else { Standing::Missing })));
+            return awaiting(Some((Some(at), self.lost_since(at))));
         }
         if self.is_completed && contact.overdue_after.is_none() && contact.last_at <= Some(since) {
             return proven(Proof::Time { is_overdue: false });
@@ -128,12 +127,17 @@ impl Timing {
         };
         let missing_at = |overdue_after| Some(self.missing_at(soaked_at.max(logged_since), overdue_after));
         if let Some(overdue_after) = contact.overdue_after {
-            return awaiting(Some((missing_at(overdue_after), Standing::Missing)));
+            return awaiting(Some((missing_at(overdue_after), self.lost_since(self.missing_at(soaked_at, overdue_after)))));
         }
         let mut timeline = proven(Proof::Time { is_overdue: false });
         let overdue = Standing::Proven(Proof::Time { is_overdue: true });
-        timeline[2] = self.silence.and(self.usual_overdue_after()).map(|after| (missing_at(after), overdue));
+        let usual = self.usual_overdue_after().filter(|after| !self.covers_loss(self.missing_at(soaked_at, *after)));
+        timeline[2] = self.silence.and(usual).map(|after| (missing_at(after), overdue));
         timeline
+    }
+
+    fn lost_since(&self, at: Timestamp) -> Standing {
+        if self.covers_loss(at) { ACKNOWLEDGED } else { Standing::Missing }
     }
 
     fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer, contact: Contact) -> Timeline {
@@ -187,11 +191,9 @@ impl Timing {
         let quiet_since = awaited_from.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
-        // After completion, missing devices pause the release too.
-        let counts_at = if self.is_completed { missing_at } else { silent_at };
-        let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| counts_at <= at);
+        let is_acknowledged = self.covers_loss(missing_at) || self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
         let lost = |at, standing| (Some(at), if is_acknowledged { ACKNOWLEDGED } else { standing });
-        // Nor is there a control group then, which would show that devices which were waiting have only been switched off.
+        // After completion there is no control group, which would show that devices which were waiting have only been switched off.
         let silent =
             lost(silent_at, if self.is_completed && checked_at.is_some() { Standing::Missing } else { Standing::Silent });
         // Only a device that is not silent outlasts this.
@@ -234,7 +236,7 @@ impl Timing {
         if let Some(overdue_after) = contact.overdue_after.filter(|_| is_unreported && self.silence.is_some()) {
             let at = end_of(next_logged_wait(self.configured, since, contact.last_at), overdue_after.plus(PRESENCE_LAG));
             timeline.iter_mut().for_each(|step| _ = step.take_if(|(from, _)| *from >= Some(at)));
-            timeline[4] = Some((Some(at), Standing::Missing));
+            timeline[4] = Some((Some(at), self.lost_since(at)));
         }
         timeline
     }

@@ -1,6 +1,8 @@
 //! The time limits of a stage, from its policy and from what the gate has learned about the fleet.
 
-use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, pacing, waitlist, withdrawal};
+use tidegate_model::{
+    Catalog, Exposure, InstallMode, ReleaseId, RolloutState, Span, StageState, Timestamp, cadence, pacing, waitlist, withdrawal,
+};
 
 use super::learned::{Learned, install_time};
 use crate::bucket::end_of;
@@ -9,7 +11,7 @@ use crate::health::Health;
 use crate::health::trial::{Baseline, Moment};
 use crate::limits::{
     INSTALL_PERCENTILE, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
-    SILENT_DEADLINES_MAX,
+    ROSTER_KEYS_MAX, SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -32,6 +34,10 @@ pub(crate) struct Timing {
     pub(super) expects_waits: bool,
     /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
     pub(crate) is_completed: bool,
+    /// Whether lost contact fails the gate, because a hold would limit nothing.
+    pub(super) is_unpaced: bool,
+    /// Whether the gate is continuous, and a hold would limit only a waitlist.
+    pub(super) has_waitlist: bool,
     /// When the stage settled. They were logged at least until then.
     pub(super) settled_at: Option<Timestamp>,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
@@ -63,7 +69,8 @@ impl Timing {
         let Learned { check_interval, install, .. } = learned.unwrap_or_default();
         let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
         let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
-        let is_completed = gate.continuous && rollout.was_completed && waitlist::of(view.release(), &view.policy).is_none();
+        let has_waitlist = gate.continuous && waitlist::of(view.release(), &view.policy).is_some();
+        let is_completed = gate.continuous && rollout.was_completed && !has_waitlist;
         let timing = Self {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
@@ -73,6 +80,8 @@ impl Timing {
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
             is_completed,
+            is_unpaced: is_completed || gate.continuous && !has_waitlist && is_open(view),
+            has_waitlist,
             settled_at: rollout.stage_settled_at.filter(|_| is_completed),
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             rolled_back_at: withdrawal::rollback_since(rollout),
@@ -162,6 +171,11 @@ impl Timing {
         self.acknowledged.is_some_and(|(_, baseline)| baseline.covers(moment))
     }
 
+    /// Whether an operator has resumed the release since the loss of a device, at `missing_at`, could have paused it.
+    pub(super) fn covers_loss(&self, missing_at: Timestamp) -> bool {
+        (self.is_unpaced || self.has_waitlist) && self.acknowledged.is_some_and(|(at, _)| missing_at <= at)
+    }
+
     /// After how long a silent device that installs is missing, and after how long it has failed.
     pub(super) fn silence_limits(&self, silence: Span, contact: Contact) -> (Span, Span) {
         let overdue = contact.overdue_after.or(self.usual_overdue_after()).unwrap_or_default().max(silence);
@@ -175,6 +189,15 @@ impl Timing {
             }
         }
     }
+}
+
+/// Whether the last gate has passed, or the stage admits everybody. After a full roster that does not count: so many devices have
+/// proven the release that an outage is the likelier cause of lost contact, and the rollout should outlast it.
+fn is_open(view: &RolloutView<'_>) -> bool {
+    let rollout = view.rollout();
+    rollout.stage_state == StageState::Passed
+        || pacing::current_exposure(view.release(), &view.policy) == Some(&Exposure::All)
+            && rollout.admitted.len() + rollout.dismissed.len() < ROSTER_KEYS_MAX
 }
 
 /// The `configured` deadline, or the multiple of it that the release's own installations need if there are no earlier ones to learn from.

@@ -135,7 +135,7 @@ pub(super) fn fail(
         {
             return Err(context.illegal("it has completed"));
         }
-    } else if reason == LATE_TROUBLE {
+    } else if reason == LATE_TROUBLE || is_late_silence(context, reason) {
         // An earlier stage failed, so the current one keeps its state.
         if !context.has_open_waitlist(edit) {
             context.require_running(edit)?;
@@ -166,6 +166,14 @@ pub(super) fn fail(
     }
     let gate = stages::current_stage(&release, context.policy()).and_then(|stage| stage.gate.as_ref());
     rollback::after_failed_gate(edit, &release, gate)
+}
+
+/// Whether a continuous gate reports lost contact after it has passed.
+fn is_late_silence(context: &StepContext, reason: &str) -> bool {
+    let gate = stages::current_stage(context.body(), context.policy()).and_then(|stage| stage.gate.as_ref());
+    reason == ReasonCode::MoreSilent.as_str()
+        && context.rollout().stage_state == StageState::Passed
+        && gate.is_some_and(|gate| gate.continuous)
 }
 
 fn require_tested_stage(context: &StepContext) -> Result<(), Cause> {

@@ -30,6 +30,8 @@ pub enum Fault {
     SlotsNeverExpire,
     /// The controller puts no device on a waitlist
     NoWaitlist,
+    /// The controller fails no gate of a completed release
+    GateEndsAtCompletion,
     /// The status of a disabled release says that it is offered
     StatusIgnoresDisable,
     /// The preview counts only registered devices
@@ -39,10 +41,11 @@ pub enum Fault {
 impl Fault {
     pub fn alter_steps(self, catalog: &Catalog, due: &mut Vec<Command>) {
         due.retain_mut(|command| {
-            let Command::ControllerStep(ControllerStep { release, step: step @ StepAction::Dismiss(_), .. }) = command else {
-                return true;
-            };
+            let Command::ControllerStep(ControllerStep { release, step, .. }) = command else { return true };
             let rollout = &catalog.releases()[&*release].body.rollout;
+            if !matches!(step, StepAction::Dismiss(_)) {
+                return !(self == Self::GateEndsAtCompletion && rollout.was_completed && matches!(step, StepAction::Fail { .. }));
+            }
             if self == Self::NoWaitlist && rollout.stage_state == StageState::Passed && !rollout.dismissed.is_empty() {
                 *step = StepAction::Pass { domain: None, evidence: Evidence::default() };
             }

@@ -7,6 +7,19 @@ use rand_chacha::ChaCha8Rng;
 use crate::history::{Action, Build, Env, Feature, Group, History, Quality, Ring, Scope, Step, Which};
 
 pub fn history(seed: u64) -> History {
+    let (mut history, mut dice) = (without_late_failures(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 4)));
+    let is_good =
+        |step: &Step| matches!(step, Step::Deploy { ring: Ring::Stable, build: Build { quality: Quality::Good, .. }, .. });
+    if let Some(deploy) = history.steps.iter().position(is_good).filter(|_| history.has(Feature::Latecomers) && dice.percent(40))
+    {
+        let quality = dice.pick(&[Quality::Bricks, Quality::BricksMidway, Quality::CutsOff, Quality::RollsBack]);
+        let at = dice.0.random_range(deploy + 1..=history.steps.len());
+        history.steps.splice(at..at, [Step::Wait(16), Step::Spoil(quality), Step::Arrive, Step::Wait(16)]);
+    }
+    history
+}
+
+fn without_late_failures(seed: u64) -> History {
     let (mut history, mut dice) = (without_limits(seed), Dice(ChaCha8Rng::seed_from_u64(seed.rotate_left(32) ^ 3)));
     history.features.extend([Feature::Limits, Feature::Metrics].into_iter().filter(|_| dice.percent(50)));
     let has_metrics = history.has(Feature::Metrics);

@@ -108,6 +108,8 @@ pub enum Step {
     Backup,
     Restore,
     ChangeLeader,
+    /// From now on, the newest stable release breaks the devices that install it, as it might a new batch of hardware.
+    Spoil(Quality),
     /// The latecomers come online.
     Arrive,
     CutEdge(Tick),
@@ -154,6 +156,8 @@ pub enum Quality {
     Good,
     /// Devices report that they reboot, and never return.
     Bricks,
+    /// Devices report that they install, and never return.
+    BricksMidway,
     /// Devices die before their first report.
     BricksSilently,
     /// Devices report success, and never check again.
@@ -169,6 +173,17 @@ pub enum Quality {
     Bloats,
     /// It bricks every device but the first.
     WorksOnBench,
+}
+
+impl Quality {
+    /// Whether the device reports an installation, and then fails or never checks with the release.
+    pub fn breaks_visibly(self, device: usize) -> bool {
+        match self {
+            Self::Bricks | Self::BricksMidway | Self::CutsOff | Self::RollsBack | Self::BreaksService => true,
+            Self::WorksOnBench => device > 0,
+            Self::Good | Self::BricksSilently | Self::CutsOffLater | Self::LeaksMemory | Self::Bloats => false,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

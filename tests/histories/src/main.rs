@@ -5,6 +5,7 @@
 
 #![allow(clippy::print_stdout, reason = "a command-line tool")]
 
+mod breakage;
 mod capacity;
 mod cluster;
 mod coverage;

@@ -7,8 +7,8 @@ use crate::history::{BAKE_TICKS, Quality, Ring, Tick};
 use crate::journal::{Journal, Released};
 
 /// The promise of the built-in policy: this many devices at first, and this many more for each proven one.
-const FIRST: usize = 10;
-const PER_PROVEN: usize = 3;
+pub const FIRST: usize = 10;
+pub const PER_PROVEN: usize = 3;
 /// The first devices of a release over an unproven rollout.
 const STACKED_FIRST: usize = 2;
 
@@ -16,6 +16,8 @@ const STACKED_FIRST: usize = 2;
 pub enum Property {
     /// Exposure never outgrows the proven devices, unless an operator bypassed the gate.
     Pacing,
+    /// A release that has broken most of its devices is offered to no further one, also after completion or a skipped gate.
+    LateFailures,
     /// After an acknowledged stop or freeze, no device in its scope is offered the release.
     Stops,
     /// While reports are refused, no rollout in progress is offered.

@@ -61,8 +61,9 @@ fn each_planted_fault_is_found_and_shrinks_to_a_short_history() {
         (3, Fault::QueriesAlwaysHold, Property::Pacing),
         (2, Fault::NoUpdateSlots, Property::Capacity),
         (39, Fault::MetricsAreLost, Property::Pacing),
-        (21, Fault::SlotsNeverExpire, Property::Progress),
+        (27, Fault::SlotsNeverExpire, Property::Progress),
         (408, Fault::NoWaitlist, Property::Pacing),
+        (245, Fault::GateEndsAtCompletion, Property::LateFailures),
         (12, Fault::StatusIgnoresDisable, Property::Agreement),
         (1, Fault::PreviewOmitsUnregistered, Property::Agreement),
     ] {

@@ -7,11 +7,12 @@ use tidegate_controller::{EventKind, Health};
 use tidegate_machine::State;
 use tidegate_model::Timestamp;
 
+use crate::breakage::{Breakage, NOTICE_TICKS};
 use crate::capacity::Capacity;
 use crate::cluster::{Cluster, time_of};
 use crate::device::{self, Device, Life, Offer, Response, Version};
 use crate::fault::Fault;
-use crate::history::{BAKE_TICKS, History, Quality, Step, Tick};
+use crate::history::{BAKE_TICKS, History, Quality, Ring, Step, Tick};
 use crate::oracle::{Oracle, Property, Verdict};
 use crate::setup;
 
@@ -28,6 +29,7 @@ pub struct World<'h> {
     pub fleet: Vec<Device>,
     pub oracle: Oracle,
     pub capacity: Capacity,
+    breakage: Breakage,
     pub now: Tick,
     /// Every version that was built. A restore does not forget them.
     pub builds: BTreeMap<Version, Quality>,
@@ -55,6 +57,7 @@ pub fn play(history: &History, fault: Option<Fault>) -> (Record, Verdict) {
         fleet: device::fleet(history),
         oracle: Oracle::default(),
         capacity: Capacity::default(),
+        breakage: Breakage::default(),
         now: 0,
         builds: BTreeMap::from([(Version::default(), Quality::Good)]),
         record: Record::default(),
@@ -116,6 +119,7 @@ impl World<'_> {
                 self.cluster.change_leader();
                 self.done("change leader", "");
             }
+            Step::Spoil(quality) => self.spoil(quality),
             Step::Arrive => {
                 for device in self.fleet.iter_mut().filter(|device| device.life == Life::NotShipped) {
                     device.life = Life::Idle;
@@ -137,6 +141,18 @@ impl World<'_> {
         Ok(())
     }
 
+    fn spoil(&mut self, quality: Quality) {
+        let newest = self.oracle.journal.releases.iter().rfind(|release| release.ring == Ring::Stable);
+        let Some(version) = newest.filter(|it| it.build.quality == Quality::Good).map(|it| it.version) else { return };
+        self.builds.insert(version, quality);
+        self.update_qualities();
+        self.done("spoil", &format!("{version} ({quality:?})"));
+    }
+
+    fn update_qualities(&mut self) {
+        self.oracle.journal.releases.iter_mut().for_each(|release| release.build.quality = self.builds[&release.version]);
+    }
+
     /// The operator knowingly gives up all requests since the backup, and the cluster has to learn about its devices again.
     fn restore(&mut self) {
         let Some((state, health, oracle, last_logged_at)) = &self.backup else { return };
@@ -144,6 +160,8 @@ impl World<'_> {
         self.oracle = oracle.clone();
         self.oracle.journal.is_restored = true;
         self.fleet.iter().for_each(|device| self.oracle.note_restore(device, self.now + 1));
+        self.breakage = Breakage::default();
+        self.update_qualities();
         self.done("restore", "");
     }
 
@@ -170,6 +188,7 @@ impl World<'_> {
             // Most ticks repeat the previous one.
             if self.now <= self.last_step_at + 1 || self.now.is_multiple_of(4) {
                 self.judge_statuses(&responses)?;
+                self.judge_breakage()?;
             }
         }
         self.run_controller()
@@ -222,9 +241,12 @@ impl World<'_> {
         responses.push((index, response.clone()));
         let Response::Offer(offer) = response else { return Ok(()) };
         self.oracle.judge_offer(device, &offer, is_refusing, self.now)?;
+        self.breakage.note_offer(device, &offer);
         if offer.version != device.unhealthy.as_ref().map_or(device.runs, |(_, version)| *version) {
-            if self.builds[&offer.version] != Quality::BricksSilently {
-                self.cluster.report(device, &offer, EventKind::Rebooting);
+            let quality = self.builds[&offer.version];
+            if quality != Quality::BricksSilently {
+                let kind = if quality == Quality::BricksMidway { EventKind::Installing } else { EventKind::Rebooting };
+                self.cluster.report(device, &offer, kind);
             }
             self.record.installs += 1;
             device.life = Life::Installing(offer);
@@ -235,6 +257,7 @@ impl World<'_> {
     fn finish_installation(&mut self, index: usize, offer: &Offer) {
         let device = &mut self.fleet[index];
         device.life = Life::Idle;
+        self.breakage.note_installation(device, offer, self.builds[&offer.version].breaks_visibly(index), self.now);
         match (self.builds[&offer.version], index) {
             (quality @ (Quality::Good | Quality::LeaksMemory | Quality::Bloats | Quality::CutsOffLater), _)
             | (quality @ Quality::WorksOnBench, 0) => {
@@ -255,7 +278,9 @@ impl World<'_> {
                 self.cluster.report(device, offer, EventKind::Failed);
             }
             (Quality::RollsBack, _) => self.cluster.report(device, offer, EventKind::RolledBackLocally),
-            (Quality::Bricks | Quality::BricksSilently | Quality::WorksOnBench, _) => device.life = Life::Bricked,
+            (Quality::Bricks | Quality::BricksMidway | Quality::BricksSilently | Quality::WorksOnBench, _) => {
+                device.life = Life::Bricked;
+            }
         }
     }
 
@@ -263,6 +288,17 @@ impl World<'_> {
         let responses: Vec<_> = responses.iter().map(|(index, response)| (&self.fleet[*index], response)).collect();
         let mut releases = self.oracle.journal.releases.iter();
         releases.try_for_each(|release| self.oracle.judge_status(release, &self.cluster.status(&release.id), &responses))
+    }
+
+    /// Outages and freezes move the deadlines of a gate.
+    fn judge_breakage(&mut self) -> Verdict {
+        let thaws = self.oracle.journal.freezes.iter().filter_map(|freeze| freeze.until).filter(|until| *until <= self.now);
+        let disturbed_at = thaws.chain([self.last_step_at, self.edge_cut_until, self.refusing_until]).max().unwrap_or(0);
+        if self.now < disturbed_at + NOTICE_TICKS {
+            return Ok(());
+        }
+        let suspects = self.breakage.suspects(&self.oracle.journal, self.now);
+        suspects.iter().try_for_each(|it| it.judge(&self.cluster.probe(&it.newcomer), &self.cluster.status(&it.release)))
     }
 
     fn judge_progress(&mut self) -> Verdict {

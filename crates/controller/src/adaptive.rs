@@ -8,6 +8,7 @@ mod crashes;
 mod forecast;
 mod learned;
 mod overtaken;
+mod pace;
 mod slice_set;
 mod slots;
 mod standing;

@@ -6,6 +6,7 @@
 use tidegate_model::{Exposure, Stage};
 
 use super::control::{Comparison, ContactBaseline};
+use super::pace::Pace;
 use super::{Census, Population, Timing, Unsettled};
 use crate::failure::Failure;
 use crate::fixed_limits::FixedLimits;
@@ -86,12 +87,7 @@ pub(crate) struct Tests {
     has_roster: bool,
     /// Whether passing the stage may admit many devices at once. Otherwise only proof admits them.
     is_step: bool,
-    /// After completion, only a significant result fails the gate.
-    is_completed: bool,
-    /// See [`Timing::is_unpaced`].
-    is_unpaced: bool,
-    /// See [`Timing::has_waitlist`].
-    has_waitlist: bool,
+    pace: Pace,
 }
 
 impl Tests {
@@ -111,7 +107,7 @@ impl Tests {
         let usual = fraction(test.tolerate).max(contact.gone.at_least());
         let lost_contact =
             timing.learned.map(|_| Weights::between(usual, (usual * LOST_CONTACT_FACTOR).min(usual.midpoint(1.0))));
-        let (has_roster, is_completed) = (stage.exposure.needs_roster(), timing.is_completed);
+        let has_roster = stage.exposure.needs_roster();
         let is_step = !matches!(stage.exposure, Exposure::Proven(_));
         let awaits_crashes = unsettled.is_in_doubt(admitted, failures);
         let lacks_control = crashes.lacks_control;
@@ -127,9 +123,7 @@ impl Tests {
             lacks_control,
             has_roster,
             is_step,
-            is_completed,
-            is_unpaced: timing.is_unpaced,
-            has_waitlist: timing.has_waitlist,
+            pace: timing.pace,
         })
     }
 
@@ -144,11 +138,11 @@ impl Tests {
         let is_exhausted =
             (outlook.is_stuck || is_sampled && !outlook.expects_offers) && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
-        let failure = if self.is_completed && self.lacks_control && admitted.crashed_once > 0 {
+        let failure = if self.pace == Pace::Completed && self.lacks_control && admitted.crashed_once > 0 {
             // No device is left that would show an outage.
             let [admitted, current, outside] = [admitted, current, outside].map(Census::without_single_crashes);
             self.failure_after_completion(&Population { admitted, current, outside, ..population.clone() })
-        } else if self.is_completed {
+        } else if self.pace == Pace::Completed {
             self.failure_after_completion(population)
         } else {
             // Deferred devices may still succeed. Until they do, the rollout is only held.
@@ -254,9 +248,13 @@ impl Tests {
     /// Whether devices lose contact that a hold would not protect: all of them, or those beside a waitlist, which need no slot.
     fn outruns_hold(&self, population: &Population) -> bool {
         let outside = &population.outside;
-        let loses_others =
-            outside.missing > 0 && self.strikes.stop(outside.missing + outside.silent, outside.healthy(), FALSE_ALARMS);
-        self.is_unpaced && self.is_cut_off(population) || self.has_waitlist && loses_others
+        match self.pace {
+            Pace::Stage => false,
+            Pace::Waitlist => {
+                outside.missing > 0 && self.strikes.stop(outside.missing + outside.silent, outside.healthy(), FALSE_ALARMS)
+            }
+            Pace::Open | Pace::Completed => self.is_cut_off(population),
+        }
     }
 
     /// Whether most updated devices have lost contact, overall or in a slice, or so many that as many strikes would fail the gate.
@@ -422,9 +420,7 @@ mod tests {
             lacks_control: false,
             has_roster: true,
             is_step: false,
-            is_completed: false,
-            is_unpaced: false,
-            has_waitlist: false,
+            pace: Pace::Stage,
         }
     }
 

@@ -112,12 +112,12 @@ impl Timing {
             return awaiting(Some((missed_at, Standing::Missing)));
         }
         // After completion only its first check is awaited. If that came before its report, the next is logged a little later.
-        if let Some(overdue_after) = contact.overdue_after.filter(|_| self.is_completed && is_unchecked) {
+        if let Some(overdue_after) = contact.overdue_after.filter(|_| self.is_completed() && is_unchecked) {
             let at = end_of(since, overdue_after.plus(cadence::CONFIRMATION_INTERVAL).plus(PRESENCE_LAG));
             let at = missed_at.filter(|_| missed_at <= self.settled_at).map_or(at, |missed_at| missed_at.min(at));
             return awaiting(Some((Some(at), self.lost_since(at))));
         }
-        if self.is_completed && contact.overdue_after.is_none() && contact.last_at <= Some(since) {
+        if self.is_completed() && contact.overdue_after.is_none() && contact.last_at <= Some(since) {
             return proven(Proof::Time { is_overdue: false });
         }
         // A check from before the success can be logged after it, and names the old release.
@@ -187,7 +187,7 @@ impl Timing {
         let checked_at =
             contact.last_at.filter(|at| *at > reported_at && (trial.rebooted_at.is_none() || self.learned.is_some()));
         let awaited_from =
-            if self.is_completed { Some(next_logged_wait(self.configured, reported_at, checked_at)) } else { checked_at };
+            if self.is_completed() { Some(next_logged_wait(self.configured, reported_at, checked_at)) } else { checked_at };
         let quiet_since = awaited_from.map_or(reported_at, |at| at.plus(SIGHTING_LAG)).max(began_at);
         let (overdue, limit) = self.silence_limits(silence, contact);
         let (missing_at, silent_at) = (end_of(quiet_since, overdue), end_of(quiet_since, limit));
@@ -195,7 +195,7 @@ impl Timing {
         let lost = |at, standing| (Some(at), if is_acknowledged { ACKNOWLEDGED } else { standing });
         // After completion there is no control group, which would show that devices which were waiting have only been switched off.
         let silent =
-            lost(silent_at, if self.is_completed && checked_at.is_some() { Standing::Missing } else { Standing::Silent });
+            lost(silent_at, if self.is_completed() && checked_at.is_some() { Standing::Missing } else { Standing::Silent });
         // Only a device that is not silent outlasts this.
         let stalled_after = self.stalled_after().max(if checked_at.is_none() { self.own_silence } else { Span::ZERO });
         let stalled = (Some(end_of(began_at, stalled_after)), Standing::Stalled(Stall::Other));
@@ -232,7 +232,7 @@ impl Timing {
             timeline[2] = Some((Some(at), self.waiting(has_begun)));
         }
         // In a fleet that reports no progress, it may have installed the release.
-        let is_unreported = self.learned.is_some_and(|learned| !learned.reports_progress) && !self.is_completed;
+        let is_unreported = self.learned.is_some_and(|learned| !learned.reports_progress) && !self.is_completed();
         if let Some(overdue_after) = contact.overdue_after.filter(|_| is_unreported && self.silence.is_some()) {
             let at = end_of(next_logged_wait(self.configured, since, contact.last_at), overdue_after.plus(PRESENCE_LAG));
             timeline.iter_mut().for_each(|step| _ = step.take_if(|(from, _)| *from >= Some(at)));

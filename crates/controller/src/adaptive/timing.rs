@@ -1,17 +1,16 @@
 //! The time limits of a stage, from its policy and from what the gate has learned about the fleet.
 
-use tidegate_model::{
-    Catalog, Exposure, InstallMode, ReleaseId, RolloutState, Span, StageState, Timestamp, cadence, pacing, waitlist, withdrawal,
-};
+use tidegate_model::{Catalog, InstallMode, ReleaseId, RolloutState, Span, Timestamp, cadence, pacing, withdrawal};
 
 use super::learned::{Learned, install_time};
+use super::pace::Pace;
 use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Moment};
 use crate::limits::{
     INSTALL_PERCENTILE, OVERDUE_INTERVALS, PATIENCE_DEADLINES, PATIENCE_MAX, PRESENCE_LAG, PROMPT_INTERVALS, PROMPT_PERCENTILE,
-    ROSTER_KEYS_MAX, SILENT_DEADLINES_MAX,
+    SILENT_DEADLINES_MAX,
 };
 use crate::quota;
 use crate::rollout_view::RolloutView;
@@ -32,13 +31,8 @@ pub(crate) struct Timing {
     pub(super) needs_user: bool,
     /// See [`Self::may_wait`].
     pub(super) expects_waits: bool,
-    /// Whether the rollout has completed and has no waitlist, so that unchanged checks are no longer logged for it.
-    pub(crate) is_completed: bool,
-    /// Whether lost contact fails the gate, because a hold would limit nothing.
-    pub(super) is_unpaced: bool,
-    /// Whether the gate is continuous, and a hold would limit only a waitlist.
-    pub(super) has_waitlist: bool,
-    /// When the stage settled. They were logged at least until then.
+    pub(super) pace: Pace,
+    /// When the stage of a completed rollout settled. Unchanged checks were logged at least until then.
     pub(super) settled_at: Option<Timestamp>,
     /// Whether it was withdrawn after its gate had failed. Its devices then go back before they can crash again.
     pub(super) was_stopped: bool,
@@ -69,8 +63,8 @@ impl Timing {
         let Learned { check_interval, install, .. } = learned.unwrap_or_default();
         let checks = check_interval.unwrap_or_default().times(OVERDUE_INTERVALS);
         let deadline = configured.max(checks).max(with_margin(install.unwrap_or_default()));
-        let has_waitlist = gate.continuous && waitlist::of(view.release(), &view.policy).is_some();
-        let is_completed = gate.continuous && rollout.was_completed && !has_waitlist;
+        let pace = Pace::of(view, gate);
+        let is_completed = pace == Pace::Completed;
         let timing = Self {
             soak: cadence::soak(view.release(), &view.policy)?,
             deadline,
@@ -79,9 +73,7 @@ impl Timing {
             learned,
             needs_user: view.release().install_mode != InstallMode::Auto,
             expects_waits: true,
-            is_completed,
-            is_unpaced: is_completed || gate.continuous && !has_waitlist && is_open(view),
-            has_waitlist,
+            pace,
             settled_at: rollout.stage_settled_at.filter(|_| is_completed),
             was_stopped: rollout.gate_failed && rollout.state == RolloutState::RolledBack,
             rolled_back_at: withdrawal::rollback_since(rollout),
@@ -98,6 +90,10 @@ impl Timing {
             },
         };
         Some(Self { expects_waits: timing.may_wait(health, &view.release().id), ..timing })
+    }
+
+    pub(crate) fn is_completed(&self) -> bool {
+        self.pace == Pace::Completed
     }
 
     /// Whether the evidence since has changed a limit clearly. `check_interval` is the median that the nodes have measured.
@@ -173,7 +169,7 @@ impl Timing {
 
     /// Whether an operator has resumed the release since the loss of a device, at `missing_at`, could have paused it.
     pub(super) fn covers_loss(&self, missing_at: Timestamp) -> bool {
-        (self.is_unpaced || self.has_waitlist) && self.acknowledged.is_some_and(|(at, _)| missing_at <= at)
+        self.pace != Pace::Stage && self.acknowledged.is_some_and(|(at, _)| missing_at <= at)
     }
 
     /// After how long a silent device that installs is missing, and after how long it has failed.
@@ -189,15 +185,6 @@ impl Timing {
             }
         }
     }
-}
-
-/// Whether the last gate has passed, or the stage admits everybody. After a full roster that does not count: so many devices have
-/// proven the release that an outage is the likelier cause of lost contact, and the rollout should outlast it.
-fn is_open(view: &RolloutView<'_>) -> bool {
-    let rollout = view.rollout();
-    rollout.stage_state == StageState::Passed
-        || pacing::current_exposure(view.release(), &view.policy) == Some(&Exposure::All)
-            && rollout.admitted.len() + rollout.dismissed.len() < ROSTER_KEYS_MAX
 }
 
 /// The `configured` deadline, or the multiple of it that the release's own installations need if there are no earlier ones to learn from.

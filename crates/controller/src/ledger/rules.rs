@@ -134,7 +134,7 @@ impl Rules {
         let carried = (0..view.policy.stages.len()).filter(carries).map(|index| view.policy.stages[index].selector.clone());
         let ended = passed().nth_back(1).filter(|(_, passed)| has_passed && passed.exposure == Exposure::All);
         let ended = ended.map(|_| stage.selector.clone());
-        let is_completed = timing.is_some_and(|timing| timing.is_completed);
+        let is_completed = timing.is_some_and(|timing| timing.is_completed());
         let is_withdrawn = rollout.state == RolloutState::RolledBack;
         let later = continuous::successors(catalog, release).take_while(|_| timing.is_some());
         Some(Self {
@@ -210,7 +210,7 @@ impl Rules {
 
     /// Whether only a continuous gate still watches the rollout.
     pub(crate) fn is_completed(&self) -> bool {
-        self.timing.is_some_and(|timing| timing.is_completed)
+        self.timing.is_some_and(|timing| timing.is_completed())
     }
 
     pub(super) fn is_frozen(&self) -> bool {

@@ -71,7 +71,7 @@ impl Rules {
         let [previous, attributes @ ..] =
             if is_inside || slot.is_some() { self.traits_of(row, labels) } else { Traits::default() };
         let excused_by = (late.is_some() || by_crashes.is_some()).then(|| self.excuse(timing, row, labels)).flatten();
-        let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed;
+        let is_watched = by_crashes.is_none() && scope != Scope::Outside && timing.learned.is_some() && !timing.is_completed();
         match (judged.filter(|_| is_watched).and_then(Trial::healthy_since), late) {
             (Some(_), Some(late)) => emit(Entry::LateCrash { excused_by }, Period::until(Some(late.until))),
             (Some(since), None) => emit(Entry::Young, Period::until(Some(end_of(since, timing.crash_window())))),
@@ -86,7 +86,7 @@ impl Rules {
             let without_crashes = if is_excused { Standing::Deferred } else { without_crashes };
             // Other targets may have other habits.
             let is_own = matches!(scope, Scope::Current | Scope::Earlier);
-            let without_crashes = if is_own || timing.is_completed { without_crashes } else { without_crashes.presumed() };
+            let without_crashes = if is_own || timing.is_completed() { without_crashes } else { without_crashes.presumed() };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
             let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));

@@ -1,0 +1,42 @@
+//! What limits the offers of a rollout. That decides whether a hold can protect devices, or only a pause.
+
+use tidegate_model::{Exposure, Gate, StageState, pacing, waitlist};
+
+use crate::limits::ROSTER_KEYS_MAX;
+use crate::rollout_view::RolloutView;
+
+/// What limits the offers of a rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pace {
+    /// The current stage. A gate that is not continuous knows no other pace.
+    Stage,
+    /// A waitlist. Devices that are not on it need no slot.
+    Waitlist,
+    /// Nothing: the last gate has passed, or an operator has opened the stage to all devices.
+    Open,
+    /// Nothing, and the rollout has completed, so unchanged checks are not logged for it.
+    Completed,
+}
+
+impl Pace {
+    /// `gate` is that of the current stage.
+    pub(super) fn of(view: &RolloutView<'_>, gate: &Gate) -> Self {
+        let rollout = view.rollout();
+        // After a full roster, an outage is the likelier cause of lost contact, and the rollout should outlast it.
+        let was_opened_early = || {
+            pacing::current_exposure(view.release(), &view.policy) == Some(&Exposure::All)
+                && rollout.admitted.len() + rollout.dismissed.len() < ROSTER_KEYS_MAX
+        };
+        if !gate.continuous {
+            Self::Stage
+        } else if waitlist::of(view.release(), &view.policy).is_some() {
+            Self::Waitlist
+        } else if rollout.was_completed {
+            Self::Completed
+        } else if rollout.stage_state == StageState::Passed || was_opened_early() {
+            Self::Open
+        } else {
+            Self::Stage
+        }
+    }
+}

@@ -50,8 +50,14 @@ async fn status_and_outcomes_say_why_devices_crash_and_how_far_the_rollback_is()
     site.run("rollback app --no-wait", 0).await;
     fleet::agree(&site.cluster).await;
     let causes = "2 recent crashes, such as on d1: SEGV\n1 recent crash, such as on d3: OOM\nrollback: ";
-    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &[causes]);
-    assert_has(&site.run("rollout outcomes app-2.0.0", 0).await.0, &["SUCCEEDED", causes]);
+    // The reports cannot be read while the event log elects a leader.
+    let read = async |command| {
+        let (stdout, stderr) = site.run(command, 0).await;
+        (!stderr.contains("cannot read the devices' reports")).then_some(stdout)
+    };
+    assert_has(&wait::until("status has the reports", TIMEOUT, || read("rollout status app-2.0.0")).await, &[causes]);
+    let outcomes = wait::until("outcomes has the reports", TIMEOUT, || read("rollout outcomes app-2.0.0")).await;
+    assert_has(&outcomes, &["SUCCEEDED", causes]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

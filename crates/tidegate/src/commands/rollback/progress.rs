@@ -116,7 +116,7 @@ impl Progress {
 
 /// The last failure of a device if that is found quickly, and what makes it try again. `reason` is that of its next check.
 async fn failure_advice(client: &Client, target: &str, device: &str, reason: &str, is_halted: bool) -> String {
-    let last = async |kind| wait::failures(client, target, Some(device), kind, 1).await.pop().map(|(_, what)| what);
+    let last = async |kind| wait::failures(client, target, Some(device), kind, 1).await?.pop().map(|(_, what)| what);
     let kinds = [InstallEventKind::Failed, InstallEventKind::RolledBackLocally, InstallEventKind::Crashed];
     let failure = join_all(kinds.map(&last)).await.into_iter().flatten().find(|what| !what.is_empty());
     let clear =

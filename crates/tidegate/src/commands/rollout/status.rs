@@ -87,7 +87,9 @@ pub async fn print_crashes(client: &Client, release: &ReleaseId, status: &Rollou
     if count == 0 {
         return;
     }
-    let reports = wait::failures(client, release.as_str(), None, InstallEventKind::Crashed, count).await;
+    let Some(reports) = wait::failures(client, release.as_str(), None, InstallEventKind::Crashed, count).await else {
+        return wait::note_unread(release.as_str());
+    };
     let mut devices: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     reports.iter().filter(|(_, what)| !what.is_empty()).for_each(|(device, what)| devices.entry(what).or_default().push(device));
     let mut causes = Vec::from_iter(devices);

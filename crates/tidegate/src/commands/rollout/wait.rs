@@ -136,29 +136,33 @@ fn ending(rollout: &RolloutSummary) -> Option<&'static str> {
 /// Prints the newest failure reports of a release, if they are found quickly.
 pub async fn note_failures(client: &Client, release: &str) {
     for kind in [InstallEventKind::Failed, InstallEventKind::Crashed] {
-        for (device, what) in failures(client, release, None, kind, FAILURES_SHOWN).await {
+        let Some(reports) = failures(client, release, None, kind, FAILURES_SHOWN).await else { return note_unread(release) };
+        for (device, what) in reports {
             note(format!("reported by {device}: {}", if what.is_empty() { "a failure without details" } else { &what }));
         }
     }
 }
 
-/// The devices of the newest reports of one kind, each with its code and message. Empty unless they are found quickly.
+/// Says that [`failures`] had no result, so that nobody takes the omission for a release without reports.
+pub fn note_unread(release: &str) {
+    note(format!("cannot read the devices' reports now; see `tidegate events tail --release {release}`"));
+}
+
+/// The devices of the newest reports of one kind, each with its code and message. `None` unless they are found quickly.
 pub async fn failures(
     client: &Client,
     release: &str,
     device: Option<&str>,
     kind: InstallEventKind,
     count: usize,
-) -> Vec<(String, String)> {
+) -> Option<Vec<(String, String)>> {
     let (release, device) = (Some(release.to_owned()), device.map(str::to_owned));
     let filter = EventFilter { release, device, kind: kind.into(), ..EventFilter::default() };
-    let Ok(Ok(page)) = tokio::time::timeout(FAILURES_TIMEOUT, client.newest_events(&filter, count)).await else {
-        return Vec::new();
-    };
+    let page = tokio::time::timeout(FAILURES_TIMEOUT, client.newest_events(&filter, count)).await.ok()?.ok()?;
     let printable = |text: &str| text.replace(char::is_control, " ");
     let what = |code: &str, message: &str| printable(format!("{code}: {message}").trim_end_matches([':', ' ']));
     let events = page.events.into_iter().filter_map(|recorded| recorded.event);
-    events.map(|event| (printable(&event.device), what(&event.code, &event.message))).collect()
+    Some(events.map(|event| (printable(&event.device), what(&event.code, &event.message))).collect())
 }
 
 /// Whether a stage before `current` was for other devices. The counts include those, and the known devices do not.

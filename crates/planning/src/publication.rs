@@ -50,7 +50,9 @@ pub enum Warning {
         "devices of cohort {1} that run {0} stay on it: that cohort has no copy of the revert target. Revert the original to a release that it has a copy of with `rollout withdraw --revert-to`, or add an override"
     )]
     CopyNotReverted(ReleaseId, CohortId),
-    #[error("advancing ends the pacing of {0}: all targets of the stage are offered it at once")]
+    #[error(
+        "advancing ends the pacing of {0}: all targets of the stage are offered it at once. Its gate still pauses it if devices fail or stay missing"
+    )]
     PacingEnded(ReleaseId),
     #[error("this skips the gate of {0}, although {1} of {2} devices that tried it have failed")]
     FailuresSkipped(ReleaseId, u64, u64),

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod backoff;
+mod blocking_threads;
 pub mod causes;
 pub mod clock;
 pub mod connection_workers;

@@ -9,6 +9,8 @@ use futures_util::FutureExt as _;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use crate::blocking_threads;
+
 /// A boxed task.
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 
@@ -50,8 +52,7 @@ impl Spawner for TokioSpawner {
     }
 
     fn spawn_blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
-        let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(work);
-        if let Err(error) = spawned {
+        if let Err(error) = blocking_threads::spawn(name, blocking_threads::KEEP_ALIVE, work) {
             tracing::error!(task = name, %error, "cannot start a thread");
             std::process::abort();
         }

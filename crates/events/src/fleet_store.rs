@@ -262,7 +262,10 @@ impl FleetStore {
             return;
         }
         let (files, is_compacting) = (Arc::downgrade(files), Arc::clone(&self.is_compacting));
-        let step = move || files.upgrade().filter(|files| !files.is_closed()).map_or(Ok(false), |it| it.compact(&is_garbage));
+        let step = move || {
+            let Some(files) = files.upgrade().filter(|files| !files.is_closed()) else { return Ok(false) };
+            io::Result::Ok(files.compact(&is_garbage)? || files.refresh_key_filter()?)
+        };
         let fault = Arc::clone(&self.stores.fault);
         let run = move || {
             while step().inspect_err(|error| report(&fault, "compact", error)).unwrap_or(false) {}

@@ -182,7 +182,7 @@ pub const FLEET_ID_BUFFER_PART: usize = 8;
 /// One in this many bytes of the fleet cache holds blocks of files.
 pub const FLEET_BLOCK_CACHE_PART: u64 = 4;
 /// One in this many bytes of the fleet cache holds rows that were read since the last write. The rest is left for the rows that are
-/// being written, and for older versions that readers still use.
+/// being written, for the filter of all keys, and for older versions that readers still use.
 pub const FLEET_ROW_CACHE_PART: u64 = 4;
 /// The fleet cache of a recovery.
 pub const OFFLINE_CACHE_BYTES: u64 = 128 * 1024 * 1024;

@@ -179,9 +179,15 @@ pub const SORTED_TABLE_BYTES: u64 = 8 * 1024 * 1024;
 pub const SORTED_RUNS_MERGED: u8 = 6;
 /// Rows of a block that a lookup decodes at most. Only the first of them stores its whole key.
 pub const SORTED_RESTART_ROWS: u8 = 4;
-/// Bits per key in the Bloom filters of the first two levels, and of the others. Every new event id is looked up in each run, and a
+/// Bits per key in the Bloom filters of the first two levels, and of the others. A key may be looked up in each run, and a
 /// false positive reads a block into the cache. The first levels have most of the runs, and few of the keys.
 pub const SORTED_FILTER_BITS: [f32; 3] = [16.0, 16.0, 10.0];
+/// Keys for each 64 bits of the filter of a whole sorted store. With more, it doubles.
+pub const SORTED_KEYS_PER_WORD: usize = 8;
+/// That filter takes at most the size of the block cache, divided by this. It then lets more and more lookups pass.
+pub const SORTED_KEY_FILTER_PART: u64 = 2;
+/// Without it, the lookup of an absent key costs about as much as scanning this many rows.
+pub const SORTED_MISS_COST_ROWS: usize = 16;
 /// Writes to a sorted store that are not compacted yet. Every read may consult each of them, so the writer then waits.
 pub const SORTED_RUNS_MAX: usize = 16;
 /// Files that a sorted store keeps open. It reopens others as needed.

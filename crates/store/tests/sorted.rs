@@ -57,6 +57,27 @@ fn a_view_is_unaffected_by_later_writes_and_concurrent_compactions() {
 }
 
 #[test]
+fn no_key_is_lost_while_key_filters_are_built_beside_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = create(&dir.path().join("db"));
+    let keys = |round: u32| (0..100).map(move |number: u32| [number, round].map(u32::to_be_bytes).concat());
+    let mut built = 0;
+    for round in 0..40 {
+        std::thread::scope(|scope| {
+            let refresh = scope.spawn(|| store.refresh_key_filter().unwrap());
+            let written = store.write(keys(round).map(|key| (key, Some(vec![1])))).unwrap();
+            built += u32::from(refresh.join().unwrap());
+            for view in [written, store.view()] {
+                assert!((0..=round).flat_map(keys).step_by(7).all(|key| view.get(&key).unwrap().is_some()), "{round}");
+                assert!(keys(round + 1).all(|key| view.get(&key).unwrap().is_none()));
+            }
+        });
+        compact(&store, |_, _| false);
+    }
+    assert!((4..=7).contains(&built), "one for each doubling, not {built}");
+}
+
+#[test]
 fn garbage_and_replaced_files_are_deleted() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("db");

@@ -3,12 +3,13 @@
 //! Each write is atomic and durable. There is no journal: the owner collects rows in memory, and has a log of its own.
 
 mod files;
+mod key_filter;
 
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, Weak};
 
 use lsm_tree::compaction::Leveled;
@@ -19,8 +20,10 @@ use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
 use self::files::TABLES;
 pub use self::files::{IncomingStore, Manifest, SortedFiles};
+use self::key_filter::KeyFilter;
 use crate::limits::{
-    SORTED_FILTER_BITS, SORTED_OPEN_FILES_MAX, SORTED_RESTART_ROWS, SORTED_RUNS_MAX, SORTED_RUNS_MERGED, SORTED_TABLE_BYTES,
+    SORTED_FILTER_BITS, SORTED_KEY_FILTER_PART, SORTED_OPEN_FILES_MAX, SORTED_RESTART_ROWS, SORTED_RUNS_MAX, SORTED_RUNS_MERGED,
+    SORTED_TABLE_BYTES,
 };
 
 /// Tells by key and value whether a row may be deleted. If so, older values of the key must be garbage too.
@@ -32,6 +35,13 @@ pub struct SortedStore {
     visible: SequenceNumberCounter,
     views: Mutex<Vec<Weak<SeqNo>>>,
     filter: Arc<Mutex<Option<IsGarbage>>>,
+    /// Has all keys of the views that get it.
+    key_filter: Mutex<Option<Arc<KeyFilter>>>,
+    /// The one that is being built. Locked during a write, so that each key is either added by the write or found by the scan.
+    next_key_filter: Mutex<Option<Arc<KeyFilter>>>,
+    key_filter_bytes_max: usize,
+    /// Lookups of absent keys since a key filter was last built.
+    misses: AtomicUsize,
     compacting: Mutex<()>,
     /// Shared while files are created, and exclusive while those of a failed operation are deleted.
     files: RwLock<()>,
@@ -45,6 +55,7 @@ pub struct SortedStore {
 pub struct SortedView {
     store: Arc<SortedStore>,
     seqno: Arc<SeqNo>,
+    key_filter: Option<Arc<KeyFilter>>,
 }
 
 struct Directory {
@@ -54,7 +65,8 @@ struct Directory {
 }
 
 impl SortedStore {
-    /// Creates an empty store in a directory that does not exist yet. It caches up to `cache_bytes`, including indexes and filters.
+    /// Creates an empty store in a directory that does not exist yet. It caches up to `cache_bytes` of blocks, and may use half as much
+    /// again for its [key filter](Self::refresh_key_filter).
     pub fn create(vfs: Arc<dyn Vfs>, path: &Path, cache_bytes: u64) -> io::Result<Arc<Self>> {
         let created = vfs.create_dir_all(path).and_then(|()| Self::load(Arc::clone(&vfs), path, cache_bytes));
         created.inspect_err(|_| remove(&*vfs, path))
@@ -97,6 +109,10 @@ impl SortedStore {
             writer_lock: Mutex::new(Some(writer_lock)),
             directory: Directory { vfs, path: path.to_owned(), is_discarded: AtomicBool::new(false) },
             views: Mutex::default(),
+            key_filter: Mutex::default(),
+            next_key_filter: Mutex::default(),
+            key_filter_bytes_max: usize::try_from(cache_bytes / SORTED_KEY_FILTER_PART).unwrap_or(usize::MAX),
+            misses: AtomicUsize::default(),
             compacting: Mutex::default(),
             files: RwLock::default(),
         }))
@@ -104,12 +120,20 @@ impl SortedStore {
 
     /// Writes rows in strictly ascending key order, all or none. A row without a value is deleted. Only one thread may write. It may retry after an error.
     pub fn write(self: &Arc<Self>, rows: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>) -> io::Result<SortedView> {
+        let next = lock(&self.next_key_filter);
+        let current = lock(&self.key_filter).clone();
         self.creating_files(|| {
+            let mut filters = Vec::from_iter(current.iter().chain(&*next).map(|filter| filter.inserter()));
             let mut run = self.tree.ingestion()?;
-            rows.into_iter().try_for_each(|(key, value)| match value {
-                Some(value) => run.write(key, value),
-                None => run.write_tombstone(key),
-            })?;
+            for (key, value) in rows {
+                filters.iter_mut().for_each(|filter| filter.insert(&key));
+                match value {
+                    Some(value) => run.write(key, value)?,
+                    None => run.write_tombstone(key)?,
+                }
+            }
+            // The filters must have the keys before a view can.
+            drop(filters);
             run.finish()
         })?;
         Ok(self.view())
@@ -118,10 +142,31 @@ impl SortedStore {
     /// The rows as of the last write.
     #[must_use]
     pub fn view(self: &Arc<Self>) -> SortedView {
-        let mut views = lock(&self.views);
+        let (key_filter, mut views) = (lock(&self.key_filter), lock(&self.views));
         let seqno = Arc::new(self.visible.get());
         views.push(Arc::downgrade(&seqno));
-        SortedView { store: Arc::clone(self), seqno }
+        SortedView { store: Arc::clone(self), seqno, key_filter: key_filter.clone() }
+    }
+
+    /// Scans all keys into a new filter, if that is due, and returns whether it was. Later views use it to skip the files for absent
+    /// keys. Reads and writes continue meanwhile.
+    pub fn refresh_key_filter(&self) -> io::Result<bool> {
+        let _compacting = lock(&self.compacting);
+        let (current, misses) = (lock(&self.key_filter).clone(), self.misses.load(Ordering::Relaxed));
+        let new = KeyFilter::replacing(current.as_deref(), self.tree.approximate_len(), misses, self.key_filter_bytes_max);
+        let Some(new) = new.map(Arc::new) else { return Ok(false) };
+        self.misses.store(0, Ordering::Relaxed);
+        *lock(&self.next_key_filter) = Some(Arc::clone(&new));
+        let (version, mut filter) = (self.tree.current_version(), new.inserter());
+        // Unlike a range, this neither merges the runs nor fills the cache.
+        let mut tables = version.iter_tables().take_while(|_| !self.is_closed());
+        let scanned =
+            tables.try_for_each(|table| table.scan()?.try_for_each(|row| row.map(|row| filter.insert(&row.key.user_key))));
+        drop(filter);
+        let mut next = lock(&self.next_key_filter);
+        let complete = next.take().filter(|_| scanned.is_ok() && !self.is_closed());
+        *lock(&self.key_filter) = complete.or(current);
+        scanned.map(|()| true).map_err(io_error)
     }
 
     /// The current files.
@@ -236,7 +281,12 @@ impl SortedStore {
 impl SortedView {
     /// The value of a key.
     pub fn get(&self, key: &[u8]) -> io::Result<Option<impl AsRef<[u8]> + use<>>> {
-        self.store.tree.get(key, *self.seqno).map_err(io_error)
+        let may_exist = self.key_filter.as_ref().is_none_or(|filter| filter.may_contain(key));
+        let value = if may_exist { self.store.tree.get(key, *self.seqno).map_err(io_error)? } else { None };
+        if value.is_none() {
+            self.store.misses.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(value)
     }
 
     /// The keys and values from `first` up to, but excluding, `end`.

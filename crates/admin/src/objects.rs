@@ -33,7 +33,10 @@ impl Admin {
             let command = before.state.trust().effective(&write.command);
             (deleted_products(command), Publications::of(command, before.state.catalog()))
         };
-        let result = node.replica.write(write).await.map_err(|error| warnings::add_to_proposal(node, error, &publications));
+        let result = match node.replica.write(write).await {
+            Ok(outcome) => Ok(outcome),
+            Err(error) => Err(warnings::add_to_proposal(node, error, &publications).await),
+        };
         // Also if the product was not found, so that a repeated deletion completes an interrupted one.
         if matches!(result, Ok(_) | Err(RequestError::Rejected(_))) {
             node.events.forget_products(&deleted).await?;

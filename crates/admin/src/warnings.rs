@@ -32,10 +32,11 @@ fn of_publications(
 }
 
 /// A write that awaits review has no outcome, so its proposer gets the warnings with the refusal.
-pub(crate) fn add_to_proposal(node: &Backends, mut error: RequestError, publications: &Publications) -> RequestError {
-    let published = node.replica.snapshots.load();
+pub(crate) async fn add_to_proposal(node: &Backends, mut error: RequestError, publications: &Publications) -> RequestError {
     if let RequestError::Rejected(rejection) = &mut error
         && rejection.code == Code::ReviewRequired.as_str()
+        // A follower may not have applied the proposal yet.
+        && let Ok(published) = node.replica.read_linearizable().await
         && let Some(proposal) = rejection.current_version.and_then(|id| published.state.trust().proposals.get(&id))
         && let Some(command) = proposal.command.clone()
         && let Ok(run) = node.replica.preview_proposal(&published, proposal.proposer.clone(), command)

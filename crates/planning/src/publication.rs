@@ -51,9 +51,13 @@ pub enum Warning {
     )]
     CopyNotReverted(ReleaseId, CohortId),
     #[error(
-        "advancing ends the pacing of {0}: all targets of the stage are offered it at once. Its gate still pauses it if devices fail or stay missing"
+        "advancing ends the pacing of {0}: all targets of the stage are offered it at once, so its gate may pause it too late for them"
     )]
     PacingEnded(ReleaseId),
+    #[error("the pacing of {0} has ended, so resuming offers it to all targets of the stage at once")]
+    ResumedUnpaced(ReleaseId),
+    #[error("the gate has stopped {1}, which has the same bundle as {0}; see `tidegate rollout status {1}`")]
+    StoppedElsewhere(ReleaseId, ReleaseId),
     #[error("this skips the gate of {0}, although {1} of {2} devices that tried it have failed")]
     FailuresSkipped(ReleaseId, u64, u64),
     #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
@@ -100,6 +104,9 @@ impl Publications {
                 Command::Transition(step) if step.verb == Verb::Complete => {
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
                     subjects.extend(skipped_gate(before, &step.release));
+                }
+                Command::Transition(step) if matches!(step.verb, Verb::Resume { .. }) => {
+                    subjects.extend(unpaced_resume(before, &step.release).map(Subject::Warned));
                 }
                 _ => {} // Likewise.
             }
@@ -187,7 +194,8 @@ impl From<&Warning> for types::Warning {
             Warning::BelowHigher(id, _) => ("BELOW_HIGHER_VERSION", ObjectRef::Release(id)),
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
-            Warning::PacingEnded(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::StoppedElsewhere(id, _) => ("STOPPED_ELSEWHERE", ObjectRef::Release(id)),
             Warning::FailuresSkipped(id, ..) => ("FAILURES_SKIPPED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
@@ -207,7 +215,19 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
+    let is_stopped = |other: &&Release| {
+        other.rollout.gate_failed || other.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports)
+    };
+    let mut others = catalog.releases().values().map(|it| &it.body).filter(|it| it.bundle == release.bundle && it.id != *id);
+    warnings.extend(others.find(is_stopped).map(|other| Warning::StoppedElsewhere(id.clone(), other.id.clone())));
     Some(warnings)
+}
+
+fn unpaced_resume(before: &Catalog, id: &ReleaseId) -> Option<Warning> {
+    let (release, policy) = (&before.releases().get(id)?.body, &before.policies().get(id)?.body);
+    let is_unpaced = pacing::current_exposure(release, policy) == Some(&Exposure::All);
+    let is_paced_stage = policy.stages.get(release.rollout.stage_index as usize).is_some_and(pacing::is_paced);
+    (release.rollout.state == RolloutState::Paused && is_paced_stage && is_unpaced).then(|| Warning::ResumedUnpaced(id.clone()))
 }
 
 fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {

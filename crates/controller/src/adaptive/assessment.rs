@@ -138,21 +138,12 @@ impl Tests {
         let is_exhausted =
             (outlook.is_stuck || is_sampled && !outlook.expects_offers) && admitted.pending() + admitted.stalled == 0;
         let is_worse = self.looks_worse(admitted);
-        let failure = if self.pace == Pace::Completed && self.lacks_control && admitted.crashed_once > 0 {
-            // No device is left that would show an outage.
-            let [admitted, current, outside] = [admitted, current, outside].map(Census::without_single_crashes);
-            self.failure_after_completion(&Population { admitted, current, outside, ..population.clone() })
-        } else if self.pace == Pace::Completed {
-            self.failure_after_completion(population)
-        } else {
-            // Deferred devices may still succeed. Until they do, the rollout is only held.
-            let at_best = Census { proven: admitted.proven + admitted.postponed(), deferred: 0, ..*admitted };
-            let is_decided = is_exhausted && self.looks_worse(&at_best)
-                || is_majority(admitted, admitted.total())
-                || outlook.targets.is_some_and(|targets| self.cannot_pass(admitted, targets));
-            self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
+        let verdict = |population: &Population| self.verdict(population, is_exhausted, outlook.targets);
+        let failure = match verdict(population) {
+            // Most devices may have the release by now, and only reported failures justify rolling them back.
+            Some(_) if self.pace != Pace::Stage && verdict(&population.without_silent()).is_none() => Some(Failure::Silence),
+            failure => failure.or_else(|| self.outruns_hold(population).then_some(Failure::Silence)),
         };
-        let failure = failure.or_else(|| self.outruns_hold(population).then_some(Failure::Silence));
         let slices = population.slice_count();
         let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
         let is_conclusive = self.failures.pass(admitted.failed, admitted.proven) || admitted.pending() + admitted.stalled == 0;
@@ -198,6 +189,25 @@ impl Tests {
         }
     }
 
+    /// The failure that the failed, crashed and silent devices amount to. If the evidence `is_exhausted`, no more can come.
+    fn verdict(&self, population: &Population, is_exhausted: bool, targets: Option<u64>) -> Option<Failure> {
+        let Population { admitted, current, outside, .. } = population;
+        if self.pace == Pace::Completed && self.lacks_control && admitted.crashed_once > 0 {
+            // No device is left that would show an outage.
+            let [admitted, current, outside] = [admitted, current, outside].map(Census::without_single_crashes);
+            self.failure_after_completion(&Population { admitted, current, outside, ..population.clone() })
+        } else if self.pace == Pace::Completed {
+            self.failure_after_completion(population)
+        } else {
+            // Deferred devices may still succeed. Until they do, the rollout is only held.
+            let at_best = Census { proven: admitted.proven + admitted.postponed(), deferred: 0, ..*admitted };
+            let is_decided = is_exhausted && self.looks_worse(&at_best)
+                || is_majority(admitted, admitted.total())
+                || targets.is_some_and(|targets| self.cannot_pass(admitted, targets));
+            self.significant_failure(population).or(is_decided.then_some(Failure::SmallSample))
+        }
+    }
+
     /// Whether the reported failures would be too many even if all other targets succeeded, so that another round can only do harm.
     fn cannot_pass(&self, census: &Census, targets: u64) -> bool {
         let reported = census.without_silent().failed;
@@ -230,19 +240,10 @@ impl Tests {
         of_slices.or_else(|| population.slices().find_map(|(census, failure)| fails(census).then_some(failure)))
     }
 
-    /// Like [`Self::significant_failure`], but [`Failure::Silence`] if reported failures alone would not suffice. A small fleet
-    /// never reaches a bound of the test, so it fails once most of its devices have.
+    /// A small fleet never reaches a bound of the test, so it fails once most of its devices have.
     fn failure_after_completion(&self, population: &Population) -> Option<Failure> {
-        let Population { admitted, current, outside, .. } = population;
-        if is_majority(admitted, admitted.started()) {
-            return self.significant_failure(population).or(Some(Failure::SmallSample));
-        }
-        let failure = self.significant_failure(population)?;
-        let slices = population.slices().map(|(census, _)| (census, population.slice_count()));
-        let mut all = [admitted, current, outside].into_iter().map(|census| (census, 1)).chain(slices);
-        let is_reported =
-            all.any(|(census, slices)| self.failure(&Census { waiting: 0, ..census.without_silent() }, slices).is_some());
-        Some(if is_reported { failure } else { Failure::Silence })
+        let admitted = &population.admitted;
+        self.significant_failure(population).or(is_majority(admitted, admitted.started()).then_some(Failure::SmallSample))
     }
 
     /// Whether devices lose contact that a hold would not protect: all of them, or those beside a waitlist, which need no slot.

@@ -187,6 +187,15 @@ impl Population {
         self.models.values().map(|census| (census, Failure::Model)).chain(windowed).chain(carried).chain(traits)
     }
 
+    /// The same devices, if the silent ones were only slow.
+    pub(crate) fn without_silent(&self) -> Self {
+        let mut copy = self.clone();
+        let Self { admitted, current, inherited, models, traits, windowed, carried, outside, acknowledged: _ } = &mut copy;
+        let parts = [admitted, current, inherited, windowed, carried, outside].into_iter();
+        parts.chain(models.values_mut()).chain(traits.values_mut()).for_each(|census| *census = census.without_silent());
+        copy
+    }
+
     pub(crate) fn slice_count(&self) -> usize {
         self.slices().count()
     }

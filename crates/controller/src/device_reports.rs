@@ -117,9 +117,10 @@ impl DeviceReports<'_> {
     pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
         let Some((ledger, stage)) = self.ledgers.get(rollout.release()).zip(rollout.stage()) else { return Vec::new() };
         let (summary, rules) = (ledger.summary(), ledger.rules());
+        let is_withdrawn = rollout.rollout().state == RolloutState::RolledBack;
         let mut lines = ledger
             .tests(stage)
-            .map(|tests| adaptive::findings(&tests, &summary.population, rollout.rollout().state == RolloutState::RolledBack))
+            .map(|tests| adaptive::findings(&tests, &summary.population, summary.overdue_proven, is_withdrawn))
             .unwrap_or_default();
         let slots = self.slots(rollout).filter(|_| rollout.is_running(self.now));
         lines.extend(slots.and_then(|slots| slots.stacking_finding()));

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tidegate_machine::{ReasonCode, State, SubStatus, sub_status};
-use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp};
+use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutState, Selector, Stage, StageState, Timestamp};
 
 use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
@@ -128,8 +128,9 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         progress.waits.extend(reports.findings(&view));
         progress.waits.extend(reports.queries.describe(&view));
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {
-        let admitted = Some(&ledger.summary().population.admitted).filter(|_| view.rollout().state == RolloutState::Completed);
-        progress.waits.extend(admitted.and_then(crate::adaptive::weak_proof_finding));
+        let population = Some(&ledger.summary().population).filter(|_| view.rollout().state == RolloutState::Completed);
+        progress.waits.extend(population.and_then(crate::adaptive::acknowledged_finding));
+        progress.waits.extend(population.and_then(crate::adaptive::weak_proof_finding));
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));
     }
     let stranded = Some(counted.stage.stranded).filter(|count| *count > 0 && view.rollout().state == RolloutState::Completed);
@@ -228,7 +229,9 @@ fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgr
         None => reports.health.outcomes(&view.release().id),
     };
     // A device that has crashed, or has no outcome, may yet fail.
-    let has_trouble = |summary: &Summary| summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0;
+    let has_trouble = |summary: &Summary| {
+        summary.crashes.updated.now.affected + summary.population.admitted.strikes() > 0 || summary.overdue_proven.is_most()
+    };
     let is_in_doubt = view.rollout().gate_failed || ledger.is_some_and(|ledger| has_trouble(ledger.summary()));
     // So may one that is still baking: a release that cuts devices off looks like that until they are overdue.
     let is_baking = ledger.is_some_and(|ledger| ledger.summary().population.admitted.soaking > 0);
@@ -340,7 +343,8 @@ fn stage_waits(round: &Round<'_>, view: &RolloutView<'_>, progress: &Progress, c
     let mut waits = Vec::new();
     let Some(stage) = view.stage() else { return waits };
     if !view.is_stage_open() {
-        waits.push("its last stage has passed: it waits for complete".to_owned());
+        let reach = if stage.selector == Selector::default() { "" } else { ", which would offer it to the whole cohort" };
+        waits.push(format!("its last stage has passed: it waits for complete{reach}"));
         return waits;
     }
     if let Some(ends_at) = view.exposure_ends_at().filter(|ends_at| *ends_at > round.now) {

@@ -21,7 +21,7 @@ use self::leases::Leases;
 pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Membership;
-use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted};
+use crate::adaptive::control::{Arms, Comparison, ContactBaseline, Counted, Share};
 use crate::adaptive::{Population, Tests, Unsettled, WeakProof};
 use crate::ages::Ages;
 use crate::gate_counts::{Counts, StageCounts};
@@ -82,6 +82,8 @@ pub(crate) struct Summary {
     pub(crate) weak_proof: WeakProof,
     /// The slice, if any, and the numbers behind [`ContactBaseline::loses_proven`].
     pub(crate) lost_proven: Option<(Option<String>, Arms)>,
+    /// The sampled proven devices, and those that are overdue, whatever the control group does.
+    pub(crate) overdue_proven: Share,
     /// The comparisons of device metrics.
     pub(crate) metrics: Vec<Finding>,
     /// The releases on which the control group has crashed or reported metrics, and whether each was stopped and so is left out.

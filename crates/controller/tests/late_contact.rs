@@ -1,6 +1,6 @@
 //! Checks as evidence after the last stage: on a waitlist, and after completion.
 
-use tidegate_controller::EventKind::{Deferred, Installing, Succeeded};
+use tidegate_controller::EventKind::{Deferred, Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::status::{Cause, Statuses};
 use tidegate_model::{HeldCause, Policy, RolloutState, StageState, Verb};
 
@@ -152,6 +152,51 @@ fn a_release_that_awaits_its_completion_is_paused_once_it_has_cut_off_most_devic
     let passed = fleet.play(29, |_| SUCCEEDS).runner.shows("r1");
     assert_eq!(fleet.runner.release("r1").rollout.stage_state, StageState::Passed, "{passed}");
     assert_paused_until_acknowledged(fleet.play(8, |_| IS_CUT_OFF));
+}
+
+#[test]
+fn the_reports_of_new_devices_are_weaker_evidence_after_the_last_gate() {
+    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let mut fleet = Fleet { is_regular: |device, _| device < 5, ..Fleet::with(policy, 5) }.introduced();
+    assert!(!fleet.play(29, |_| SUCCEEDS).status().contains("weaker evidence"), "{}", fleet.status());
+    fleet.size += 3;
+    assert!(fleet.play(8, |_| IS_CUT_OFF).status().contains("weaker evidence: 3 of"), "{}", fleet.status());
+}
+
+#[test]
+fn the_status_of_a_completed_release_explains_acknowledged_missing_devices() {
+    let mut fleet = with_latecomers();
+    assert_paused_until_acknowledged(fleet.play(12, |_| IS_CUT_OFF));
+    assert!(fleet.status().contains("acknowledged failures: 15, including any missing"), "{}", fleet.status());
+}
+
+#[test]
+fn after_the_last_gate_only_reported_failures_roll_back_automatically() {
+    const DIES: Script = &[(0, Act::Report(Installing)), (0, Act::GoOffline)];
+    const FAILS: Script = &[(0, Act::Report(RolledBackLocally))];
+    // Sixty devices need a waitlist, and twenty do not.
+    for (size, auto_complete) in [(60, true), (60, false), (20, true), (20, false)] {
+        for (script, state) in [(DIES, RolloutState::Paused), (FAILS, RolloutState::RolledBack)] {
+            let automatic = crate::continuous::continuous("r1", |gate| {
+                (gate.learn, gate.auto_rollback, gate.trust_anonymous_reports) = (true, true, true);
+            });
+            let is_cut = |device, secs| device >= 8 && (1..30 * HOUR).contains(&secs);
+            let mut fleet = Fleet { is_cut, ..Fleet::with(Policy { auto_complete, ..automatic }, size) }.introduced();
+            assert_eq!(fleet.play(29, |_| SUCCEEDS).runner.release("r1").rollout.dismissed.is_empty(), size == 20);
+            fleet.play(24, |_| script);
+            assert_eq!(fleet.runner.release("r1").rollout.state, state, "{size} {auto_complete}: {}", fleet.status());
+        }
+    }
+}
+
+#[test]
+fn devices_that_all_go_offline_after_the_last_gate_stop_nothing_but_are_not_called_healthy() {
+    let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
+    let mut fleet = Fleet { is_cut: |_, secs| secs >= 30 * HOUR, ..Fleet::with(policy, 30) }.introduced();
+    assert!(fleet.play(29, |_| SUCCEEDS).status().contains("30 healthy"), "{}", fleet.status());
+    let status = fleet.play(12, |_| SUCCEEDS).status();
+    assert!(status.contains("30 of 30 sampled devices are offline") && !status.contains("30 healthy"), "{status}");
+    assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Active);
 }
 
 #[test]

@@ -150,6 +150,11 @@ impl Share {
         self.affected > 0 && own.rate() <= self.doubled()
     }
 
+    /// Whether at least half are affected.
+    pub(crate) const fn is_most(self) -> bool {
+        self.affected > 0 && 2 * self.affected >= self.devices
+    }
+
     /// A lower estimate of the true share.
     pub(crate) fn at_least(self) -> f64 {
         let affected = self.affected as f64;
@@ -201,9 +206,8 @@ impl Comparison {
     /// their update has caused its crashes.
     pub(crate) fn is_anecdotal(&self) -> bool {
         let (control, others, before) = (self.control(), self.not_updated, self.updated.before);
-        let is_most = |share: Share| share.affected > 0 && 2 * share.affected >= share.devices;
-        control.affected <= ANECDOTAL_CRASHES_MAX && !is_most(others)
-            || is_most(before) && self.repeats * OUTAGE_REPEATS_PART <= control.affected
+        control.affected <= ANECDOTAL_CRASHES_MAX && !others.is_most()
+            || before.is_most() && self.repeats * OUTAGE_REPEATS_PART <= control.affected
     }
 
     /// `tolerated` is the share of failures that the gate accepts anyway.

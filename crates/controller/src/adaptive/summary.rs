@@ -42,12 +42,12 @@ pub(crate) fn summary(census: &Census, is_in_doubt: bool) -> String {
 }
 
 /// One line for the admitted devices, and one for each other slice that fails or stalls.
-pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: bool) -> Vec<String> {
-    let summary = |census: &Census| summary(census, tests.loses_proven() || tests.awaits_crashes || is_withdrawn);
+pub(crate) fn findings(tests: &Tests, population: &Population, overdue_proven: Share, is_withdrawn: bool) -> Vec<String> {
+    let is_in_doubt = tests.loses_proven() || overdue_proven.is_most() || tests.awaits_crashes || is_withdrawn;
+    let summary = |census: &Census| summary(census, is_in_doubt);
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
-    if population.acknowledged > 0 {
-        lines.push(format!("acknowledged failures: {}; the gate counts only new failures", population.acknowledged));
-    }
+    lines.extend(offline(overdue_proven).filter(|_| !tests.loses_proven()));
+    lines.extend(acknowledged(population));
     let slices = population.slice_count();
     // The stage as a whole may fail before the model that causes it does.
     let has_most_failures = |census: &Census| {
@@ -80,16 +80,22 @@ pub(crate) fn findings(tests: &Tests, population: &Population, is_withdrawn: boo
     if population.admitted.deferred > 0 && population.admitted.healthy() == 0 && !is_withdrawn {
         lines.push(NONE_FINISHED.to_owned());
     }
-    lines.extend(weak_proof(&population.admitted).filter(|_| !is_withdrawn));
+    lines.extend(weak_proof(population).filter(|_| !is_withdrawn));
     if population.outside.strikes() + population.outside.missing > 0 {
         lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
     }
     lines
 }
 
+/// Says so if the counts of failures include devices that the gate ignores.
+pub(crate) fn acknowledged(population: &Population) -> Option<String> {
+    let devices = Some(population.acknowledged).filter(|devices| *devices > 0)?;
+    Some(format!("acknowledged failures: {devices}, including any missing devices; the gate counts only new failures"))
+}
+
 /// Says so if only time has proven some devices.
-pub(crate) fn weak_proof(census: &Census) -> Option<String> {
-    let weak = Some(census.unchecked).filter(|weak| *weak > 0)?;
+pub(crate) fn weak_proof(population: &Population) -> Option<String> {
+    let weak = Some(population.admitted.unchecked + population.outside.unchecked).filter(|weak| *weak > 0)?;
     Some(format!("weaker evidence: {weak} of the updated devices have no known check interval yet, so their own report counts"))
 }
 
@@ -151,6 +157,16 @@ pub(crate) fn outage(comparison: &Comparison, counted: Counted) -> Option<String
         format!(
             "possible outage: {} of {} sampled devices that are not updating have stopped checking too, so the {silent} that are silent since installing count as missing",
             control.affected, control.devices
+        )
+    })
+}
+
+/// Says so if most proven devices have stopped checking, although that holds nothing.
+fn offline(share: Share) -> Option<String> {
+    share.is_most().then(|| {
+        format!(
+            "{} of {} sampled devices are offline since they were proven; the gate cannot tell whether the release is the cause",
+            share.affected, share.devices
         )
     })
 }

@@ -44,6 +44,8 @@ pub(super) enum Entry {
     Idle { slice: Option<Label>, runs: Label, is_compared: bool, seniority: u8, presence: Presence },
     /// It is sampled and not updated, overall or in a slice.
     Sampled { slice: Option<Label>, habit: Habit },
+    /// It got the release without a slot after the last gate, and only time has proven it. This affects no verdict.
+    Unchecked,
     /// It has succeeded so recently that it would not be overdue yet if the release had cut it off.
     JustUpdated,
     /// It is admitted, has not crashed, and has run the release for less than the crash window.
@@ -175,6 +177,7 @@ impl Entry {
             // These change together with another entry, or only matter at the next crash.
             Self::InSlice { .. }
             | Self::FromWaitlist(_)
+            | Self::Unchecked
             | Self::UnstartedInSlice(_)
             | Self::AbsentInSlice(_)
             | Self::NotUpdated { .. }

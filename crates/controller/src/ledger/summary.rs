@@ -99,6 +99,7 @@ pub(super) fn of(
             Entry::Absent(slices) => sums.summary.absent.add(Scope::Current, slices.resolve(labels), Standing::Waiting, devices),
             Entry::AbsentInSlice(slice) => sums.summary.absent.add_trait(labels.text(slice), Standing::Waiting, devices),
             Entry::JustUpdated => sums.summary.contact.just_updated = devices,
+            Entry::Unchecked => sums.summary.population.outside.unchecked += devices,
             Entry::Young => sums.summary.unsettled.young = devices,
             Entry::LateCrash { excused_by } => {
                 let is_counted = counted_crashes != Counted::None && !sums.is_usual(catalog, excused_by);
@@ -245,7 +246,7 @@ impl Sums<'_> {
     }
 
     fn compare_silence(&mut self, catalog: &Catalog, entries: impl Iterator<Item = (Entry, u64)>) -> Counted {
-        let (Summary { silence, contact, lost_proven, baseline, .. }, labels) = (&mut self.summary, self.labels);
+        let (Summary { silence, contact, lost_proven, overdue_proven, baseline, .. }, labels) = (&mut self.summary, self.labels);
         let mut is_usual = |runs: &str| {
             // Nodes forward the unchanged checks only of the rollout's own cohort.
             catalog.releases().get(runs).is_some_and(|stored| stored.body.cohort == self.rules.cohort)
@@ -260,6 +261,7 @@ impl Sums<'_> {
                     let (slice, runs) = (slice.map(|slice| labels.text(slice)), labels.text(runs));
                     let (is_updated, is_overdue) = (runs == self.rules.release.as_str(), presence != Presence::Punctual);
                     let usual = devices * u64::from(is_usual(runs));
+                    overdue_proven.add(devices * u64::from(is_updated && slice.is_none()), is_overdue);
                     if is_compared {
                         overdue.arms(slice).add(is_updated, if is_updated { devices } else { usual }, is_overdue);
                         overdue.canaries[..seniority.into()].iter_mut().for_each(|group| group.add(devices, is_overdue));

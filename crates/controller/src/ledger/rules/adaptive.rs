@@ -86,11 +86,14 @@ impl Rules {
             let without_crashes = if is_excused { Standing::Deferred } else { without_crashes };
             // Other targets may have other habits.
             let is_own = matches!(scope, Scope::Current | Scope::Earlier);
-            let without_crashes = if is_own || timing.is_completed() { without_crashes } else { without_crashes.presumed() };
+            let (is_presumed, until) = (!is_own && !timing.is_completed(), steps.peek().and_then(|(from, _)| *from));
+            if is_presumed && self.has_passed && matches!(without_crashes, Standing::Proven(Proof::Time { .. })) {
+                emit(Entry::Unchecked, Period { from, until });
+            }
+            let without_crashes = if is_presumed { without_crashes.presumed() } else { without_crashes };
             let may_fail = by_crashes.into_iter().chain([without_crashes]).filter_map(Standing::ending).any(Ending::is_failure);
             let site_hour = row.trial.filter(|_| may_fail).and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
-            let until = steps.peek().and_then(|(from, _)| *from);
             if is_own && self.baked_at.is_some_and(|at| self.offer(row).at > Some(at)) {
                 emit(Entry::FromWaitlist(without_crashes), Period { from, until });
             }

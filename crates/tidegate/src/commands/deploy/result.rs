@@ -107,6 +107,9 @@ async fn read(
     let known = (!matches.is_partial).then_some((running.len() + absent.len()) as u64);
     let Outcomes { succeeded: running, failed } =
         listed.merge(Outcomes { succeeded: reported.succeeded + unconfirmed, ..reported }, known);
+    if let unhealthy @ 1.. = listed.succeeded.saturating_sub(running) {
+        note(format!("{unhealthy} of them have crashed, rolled back or gone missing since, and count as failed"));
+    }
     let targets = Targets {
         missing: if was_gate_skipped(release, policy) { unconfirmed } else { 0 },
         // Their crashes on the release count, so they must too.

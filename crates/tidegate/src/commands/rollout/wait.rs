@@ -199,8 +199,9 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_oth
     let advice = (is_notable && held.is_none()).then(|| render::advice(rollout));
     let counts = progress.filter(|progress| progress.known > 0).map(|progress| {
         let counts = progress.counts.unwrap_or_default();
-        let admitted =
-            rollout.admitted.map(|admitted| format!("{} admitted, ", admitted.min(progress.known))).unwrap_or_default();
+        // The roster lacks the devices of earlier stages that needed no slot.
+        let admitted = rollout.admitted.filter(|_| !has_other_targets);
+        let admitted = admitted.map(|admitted| format!("{} admitted, ", admitted.min(progress.known))).unwrap_or_default();
         let known = plural(progress.known, "known device");
         let scope = if has_other_targets { "with earlier stages, " } else { "" };
         let crashes = if progress.crashes > 0 { format!("; {}", plural(progress.crashes, "crash")) } else { String::new() };

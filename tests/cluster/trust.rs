@@ -119,6 +119,24 @@ async fn the_reviewer_of_a_retention_rule_sees_what_it_deletes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_proposer_is_warned_through_every_node() {
+    let cluster = Cluster::start(3).await;
+    cluster.apply(&tidegate_harness::updaters::product("app")).await;
+    run(&cluster, "$ echo 1 > f; tidegate deploy f --product app --version 1.0.0 --no-wait\n...").await;
+    require_review(&cluster).await;
+    for endpoint in cluster.endpoints().split(',') {
+        let tidegate = format!("tidegate --endpoint {endpoint} --token-file a");
+        let steps = format!(
+            "$ {tidegate} get product app # retry
+            ...
+            $ for n in 1 2 3 4 5; do {tidegate} rollout advance app-1.0.0 --reason {endpoint}/$n; done 2>&1 | grep -c 'REVIEW_REQUIRED.*PACING_ENDED'
+            5"
+        );
+        run(&cluster, &steps).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rollback_waits_for_review_unless_two_admins_have_waived_that_for_its_default_target() {
     let cluster = start().await;
     let steps = "

@@ -14,6 +14,7 @@ mod history;
 mod ids;
 pub(crate) mod index;
 mod inference;
+mod late_offer;
 mod layered;
 mod lookup;
 mod metrics;
@@ -157,6 +158,9 @@ impl Health {
                 seen.history.record_facts(&seen.facts, &facts);
             }
             seen.facts = facts;
+        }
+        if let Some(trial) = checked_at.and(old.as_deref()).and_then(|old| self.attempt_to_correct(old, sighting)) {
+            self.record_late_offer(sighting, &trial, &mut seen);
         }
         // The leader has compared it only with the events that it had applied, and not with those that were ahead of it in the log.
         if !self.predates_installation(&seen, sighting, checked_at) {

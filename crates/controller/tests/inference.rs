@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_controller::EventKind::{Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
-use tidegate_controller::{Event, IngestResult, Sighting};
-use tidegate_model::{Gate, Ppm, Span, Timestamp, Verb};
+use tidegate_controller::health::rows::HealthRow;
+use tidegate_controller::{Event, IngestResult, Sighting, count_outcomes};
+use tidegate_model::{Gate, Ppm, ReleaseId, Span, Timestamp, Verb};
 
 use crate::support::{HOUR, PUBLISH, Runner, after, canary, event, key, os, release_id};
 
@@ -52,6 +53,89 @@ fn a_check_that_is_logged_behind_a_later_success_does_not_undo_it() {
     let catalog = runner.state.catalog();
     let known = tidegate_controller::known_device(catalog, &runner.health, &catalog.products()[&os()].body, &key("d1"));
     assert_eq!(known.unwrap().runs, Some(release_id("r1")));
+}
+
+/// The check of a device that gets its first offer, four seconds after the start.
+fn offer(device: &str, runs: &str) -> Sighting {
+    Sighting {
+        product: os(),
+        device: key(device),
+        attributes: BTreeMap::new(),
+        tags: BTreeSet::new(),
+        runs: Some(release_id(runs)),
+        offered: Some(release_id("r1")),
+        timing: Some(tidegate_controller::CheckTiming { at: after(4), interval: None }),
+    }
+}
+
+/// What a device runs and has updated from, and the previous release of its outcome.
+fn history(runner: &Runner, device: &str) -> [Option<ReleaseId>; 3] {
+    let is_own =
+        |row: HealthRow| if let HealthRow::Seen(seen) = row { (seen.device == key(device)).then_some(seen) } else { None };
+    let seen = runner.health.rows().find_map(is_own).unwrap();
+    let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+    let [counts] = &outcomes.counts[..] else { panic!("{outcomes:?}") };
+    [seen.runs, seen.history.previous, counts.before.clone()]
+}
+
+#[test]
+fn the_previous_release_does_not_depend_on_whether_the_check_or_the_report_is_logged_first() {
+    for kinds in [&[Downloading][..], &[Failed], &[Downloading, Succeeded], &[Succeeded, RolledBackLocally]] {
+        // The cluster does not know the first device, and has an outdated release of the second.
+        for device in ["d9", "d1"] {
+            let [in_order, late, late_on_followers] =
+                [(false, true), (true, true), (true, false)].map(|(is_late, reconciles)| {
+                    let mut runner = runner();
+                    runner.health.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r2") }, runner.now);
+                    let log_check = |runner: &mut Runner| {
+                        let mut sighting = offer(device, "r0");
+                        if reconciles {
+                            assert_eq!(
+                                runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(4)), runner.now),
+                                None
+                            );
+                        }
+                        runner.health.record_sighting(&sighting, runner.now);
+                    };
+                    runner.at(5);
+                    if !is_late {
+                        log_check(&mut runner);
+                    }
+                    for (number, kind) in kinds.iter().enumerate() {
+                        runner.take_in(&event(&format!("e{number}"), device, "r1", *kind, after(5)));
+                    }
+                    if is_late {
+                        log_check(&mut runner);
+                    }
+                    runner.settle();
+                    history(&runner, device)
+                });
+            assert_eq!(in_order[2], Some(release_id("r0")));
+            assert_eq!([&late[2], &late_on_followers[2]], [&in_order[2]; 2], "{kinds:?} {device}");
+            if !kinds.contains(&RolledBackLocally) {
+                assert_eq!([&late, &late_on_followers], [&in_order; 2], "{kinds:?} {device}");
+            }
+        }
+    }
+}
+
+#[test]
+fn an_offer_does_not_change_the_previous_release_of_an_older_attempt() {
+    let mut runner = runner();
+    runner.health.record_sighting(&Sighting { offered: None, timing: None, ..offer("d1", "r0") }, runner.now);
+    runner.at(1).reported(1..2, "r1", Failed).at(5).reported(1..2, "r1", Downloading);
+    runner.health.record_sighting(&offer("d1", "r2"), runner.now);
+    assert_eq!(history(&runner, "d1")[2], Some(release_id("r0")));
+}
+
+#[test]
+fn a_late_offer_does_not_undo_a_success_on_nodes_that_ignore_its_time() {
+    let (mut runner, mut sighting) = (runner(), offer("d9", "r0"));
+    runner.at(5).reported(9..10, "r1", Succeeded);
+    assert_eq!(runner.health.reconcile(runner.state.catalog(), &mut sighting, Some(after(4)), runner.now), None);
+    runner.health.prepare_undated_sighting(&mut sighting);
+    runner.health.record_undated_sighting(&sighting, runner.now);
+    assert_eq!(history(&runner, "d9")[0], Some(release_id("r1")));
 }
 
 #[test]

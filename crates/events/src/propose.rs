@@ -43,6 +43,8 @@ struct Draft<'a> {
     at: Timestamp,
     catalog: &'a Catalog,
     health: &'a Health,
+    /// Whether all nodes compare the time of a check with the device's reports.
+    orders_checks: bool,
     news: NewsFilter<'a>,
     unnamed: UnnamedReleases,
     attributions: Vec<Attribution>,
@@ -53,8 +55,8 @@ struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    fn new(at: Timestamp, catalog: &'a Catalog, health: &'a Health) -> Self {
-        let entry = codec::new_entry(at);
+    fn new(at: Timestamp, state: &'a State, health: &'a Health) -> Self {
+        let (entry, catalog) = (codec::new_entry(at), state.catalog());
         let news = NewsFilter::new(catalog, health, at);
         Self {
             entry,
@@ -62,6 +64,7 @@ impl<'a> Draft<'a> {
             at,
             catalog,
             health,
+            orders_checks: state.settings().cluster_version >= FLEET_STORE,
             news,
             unnamed: UnnamedReleases::default(),
             attributions: Vec::new(),
@@ -104,6 +107,10 @@ impl<'a> Draft<'a> {
                 }
                 other => self.inferred.extend(other.filter(|event| budget.admit_inferred(event, self.at))),
             }
+            if !self.orders_checks {
+                self.health.prepare_undated_sighting(&mut sighting);
+            }
+            self.extension.orders_checks = self.orders_checks;
             codec::add_sighting(&mut self.entry, &mut self.extension, sighting);
         }
         self.entry.clearances.extend(evidence.clearances);
@@ -144,12 +151,12 @@ fn build_entries(
     health: &Health,
     shed: &ShedCounter,
 ) -> (Vec<Proposal>, Vec<TimedSighting>) {
-    let (catalog, mut budget) = (state.catalog(), SightingBudget::new(state, health, shed));
+    let mut budget = SightingBudget::new(state, health, shed);
     let (mut entries, mut unreported) = (Vec::new(), Vec::new());
-    let mut draft = Draft::new(at, catalog, health);
+    let mut draft = Draft::new(at, state, health);
     for request in batch {
         if draft.bytes >= ENTRY_BYTES {
-            entries.push(std::mem::replace(&mut draft, Draft::new(at, catalog, health)).finish());
+            entries.push(std::mem::replace(&mut draft, Draft::new(at, state, health)).finish());
         }
         draft.add(request, &mut budget, &mut unreported);
     }
@@ -171,8 +178,7 @@ impl Events {
             refused.for_each(|request| drop(request.reply.send(Err(RpcRejection::Busy))));
             build_entries(batch, at, &published.state, health, &self.shed)
         });
-        for (entry, mut extension, waiters) in entries {
-            extension.orders_checks = !entry.sightings.is_empty() && published.state.settings().cluster_version >= FLEET_STORE;
+        for (entry, extension, waiters) in entries {
             let is_empty = entry.events.is_empty()
                 && entry.sightings.is_empty()
                 && entry.clearances.is_empty()
@@ -195,7 +201,7 @@ impl Events {
         for checks in unreported.chunks_mut(INFERRED_PER_ENTRY_MAX) {
             let (entry, ..) = {
                 let (at, catalog, health) = (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
-                let mut draft = Draft::new(at, catalog, &health);
+                let mut draft = Draft::new(at, &published.state, &health);
                 let mut budget = SightingBudget::new(&published.state, &health, &self.shed);
                 let implied =
                     checks.iter_mut().filter_map(|check| health.reconcile(catalog, &mut check.sighting, check.checked_at, at));

@@ -24,7 +24,8 @@ struct Check<'a> {
 
 impl Health {
     /// Compares a check with the device's reports, and returns the event that it implies. Its id and message are stored in the event
-    /// log. If the check may predate a success, `sighting.runs` is cleared, so that it does not overwrite newer knowledge.
+    /// log. If the check may predate a success, `sighting.runs` is cleared, so that it does not overwrite newer knowledge. It stays if
+    /// it names the release that the device has updated from, and [`Self::record_sighting`] then uses it only as that.
     ///
     /// `checked_at` is the time of the check. It is `None` if that is unknown, or the check did not name the installed software.
     #[must_use]
@@ -37,8 +38,10 @@ impl Health {
     ) -> Option<Event> {
         let check = Check { catalog, sighting, checked_at, at };
         let seen = sighting.runs.as_ref().and_then(|_| self.device(&sighting.product, &sighting.device));
-        if seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {
-            sighting.runs = None;
+        if let Some(seen) = seen.filter(|seen| self.predates_installation(seen, sighting, checked_at)) {
+            if self.attempt_to_correct(&seen, sighting).is_none() {
+                sighting.runs = None;
+            }
             return None;
         }
         if let Some(fallback) = self.implied_fallback(&check) {
@@ -54,6 +57,15 @@ impl Health {
         let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
         let message = format!("it reported success, and then checked in with {runs}");
         Some(check.event(&release, Some(&trial), ("fell-back", EventKind::RolledBackLocally), message))
+    }
+
+    /// Clears the release of a reconciled check that predates a success, because [`Self::record_undated_sighting`] would believe it.
+    pub fn prepare_undated_sighting(&self, sighting: &mut Sighting) {
+        let checked_at = sighting.timing.map(|check| check.at);
+        let seen = sighting.offered.as_ref().and_then(|_| self.device(&sighting.product, &sighting.device));
+        if seen.is_some_and(|seen| self.predates_installation(&seen, sighting, checked_at)) {
+            sighting.runs = None;
+        }
     }
 
     /// The release that a device is installing: of its open attempts and its last offer, the one on which it reported last.

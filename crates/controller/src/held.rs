@@ -52,6 +52,12 @@ impl From<Held> for Finding {
     }
 }
 
+/// Whether the rollout is marked as held because its devices report nothing or have stopped checking. The release may be the cause.
+#[must_use]
+pub fn is_held_for_silence(release: &Release) -> bool {
+    release.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports)
+}
+
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
 pub(crate) fn held(
     reports: &DeviceReports<'_>,

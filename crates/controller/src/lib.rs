@@ -68,6 +68,7 @@ pub use gate::Verdict;
 pub use gate_counts::Counts;
 pub use grace::{Outage, is_any_rollout_gated};
 pub use health::{Attribution, Checks, CrashStats, Finished, Health, VersionChange};
+pub use held::is_held_for_silence;
 pub use hold_origin::HoldOrigin;
 pub use isolation::held as held_values;
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{Catalog, HeldCause, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
+use tidegate_model::{Catalog, Outcomes, Product, Release, ReleaseId, RolloutState, Span};
 
 use crate::health::Health;
 use crate::health::index::Name;
@@ -106,7 +106,7 @@ impl Learned {
     /// No longer an interval than `before`, while devices hold the release that have missed a deadline which others met. A new
     /// measurement must not end that hold.
     pub(crate) fn keeping_hold(self, before: Option<Self>, health: &Health, release: &Release) -> Self {
-        let is_held = release.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);
+        let is_held = crate::is_held_for_silence(release);
         let before = before.filter(|_| is_held && install_time(health, &release.id, INSTALL_PERCENTILE).is_some());
         let kept = before.and_then(|before| before.check_interval.min(self.check_interval));
         Self { check_interval: kept.or(self.check_interval), ..self }

@@ -2,7 +2,7 @@
 
 use tidegate_machine::stages::can_continue_behind;
 use tidegate_model::withdrawal::rollback_since;
-use tidegate_model::{Command, Document, HeldCause, Release, RolloutState, Spec, StageState, Transition, Verb, continuous};
+use tidegate_model::{Command, Document, Release, RolloutState, Spec, StageState, Transition, Verb, continuous};
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
@@ -45,7 +45,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         plan.notices.extend(policy::keep_limit(cx.catalog, latest, policy.as_mut()));
     }
     if becomes_latest && !wanted.supersede {
-        let are_silent = |it: &&Release| it.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports);
+        let are_silent = |it: &&Release| tidegate_controller::is_held_for_silence(it);
         let held = graph::published(cx.catalog, target).into_iter().filter(are_silent);
         plan.notices.extend(held.map(|held| Notice::OvertakesHeld(held.id.clone())));
     }

@@ -303,7 +303,7 @@ fn waits(
             Some("a draft: it waits to be published".to_owned())
         }
         Cause::GateFailed => {
-            let cause = pause_cause(round.reports.health, view, counts);
+            let cause = pause_cause(round.reports.health, view, counts) + &status.in_slice();
             let back = if status.no_rollback().is_some() { "rollout undo" } else { "rollback" };
             let blames_devices =
                 !matches!(ReasonCode::of(view.release()), Some(ReasonCode::QueryFailed | ReasonCode::MetricFailed));

@@ -59,6 +59,8 @@ pub struct Status<'a> {
     pub counts: DeviceCounts,
     /// The controller's account of why its gate can neither pass nor fail.
     pub held: Option<Held>,
+    /// The slice that has most of the failures, if its gate has failed.
+    pub failing_slice: Option<String>,
     /// The oldest change to the release that awaits review, and can be approved.
     pub proposal: Option<u64>,
     /// A proposed rollback of it that can no longer be approved, unless another change replaces that.
@@ -156,6 +158,7 @@ impl Statuses {
                 .filter(|_| is_active || has_passed)
                 .and_then(|counters| counters.held.clone())
                 .or_else(|| release.rollout.held()),
+            failing_slice: counters.and_then(|counters| counters.failing_slice.clone()),
             proposal: open.first().map(|it| it.id),
             stale_rollback: stale.iter().rfind(|it| is_own(it)).filter(|_| needs_rollback).map(|it| it.id),
             estimated_finish: None,
@@ -166,6 +169,7 @@ impl Statuses {
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
+        conditions.extend(counters.filter(|counters| counters.are_offline).map(|_| Condition::from(Cause::DevicesOffline)));
         conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
         if let Some(held) = status.held.as_ref().filter(|_| has_passed) {
             conditions.push(Cause::from(held.cause).into());

@@ -189,6 +189,21 @@ fn outcomes_count_a_device_as_silent_once_status_calls_it_missing() {
 }
 
 #[test]
+fn the_status_of_a_failed_gate_names_a_slice_only_if_that_has_the_failures() {
+    const ROLLS_BACK: Script = &[(0, Act::Report(RolledBackLocally))];
+    for (others, is_named) in [(SUCCEEDS, true), (ROLLS_BACK, false)] {
+        let mut fleet = Fleet { rare: 20, rare_script: ROLLS_BACK, ..Fleet::learning(200) };
+        let message = fleet.play(12, |_| others).runner.with_status("r1", |status| status.to_string());
+        assert!(message.starts_with("Stopped automatically"), "{message}");
+        assert_eq!(
+            [message.contains("mostly in one slice (model corgi)"), message.contains("slice")],
+            [is_named; 2],
+            "{message}"
+        );
+    }
+}
+
+#[test]
 fn a_rollout_is_held_as_soon_as_status_names_a_slice_that_is_cut_off() {
     let mut fleet = Fleet { rare: 20, ..Fleet::learning(2_000) };
     assert!((0..20).any(|_| fleet.play(1, |_| SUCCEEDS).status().contains("model corgi: 10 missing") || fleet.held().is_some()));

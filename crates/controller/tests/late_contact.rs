@@ -194,7 +194,9 @@ fn devices_that_all_go_offline_after_the_last_gate_stop_nothing_but_are_not_call
     let policy = Policy { auto_complete: false, ..crate::continuous::continuous("r1", |gate| gate.learn = true) };
     let mut fleet = Fleet { is_cut: |_, secs| secs >= 30 * HOUR, ..Fleet::with(policy, 30) }.introduced();
     assert!(fleet.play(29, |_| SUCCEEDS).status().contains("30 healthy"), "{}", fleet.status());
+    assert!(!fleet.runner.with_status("r1", |status| status.has(Cause::DevicesOffline)));
     let status = fleet.play(12, |_| SUCCEEDS).status();
+    assert!(fleet.runner.with_status("r1", |status| status.has(Cause::DevicesOffline) && status.is_offered()));
     assert!(status.contains("30 of 30 sampled devices are offline") && !status.contains("30 healthy"), "{status}");
     assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Active);
 }

@@ -103,6 +103,8 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         awaits_doubtful: counters.waits.doubtful,
         metrics: counters.metrics.iter().map(encode_metric).collect(),
         awaits_waitlist: counters.waits.waitlist,
+        are_offline: counters.are_offline,
+        failing_slice: counters.failing_slice.clone(),
         held: counters.held.as_ref().map(Into::into),
         resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
     }
@@ -128,6 +130,8 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
         online: counters.online,
         remaining: counters.remaining_ms.map(tidegate_model::Span::from_millis),
         metrics: counters.metrics.iter().filter_map(decode_metric).collect(),
+        are_offline: counters.are_offline,
+        failing_slice: counters.failing_slice.clone(),
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),
             resends_until: counters.resends_until_ms.map(Timestamp::from_millis),

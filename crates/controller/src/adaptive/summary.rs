@@ -48,18 +48,7 @@ pub(crate) fn findings(tests: &Tests, population: &Population, overdue_proven: S
     let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
     lines.extend(offline(overdue_proven).filter(|_| !tests.loses_proven()));
     lines.extend(acknowledged(population));
-    let slices = population.slice_count();
-    // The stage as a whole may fail before the model that causes it does.
-    let has_most_failures = |census: &Census| {
-        2 * census.strikes() > population.admitted.strikes() && census.strikes() > 1 && tests.looks_worse(census)
-    };
-    let is_notable = |census: &Census| {
-        (tests.failure(census, slices).is_some()
-            || has_most_failures(census)
-            || tests.stalls_often(census, slices)
-            || tests.is_mostly_overdue(census, slices))
-            && !is_bystander(census, population)
-    };
+    let is_notable = |census: &Census| is_notable(tests, population, census);
     let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
     lines.extend(
         notable.iter().take(MODELS_NAMED_MAX).map(|(model, census)| format!("{MODEL_ATTRIBUTE} {model}: {}", summary(census))),
@@ -87,6 +76,33 @@ pub(crate) fn findings(tests: &Tests, population: &Population, overdue_proven: S
     lines
 }
 
+/// Whether a slice fails or stalls, and is the likely cause.
+fn is_notable(tests: &Tests, population: &Population, slice: &Census) -> bool {
+    let slices = population.slice_count();
+    // The stage as a whole may fail before the model that causes it does.
+    let has_most_failures =
+        2 * slice.strikes() > population.admitted.strikes() && slice.strikes() > 1 && tests.looks_worse(slice);
+    (tests.failure(slice, slices).is_some()
+        || has_most_failures
+        || tests.stalls_often(slice, slices)
+        || tests.is_mostly_overdue(slice, slices))
+        && !is_bystander(slice, population)
+}
+
+/// Of the slices that [`findings`] names, the one that explains most of the harm, if one does.
+pub(crate) fn failing_slice(tests: &Tests, population: &Population) -> Option<String> {
+    let is_cause = |it: &Census| 2 * harmed(it) > harmed(&population.admitted) && is_notable(tests, population, it);
+    let causes = named_slices(population).filter(|(_, census)| is_cause(census));
+    causes.min_by_key(|(_, census)| (std::cmp::Reverse(harmed(census)), census.healthy())).map(|(name, _)| name)
+}
+
+fn named_slices(population: &Population) -> impl Iterator<Item = (String, &Census)> {
+    let models = population.models.iter().filter(|(model, _)| !model.is_empty());
+    let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
+    let windowed = population.is_partly_windowed().then(|| (WINDOWED_SLICE.to_owned(), &population.windowed));
+    models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)))
+}
+
 /// Says so if the counts of failures include devices that the gate ignores.
 pub(crate) fn acknowledged(population: &Population) -> Option<String> {
     let devices = Some(population.acknowledged).filter(|devices| *devices > 0)?;
@@ -101,10 +117,7 @@ pub(crate) fn weak_proof(population: &Population) -> Option<String> {
 
 /// The slice that explains most of the overdue devices, if one does.
 pub(crate) fn overdue_slice(population: &Population) -> Option<String> {
-    let models = population.models.iter().filter(|(model, _)| !model.is_empty());
-    let models = models.map(|(model, census)| (format!("{MODEL_ATTRIBUTE} {model}"), census));
-    let windowed = population.is_partly_windowed().then(|| (WINDOWED_SLICE.to_owned(), &population.windowed));
-    let slices = models.chain(windowed).chain(population.distinct_traits().map(|(name, census)| (name.clone(), census)));
+    let slices = named_slices(population);
     let has_most = |it: &Census| it.overdue() > it.healthy().max(1) && 2 * it.overdue() > population.admitted.overdue();
     // Devices that are still baking may be cut off too.
     let has_contrast = |it: &Census| it.missing == 0 || population.admitted.proven > it.proven;

@@ -122,6 +122,7 @@ impl Status<'_> {
             | Cause::Completing
             | Cause::Completed
             | Cause::Failing
+            | Cause::DevicesOffline
             | Cause::Waitlist
             | Cause::WaitlistOnline
             | Cause::Overtaken

@@ -122,6 +122,8 @@ named_enum! {
         Completed = "COMPLETED",
         /// Devices have failed since, and its gate is not continuous, so it is still offered.
         Failing = "FAILING",
+        /// Most sampled devices that have proven it have stopped checking, and no control group shows that it is the cause.
+        DevicesOffline = "DEVICES_OFFLINE",
         /// Targets that were offline, blocked or deferring at its last gate wait for a slot.
         Waitlist = "WAITLIST",
         /// Some of them are online.
@@ -176,7 +178,7 @@ impl Cause {
     /// Whether it keeps the release from some or all of the devices that the stages admit.
     #[must_use]
     pub fn limits_offers(self) -> bool {
-        self.stops_offers() || self.is_exception() && !matches!(self, Self::Critical | Self::Failing)
+        self.stops_offers() || self.is_exception() && !matches!(self, Self::Critical | Self::Failing | Self::DevicesOffline)
     }
 
     /// Whether it affects only some devices.
@@ -197,6 +199,7 @@ impl Cause {
             | Self::Ramping
             | Self::AwaitingOutcomes
             | Self::Completing
+            | Self::DevicesOffline
             | Self::Waitlist
             | Self::WaitlistOnline
             | Self::Overtaken

@@ -4,9 +4,10 @@ use tidegate_model::{Held, Outcomes, Span, Stage, Timestamp};
 
 use crate::due::Round;
 use crate::gate_counts::StageCounts;
-use crate::held;
+use crate::ledger::Ledger;
 use crate::metrics::{MetricComparison, MetricVerdict};
 use crate::rollout_view::RolloutView;
+use crate::{adaptive, held};
 
 /// The controller's current counts for the stage of one rollout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +26,10 @@ pub struct Counters {
     pub held: Option<Held>,
     /// The device metrics that its gate compares.
     pub metrics: Vec<MetricComparison>,
+    /// Whether most of the sampled devices that have proven the release are offline, although that holds nothing.
+    pub are_offline: bool,
+    /// The slice that has most of the failures, if its gate has failed.
+    pub failing_slice: Option<String>,
     /// What it waits for.
     pub waits: Waits,
 }
@@ -72,6 +77,10 @@ impl Counters {
             online: ledger.map_or(0, |ledger| ledger.summary().present),
             remaining: round.reports.slots(view).and_then(|slots| slots.remaining()),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
+            are_offline: ledger.map(Ledger::summary).is_some_and(|it| it.overdue_proven.is_most() && !it.contact.loses_proven),
+            failing_slice: ledger
+                .filter(|_| has_failed)
+                .and_then(|ledger| adaptive::failing_slice(&ledger.tests(view.stage()?)?, &ledger.summary().population)),
             waits: Waits {
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
                 doubtful: view.is_running(round.now) && stage.is_growing && stage.adaptive.is_braked,

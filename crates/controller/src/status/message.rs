@@ -135,6 +135,9 @@ impl Status<'_> {
             ),
             Cause::WaitlistOnline => "Some of them are online.".into(),
             Cause::Failing => "Too many devices have failed since. Its gate has ended, so it is still offered.".into(),
+            Cause::DevicesOffline => {
+                "Most devices that installed it have stopped checking; the gate cannot tell whether it is the cause.".into()
+            }
             Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),
@@ -238,6 +241,13 @@ impl Status<'_> {
             Some(ReasonCode::EmptyStage) => "its stage has no devices",
             Some(ReasonCode::Superseded) => "a newer release superseded it",
         };
-        format!(" because {cause}")
+        format!(" because {cause}{}", self.in_slice())
+    }
+
+    /// Names the slice in which most devices have failed, unless the gate has failed for a number that is not about them.
+    pub(crate) fn in_slice(&self) -> String {
+        let is_about_devices = !matches!(ReasonCode::of(self.release), Some(ReasonCode::QueryFailed | ReasonCode::MetricFailed));
+        let slice = self.failing_slice.as_ref().filter(|_| is_about_devices);
+        slice.map(|slice| format!(", mostly in one slice ({slice})")).unwrap_or_default()
     }
 }

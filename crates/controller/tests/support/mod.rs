@@ -5,6 +5,7 @@ mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_controller::status::{Status, Statuses};
 use tidegate_controller::{Controller, Event, EventKind, Health, IngestResult, Progress, Sighting, explain};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
@@ -421,6 +422,12 @@ impl Runner {
     pub fn expect(&mut self, id: &str, shows: &str) -> &mut Self {
         assert_eq!(self.shows(id), shows, "{id} at {}", self.now);
         self
+    }
+
+    /// Reads the status that the leader would report.
+    pub fn with_status<T>(&mut self, id: &str, read: impl FnOnce(&Status<'_>) -> T) -> T {
+        let counters = self.controller.counters(&self.state, &self.health, &[release_id(id)], self.now);
+        read(&Statuses::new(&self.state, self.now).of(self.release(id), counters.values().next()))
     }
 
     pub fn explain(&self, id: &str) -> Progress {

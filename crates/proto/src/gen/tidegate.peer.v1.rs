@@ -314,6 +314,12 @@ pub struct RolloutCounters {
     /// The outcomes so far look bad, and the roster does not grow.
     #[prost(bool, tag = "14")]
     pub awaits_doubtful: bool,
+    /// Most of the sampled devices that have proven the release are offline.
+    #[prost(bool, tag = "15")]
+    pub are_offline: bool,
+    /// The slice that has most of the failures of a failed gate.
+    #[prost(string, optional, tag = "16")]
+    pub failing_slice: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The mean of a device metric, in millionths.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -74,6 +74,13 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         }
     };
     let summary = result::summarize(client, &reached, &selector, arguments.insert.insert_unphased).await;
+    if reached.are_devices_offline {
+        note(format!(
+            "warning: most devices that installed {release} have stopped checking, and the gate cannot tell whether it is the cause. \
+             Before you deploy it further, see `tidegate device list --known --product {}`",
+            reached.release.product
+        ));
+    }
     let absent = summary.as_ref().map_or(Value::Null, |summary| Value::List(summary.absent.iter().map(text).collect()));
     wait::report(output, &reached, Some(("absent", absent)));
     let stuck = || reached.slots_advice().map(|advice| format!("cannot reach its other targets\n  {advice}"));

@@ -45,7 +45,7 @@ pub async fn summarize(client: &Client, reached: &Reached, selector: &Selector, 
 
 async fn read(
     client: &Client,
-    Reached { release, policy, progress, was_awaited, summary }: &Reached,
+    Reached { release, policy, progress, was_awaited, summary, .. }: &Reached,
     selector: &Selector,
     is_inserted: bool,
 ) -> Outcome<Summary> {

@@ -41,6 +41,8 @@ pub struct Reached {
     pub progress: Option<RolloutProgress>,
     /// Whether it met the condition only during the wait.
     pub was_awaited: bool,
+    /// Whether most of its devices were offline when its gate last compared them.
+    pub are_devices_offline: bool,
     /// Its status.
     pub summary: RolloutSummary,
 }
@@ -64,7 +66,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
     let started = Instant::now();
     let deadline = timeout.and_then(|timeout| started.checked_add(timeout));
     let (mut narrator, mut stragglers) = (Narrator::default(), Stragglers::default());
-    let (mut was_awaited, mut stages) = (false, None);
+    let (mut was_awaited, mut are_devices_offline, mut stages) = (false, false, None);
     loop {
         let now = match fetch::one(client, release).await {
             Ok((summary, read)) => {
@@ -74,6 +76,9 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 if is_reached {
                     stragglers.note_finished(&view, progress, started.elapsed());
                 }
+                // The gate samples no device once the rollout has completed.
+                are_devices_offline &= view.release.rollout.was_completed;
+                are_devices_offline |= summary.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::DevicesOffline));
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
                 if is_reached && !(until == Until::Finished && is_moving) {
                     return Ok(Reached {
@@ -81,6 +86,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                         policy: view.policy().into_owned(),
                         progress: progress.cloned(),
                         was_awaited,
+                        are_devices_offline,
                         summary,
                     });
                 }

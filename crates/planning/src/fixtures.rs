@@ -112,10 +112,14 @@ impl Cluster {
     }
 
     pub fn run(&mut self, command: Command) -> Result<(), String> {
+        self.run_at(command, NOW)
+    }
+
+    pub fn run_at(&mut self, command: Command, proposed_at: Timestamp) -> Result<(), String> {
         let index = self.0.applied_index() + 1;
         let caller = if matches!(command, Command::ControllerStep(_)) { tidegate_machine::settings::CONTROLLER } else { "ops" };
         let (principal, request_id) = (Principal::new(caller).unwrap(), RequestId::new(&format!("r{index}")).unwrap());
-        let entry = Entry { proposed_at: NOW, principal, auth_epoch: 0, request_id, seed: Seed([1; 32]), command };
+        let entry = Entry { proposed_at, principal, auth_epoch: 0, request_id, seed: Seed([1; 32]), command };
         let applied = tidegate_machine::apply(&mut self.0, index, &entry);
         let stamp = Stamp { config_version: self.0.config_version(), epoch: 1, applied_index: index };
         self.1 = compile(&self.1, self.catalog(), &applied.changes, stamp);

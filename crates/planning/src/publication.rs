@@ -8,7 +8,7 @@ use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
     BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, HeldCause, ObjectRef, OverrideId, ProductId, Release,
-    ReleaseId, RolloutState, Spec, Trigger, Urgency, Verb, pacing,
+    ReleaseId, RolloutState, Spec, StageState, Trigger, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -26,6 +26,8 @@ enum Subject {
     Advanced(ReleaseId),
     /// Its adaptive gate has no verdict yet.
     Skipped(ReleaseId),
+    /// The same for its last stage, unless the command adds others.
+    SkippedLast(ReleaseId),
     /// Known before the command is executed.
     Warned(Warning),
     Adopted(ReleaseId),
@@ -54,6 +56,8 @@ pub enum Warning {
         "advancing ends the pacing of {0}: all targets of the stage are offered it at once, so its gate may pause it too late for them"
     )]
     PacingEnded(ReleaseId),
+    #[error("this skips the last gate of {0}, so the rollout finishes before its devices have proven it")]
+    LastGateSkipped(ReleaseId),
     #[error("the pacing of {0} has ended, so resuming offers it to all targets of the stage at once")]
     ResumedUnpaced(ReleaseId),
     #[error("the gate has stopped {1}, which has the same bundle as {0}; see `tidegate rollout status {1}`")]
@@ -100,6 +104,7 @@ impl Publications {
                     subjects.insert(Subject::Advanced(step.release.clone()));
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
                     subjects.extend(skipped_gate(before, &step.release));
+                    subjects.extend(skipped_last_gate(before, &step.release).map(Subject::SkippedLast));
                 }
                 Command::Transition(step) if step.verb == Verb::Complete => {
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
@@ -161,6 +166,9 @@ impl Publications {
             ),
             Subject::Warned(warning) => Some(vec![warning.clone()]),
             Subject::Skipped(_) => None,
+            Subject::SkippedLast(id) => {
+                (find(id)?.rollout.stage_state == StageState::Passed).then(|| vec![Warning::LastGateSkipped(id.clone())])
+            }
             Subject::Advanced(id) => {
                 let stages = find(id)?.rollout.passed.iter().zip(&after.policies().get(id)?.body.stages);
                 let mut opened = stages.rev().map(|(passed, stage)| (passed.exposure == Exposure::All).then_some(stage));
@@ -195,6 +203,7 @@ impl From<&Warning> for types::Warning {
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
+            Warning::LastGateSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
             Warning::StoppedElsewhere(id, _) => ("STOPPED_ELSEWHERE", ObjectRef::Release(id)),
             Warning::FailuresSkipped(id, ..) => ("FAILURES_SKIPPED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
@@ -215,9 +224,7 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
-    let is_stopped = |other: &&Release| {
-        other.rollout.gate_failed || other.rollout.held().is_some_and(|held| held.cause == HeldCause::NoReports)
-    };
+    let is_stopped = |other: &&Release| other.rollout.gate_failed || tidegate_controller::is_held_for_silence(other);
     let mut others = catalog.releases().values().map(|it| &it.body).filter(|it| it.bundle == release.bundle && it.id != *id);
     warnings.extend(others.find(is_stopped).map(|other| Warning::StoppedElsewhere(id.clone(), other.id.clone())));
     Some(warnings)
@@ -234,6 +241,12 @@ fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {
     let rollout = &before.releases().get(release)?.body.rollout;
     let stage = before.policies().get(release)?.body.stages.get(rollout.stage_index as usize)?;
     (stage.is_adaptive() && rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
+}
+
+fn skipped_last_gate(before: &Catalog, release: &ReleaseId) -> Option<ReleaseId> {
+    let (rollout, stages) = (&before.releases().get(release)?.body.rollout, &before.policies().get(release)?.body.stages);
+    let is_last_open = rollout.stage_state != StageState::Passed && rollout.stage_index as usize + 1 == stages.len();
+    (is_last_open && stages.last()?.is_adaptive() && stages.last()?.automatic_gate().is_some()).then(|| release.clone())
 }
 
 /// It omits the stored message, whose counts are from the start of the hold.

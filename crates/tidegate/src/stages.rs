@@ -2,7 +2,8 @@
 
 use tidegate_client::RolloutStatus;
 use tidegate_client::admin::v1::{RolloutProgress, StageProgress};
-use tidegate_model::{Object, RolloutState, StageState};
+use tidegate_model::{Object, Policy, RolloutState, StageState, StoredBody as _};
+use tidegate_planning::StageEnd;
 
 use crate::drawing::stacked;
 
@@ -21,13 +22,15 @@ pub fn render(status: &RolloutStatus) -> Vec<String> {
     };
     let is_withdrawn = rollout.state == RolloutState::RolledBack;
     let width = progress.stages.iter().map(|stage| stage.name.chars().count()).max().unwrap_or_default();
+    let policy = status.policy.as_ref().and_then(Policy::of);
     let mut out = Vec::new();
     for (number, stage) in progress.stages.iter().enumerate() {
         let order = number.cmp(&current);
         let bar = bar(stage, order.is_eq().then_some(progress));
+        let end = policy.and_then(|policy| StageEnd::of(&stored.body, &policy.body, number)).unwrap_or(StageEnd::Passed).as_str();
         let summary = match order {
-            std::cmp::Ordering::Less if is_withdrawn || progress.held.is_some() => format!("passed; {}", reports(stage)),
-            std::cmp::Ordering::Less => format!("passed; {}", outcomes(stage)),
+            std::cmp::Ordering::Less if is_withdrawn || progress.held.is_some() => format!("{end}; {}", reports(stage)),
+            std::cmp::Ordering::Less => format!("{end}; {}", outcomes(stage)),
             std::cmp::Ordering::Equal if rollout.state == RolloutState::Draft => "not published".to_owned(),
             std::cmp::Ordering::Equal if rollout.held().is_some() => format!("held; {}", reports(stage)),
             std::cmp::Ordering::Equal if is_withdrawn => reports(stage),

@@ -549,7 +549,7 @@ fn advancing_warns_if_it_ends_the_pacing() {
     for (wanted, is_paced) in [(new("2.0.0"), true), (to("2.0.0", "prod"), false)] {
         let mut cluster = Cluster::with_versions(&["1.0.0"]);
         let ended = Warning::PacingEnded(cluster.deploy(wanted).release);
-        assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), Vec::from_iter(is_paced.then_some(ended)));
+        assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE).contains(&ended), is_paced);
     }
 }
 
@@ -580,10 +580,49 @@ fn deploying_warns_if_the_devices_of_another_environment_are_silent_on_the_bundl
 }
 
 #[test]
-fn pacing_ends_only_once() {
+fn each_advance_of_the_built_in_policy_has_its_own_warning() {
     let mut cluster = Cluster::with_versions(&["1.0.0"]);
-    cluster.deploy(new("2.0.0"));
-    assert_eq!([(); 2].map(|()| cluster.warnings_of("web-2.0.0", ADVANCE).len()), [1, 0]);
+    let release = cluster.deploy(new("2.0.0")).release;
+    assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), [Warning::PacingEnded(release.clone())]);
+    assert_eq!(cluster.warnings_of("web-2.0.0", ADVANCE), [Warning::LastGateSkipped(release)]);
+}
+
+#[test]
+fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
+    use tidegate_model::{ControllerStep, Evidence, Outcomes, StepAction};
+
+    use crate::StageEnd::{self, Ended, Passed, Skipped};
+    let ends_after = |steps: &[&str]| {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        let release = cluster.deploy(new("2.0.0")).release;
+        let stage = Outcomes { attempted: 1, succeeded: 1, ..Outcomes::default() };
+        let pass = StepAction::Pass { domain: None, evidence: Evidence { stage, ..Evidence::default() } };
+        let by_operator = |verb| {
+            Command::Transition(Transition { reason: Some("urgent".to_owned()), ..Transition::new(release.clone(), verb) })
+        };
+        for (day, step) in
+            (1..).zip(steps.iter().flat_map(|step| if *step == "pass" { vec!["settle", step] } else { vec![*step] }))
+        {
+            let expected_version = cluster.catalog().releases()[&release].version;
+            let by_gate = |step| Command::ControllerStep(ControllerStep { release: release.clone(), expected_version, step });
+            let command = match step {
+                "advance" => by_operator(ADVANCE),
+                "complete" => by_operator(Verb::Complete),
+                "settle" => by_gate(StepAction::Settle { domain: None }),
+                _ => by_gate(pass.clone()),
+            };
+            cluster.run_at(command, NOW.plus(tidegate_model::Span::from_days(day))).unwrap();
+        }
+        let policy = graph::policy(cluster.catalog(), &release);
+        [0, 1].map(|index| StageEnd::of(&cluster.catalog().releases()[&release].body, &policy, index))
+    };
+    assert_eq!(ends_after(&[]), [None, None]);
+    assert_eq!(ends_after(&["pass"]), [Some(Passed), None]);
+    assert_eq!(ends_after(&["pass", "pass"]), [Some(Passed); 2]);
+    assert_eq!(ends_after(&["advance"]), [Some(Skipped), None]);
+    assert_eq!(ends_after(&["advance", "advance"]), [Some(Ended), Some(Skipped)]);
+    assert_eq!(ends_after(&["complete"]), [Some(Skipped); 2]);
+    assert_eq!(ends_after(&["pass", "complete"]), [Some(Passed), Some(Skipped)]);
 }
 
 #[test]

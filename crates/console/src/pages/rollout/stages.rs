@@ -2,7 +2,8 @@
 
 use std::cmp::Ordering;
 
-use tidegate_model::{CellState, Exposure, Gate, Policy, Release, RolloutState, Stage, StageState, pacing};
+use tidegate_model::{CellState, Exposure, Gate, Policy, Release, RolloutState, Stage, pacing};
+use tidegate_planning::StageEnd;
 use tidegate_proto::admin::v1::RolloutProgress;
 
 use crate::context::Context;
@@ -17,12 +18,14 @@ pub fn stages(cx: &Context<'_>, release: &Release, policy: &Policy, progress: Op
     let current = pacing::current_exposure(release, policy);
     for (index, stage) in (0..).zip(&policy.stages) {
         let order = u32::cmp(&index, &rollout.stage_index);
-        let badge = match (order, rollout.state) {
-            (Ordering::Less, _) => Badge::new(Tone::Good, "Passed"),
-            (Ordering::Equal, _) if rollout.stage_state == StageState::Passed => Badge::new(Tone::Good, "Passed"),
-            (Ordering::Greater, RolloutState::Completed | RolloutState::RolledBack) => Badge::new(Tone::Neutral, "Skipped"),
-            (Ordering::Greater, _) | (_, RolloutState::Draft) => Badge::new(Tone::Neutral, "Pending"),
-            (Ordering::Equal, _) => summary::badge(cx, release),
+        let badge = match (StageEnd::of(release, policy, index as usize), order, rollout.state) {
+            (Some(StageEnd::Passed), ..) => Badge::new(Tone::Good, "Passed"),
+            (Some(StageEnd::Ended), ..) => Badge::new(Tone::Neutral, "Ended"),
+            (Some(StageEnd::Skipped), ..) | (_, Ordering::Greater, RolloutState::RolledBack) => {
+                Badge::new(Tone::Neutral, "Skipped")
+            }
+            (None, Ordering::Greater, _) | (None, _, RolloutState::Draft) => Badge::new(Tone::Neutral, "Pending"),
+            (None, Ordering::Less | Ordering::Equal, _) => summary::badge(cx, release),
         };
         let judged = progress.and_then(|progress| progress.stages.get(index as usize));
         let counts = judged.and_then(|stage| stage.counts).map(|counts| [counts.succeeded, counts.failed, counts.running]);

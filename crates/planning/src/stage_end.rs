@@ -1,0 +1,54 @@
+//! Whether a stage that is over has passed its gate.
+
+use tidegate_model::limits::DEVICE_KEYS_MAX;
+use tidegate_model::{Exposure, Policy, Release, RolloutState, StageState, pacing};
+
+use crate::targeting::SKIPPED;
+use crate::wait::was_gate_skipped;
+
+/// How a stage has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StageEnd {
+    /// By its gate, or by an operator if it has no automatic one.
+    Passed,
+    /// By an operator, without the verdict of its gate.
+    Skipped,
+    /// In either way. A rollout keeps only its last verdict; the audit log has the others.
+    Ended,
+}
+
+impl StageEnd {
+    /// `None` while the stage at `index` is pending or open, or if it was withdrawn then.
+    pub fn of(release: &Release, policy: &Policy, index: usize) -> Option<Self> {
+        let (rollout, stage) = (&release.rollout, policy.stages.get(index)?);
+        let current = rollout.stage_index as usize;
+        let Some(passed) = rollout.passed.get(index) else {
+            let end = if index > current || stage.automatic_gate().is_some() { Self::Skipped } else { Self::Passed };
+            return (rollout.state == RolloutState::Completed).then_some(end);
+        };
+        let lacks_verdict = rollout.stage_state == StageState::Passed && was_gate_skipped(release, policy);
+        // Resuming drops the stored verdict.
+        let was_resumed = rollout.acknowledged_at > rollout.stage_settled_at;
+        // A gate that passes hands its pace on to the next stage, unless the roster is full. That ends with the next stage.
+        let is_full = (rollout.admitted.len() + rollout.dismissed.len()).max(rollout.admitted_max as usize) >= DEVICE_KEYS_MAX;
+        let is_unpaced = pacing::continues_pace(policy, index + 1) && passed.exposure == Exposure::All && !is_full;
+        Some(if stage.exposure == SKIPPED || is_unpaced && index + 1 == rollout.passed.len() {
+            Self::Skipped
+        } else if lacks_verdict && index == current {
+            if was_resumed { Self::Ended } else { Self::Skipped }
+        } else if lacks_verdict && is_unpaced && index + 1 == current {
+            Self::Ended
+        } else {
+            Self::Passed
+        })
+    }
+
+    /// The word for it.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Passed => "passed",
+            Self::Skipped => "skipped",
+            Self::Ended => "ended",
+        }
+    }
+}

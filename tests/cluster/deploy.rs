@@ -431,7 +431,12 @@ async fn promote_names_its_draft_and_avoids_the_id_of_another_product() {
     site.cluster.apply("{kind: cohort, id: prod, product: app}").await;
     let line = "rollout promote app-1.0.0 --to prod";
     assert_has(&site.run(line, 0).await.1, &["tidegate rollout publish app-prod-1.0.0"]);
-    assert_has(&site.run(line, 1).await.1, &["app-prod-1.0.0 already exists"]);
+    assert_has(
+        &site.run(line, 1).await.1,
+        &["app-prod-1.0.0 already exists", "promoted already", "rollout publish app-prod-1.0.0"],
+    );
+    site.run("rollout publish app-prod-1.0.0", 0).await;
+    assert_has(&site.run(line, 1).await.1, &["promoted already", "rollout status app-prod-1.0.0"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,12 +75,24 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
             let hint = format!("\n  to stop offering it: tidegate rollout disable {}", transition.release);
             return Err(if is_completed { Failure::Refused(format!("{}{hint}", Failure::from(error))) } else { error.into() });
         }
-        Err(error) if matches!(command, Rollout::Promote { .. }) && error.code() == "ALREADY_EXISTS" => {
-            return Err(Failure::Refused(format!("{error}\n  if that is another product's release, choose an ID with --as")));
+        Err(error) if let (Verb::Promote { to, .. }, "ALREADY_EXISTS") = (&transition.verb, error.code()) => {
+            return Err(Failure::Refused(format!("{error}\n  {}", promotion_hint(client, &transition.release, to).await?)));
         }
         Err(error) => return Err(error.into()),
     }
     Ok(())
+}
+
+/// What to do if the ID or version of a promoted copy is taken.
+async fn promotion_hint(client: &Client, source: &ReleaseId, to: &CohortId) -> Outcome<String> {
+    let (source, _) = current(client, source).await?;
+    let (catalog, _) = lookup::catalog(client, &source.product).await?;
+    let copy = catalog.releases().values().map(|it| &it.body).find(|it| it.cohort == *to && it.bundle == source.bundle);
+    Ok(match copy {
+        Some(copy) if copy.linked => format!("it has been promoted already; see `tidegate rollout status {}`", copy.id),
+        Some(copy) => format!("it has been promoted already; to publish the draft: tidegate rollout publish {}", copy.id),
+        None => "that release has another bundle; choose an ID with --as".to_owned(),
+    })
 }
 
 /// The states in which a command with `--if-needed` has nothing to do. A repeated `publish` does not resume a paused rollout.

@@ -107,8 +107,10 @@ impl Timing {
             |missing: Option<_>| [Some((None, Standing::Soaking(Proof::Check))), self.silence.and(missing), None, None, None];
         let is_unchecked = contact.unchecked_since.is_some_and(|at| at <= since);
         // Passing a stage gives a device that has been missing since its update no new deadline.
-        let missed_at = contact.overdue_after.filter(|_| is_unchecked).map(|after| self.missing_at(soaked_at, after));
-        if missed_at <= self.continued_at && missed_at > self.acknowledged.map(|(at, _)| at) {
+        let missed_after = |after: Option<Span>| after.filter(|_| is_unchecked).map(|after| self.missing_at(soaked_at, after));
+        let was_missing = |at| at <= self.continued_at && at > self.acknowledged.map(|(at, _)| at);
+        let missed_at = missed_after(contact.overdue_after);
+        if was_missing(missed_at) {
             return awaiting(Some((missed_at, Standing::Missing)));
         }
         // After completion only its first check is awaited. If that came before its report, the next is logged a little later.
@@ -132,7 +134,8 @@ impl Timing {
         let mut timeline = proven(Proof::Time { is_overdue: false });
         let overdue = Standing::Proven(Proof::Time { is_overdue: true });
         let usual = self.usual_overdue_after().filter(|after| !self.covers_loss(self.missing_at(soaked_at, *after)));
-        timeline[2] = self.silence.and(usual).map(|after| (missing_at(after), overdue));
+        let missed_at = missed_after(usual).filter(|at| was_missing(Some(*at)));
+        timeline[2] = self.silence.and(usual).map(|after| (missed_at.or(missing_at(after)), overdue));
         timeline
     }
 

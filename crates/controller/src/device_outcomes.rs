@@ -158,7 +158,12 @@ impl Table<'_> {
         let membership = Membership::of(catalog, product);
         let mut count = |device: &Loaded<'_>, trial: Option<&Trial>| {
             let known = device.known();
-            self.add_device(known.key, known.seen, trial, value_of(&membership, &known, attribute));
+            self.add_device(
+                known.key,
+                known.seen,
+                trial,
+                value_of(&membership, &known, ran_before(known.seen, trial), attribute),
+            );
         };
         let mut attempts = health.attempts(release).peekable();
         let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
@@ -189,7 +194,7 @@ impl Table<'_> {
     }
 
     fn add_device(&mut self, key: &DeviceKey, seen: Option<&Seen>, trial: Option<&Trial>, value: &str) {
-        let before = trial.map_or_else(|| seen?.runs.clone(), |trial| trial.before.clone());
+        let before = ran_before(seen, trial).cloned();
         let offered_at = seen.and_then(|seen| seen.offer_of(self.release));
         let is_lost = || self.held.zip(seen).is_some_and(|(view, seen)| self.health.is_lost(view, key, seen, self.now));
         let column = match self.column(trial, offered_at, Contact::of(seen, self.release), seen.map(|seen| seen.at)) {
@@ -246,4 +251,9 @@ enum Column {
     Ended(Ending),
     Silent,
     Open(Phase),
+}
+
+/// The release from which a device updates, or would.
+fn ran_before<'a>(seen: Option<&'a Seen>, trial: Option<&'a Trial>) -> Option<&'a ReleaseId> {
+    trial.map_or_else(|| seen?.runs.as_ref(), |trial| trial.before.as_ref())
 }

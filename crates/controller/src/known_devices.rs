@@ -131,17 +131,24 @@ pub fn count_versions(
     for loaded in Loaded::scan(catalog, health, &product.id, None) {
         let known = loaded.known();
         let runs = known.seen.and_then(|seen| seen.runs.clone());
-        *counts.entry((runs, value_of(&membership, &known, attribute).to_owned())).or_default() += 1;
+        let value = value_of(&membership, &known, runs.as_ref(), attribute).to_owned();
+        *counts.entry((runs, value)).or_default() += 1;
     }
     counts
 }
 
 /// Value of an attribute by which devices are counted; `cohort` is the cohort that a device is in. Empty if it has none.
-pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attribute: Option<&str>) -> &'a str {
+/// The version stands in for the `release` under which the device is counted, so it is empty if there is one.
+pub(crate) fn value_of<'a>(
+    membership: &Membership<'a>,
+    known: &Known<'a>,
+    release: Option<&ReleaseId>,
+    attribute: Option<&str>,
+) -> &'a str {
     let value = match attribute {
         None => None,
         Some("cohort") => membership.cohort_of(known.record, known).map(CohortId::as_str),
-        Some(VERSION_ATTRIBUTE) => known.seen.and_then(|seen| seen.unreleased_version()),
+        Some(VERSION_ATTRIBUTE) => known.seen.filter(|_| release.is_none()).and_then(|seen| seen.unreleased_version()),
         Some(name) => known.resolved_attribute(name),
     };
     value.unwrap_or_default()

@@ -228,6 +228,14 @@ fn a_fault_of_one_version_without_a_release_reaches_ten_of_its_devices_and_is_na
     let rows = count_outcomes(state.catalog(), health, &release_id("r1"), Some("tidegate.version"), *now).unwrap().counts;
     let rows = BTreeSet::from_iter(rows.iter().map(|row| (row.value.as_str(), row.succeeded > 0)));
     assert_eq!(rows, [("0.0.7", false), ("0.0.8", true)].into());
+    let product = &state.catalog().products()[&os()].body;
+    let versions = tidegate_controller::count_versions(state.catalog(), health, product, Some("tidegate.version"));
+    assert!(versions.keys().all(|(runs, version)| runs.is_some() == version.is_empty()), "{versions:?}");
+    let mut later = fleet.runner.clone();
+    let device = *fleet.updated.first().unwrap();
+    later.notes(device, "r2", Succeeded, "");
+    let rows = count_outcomes(state.catalog(), &later.health, &release_id("r2"), Some("tidegate.version"), *now).unwrap().counts;
+    assert_eq!((rows[0].value.as_str(), &rows[0].before), ("", &Some(release_id("r1"))));
 
     fleet.runner.act_because("r1", Verb::Resume { acknowledge: true }, "they fail every update");
     // Five are too many for their slice, but not for the whole stage. They retry more often than outcomes are stored.

@@ -138,13 +138,15 @@ pub fn containers(target: &Target) -> Vec<Spec> {
     if target.is_new { vec![Spec::Product(new_product(target)), Spec::Cohort(new_cohort(target))] } else { Vec::new() }
 }
 
+/// The default ID of a version's bundle.
+pub(crate) fn bundle_id(product: &ProductId, version: &VersionText) -> Result<BundleId, Error> {
+    BundleId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)
+}
+
 /// Builds the bundle of version `number`. Its ID defaults to `PRODUCT-VERSION`.
 pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Option<BundleId>) -> Result<Bundle, Error> {
     let (product, version) = (&target.product, version(target.scheme, number)?);
-    let id = match id {
-        Some(id) => id,
-        None => BundleId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)?,
-    };
+    let id = id.map_or_else(|| bundle_id(product, &version), Ok)?;
     let bundle = Bundle { version: Some(version), artifacts, ..Bundle::new(id, product.clone()) };
     bundle.validate().into_iter().next().map_or(Ok(bundle), |error| Err(Error::Object(error)))
 }

@@ -66,7 +66,8 @@ pub fn environment(
     Some(Environment { target, selector, new_objects })
 }
 
-/// The ID of a version's release: that of a copy which an environment's cohort started with, or else the default one.
+/// The ID of a version's release: that of a copy which an environment's cohort started with, or else the default one. If that does not
+/// exist, and the version's bundle has come into the cohort under another ID, as by a promotion, it is that one.
 pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionText) -> Result<ReleaseId, release::Error> {
     let cohort = environment::parent(catalog, &target.product, &target.cohort)
         .and_then(|_| catalog.cohorts().get(&(target.product.clone(), target.cohort.clone())));
@@ -75,7 +76,16 @@ pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionTe
             catalog.releases().values().filter(|stored| stored.created.config_version == cohort.created.config_version);
         initial.find(|stored| stored.body.cohort == target.cohort && stored.body.version.as_ref() == Some(version))
     });
-    first.map_or_else(|| target.release_id(version), |stored| Ok(stored.body.id.clone()))
+    if let Some(first) = first {
+        return Ok(first.body.id.clone());
+    }
+    let (usual, bundle) = (target.release_id(version)?, release::bundle_id(&target.product, version).ok());
+    let is_same = |it: &Release| {
+        (&it.cohort, Some(&it.bundle)) == (&target.cohort, bundle.as_ref()) && it.version.as_ref() == Some(version)
+    };
+    let others = catalog.releases().values().filter(|stored| is_same(&stored.body));
+    let other = (!catalog.releases().contains_key(&usual)).then(|| others.max_by_key(|stored| stored.created)).flatten();
+    Ok(other.map_or(usual, |stored| stored.body.id.clone()))
 }
 
 /// Whether devices can leave the cohort without escaping a hold, a required release or a rule that an operator has set for it.

@@ -28,6 +28,7 @@ fn of_publications(
 ) -> Vec<types::Warning> {
     let mut warnings = publications.warnings(outcome, after);
     warnings.extend(publications.skipped_failures(|| node.events.evidence()));
+    warnings.extend(publications.offline_devices(after, &node.events.releases_with_offline_devices()));
     warnings.iter().map(types::Warning::from).collect()
 }
 

@@ -129,6 +129,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         progress.waits.extend(reports.queries.describe(&view));
     } else if let Some(ledger) = reports.ledgers.get(view.release()) {
         let population = Some(&ledger.summary().population).filter(|_| view.rollout().state == RolloutState::Completed);
+        progress.waits.extend(population.and_then(crate::adaptive::retrying_finding));
         progress.waits.extend(population.and_then(crate::adaptive::acknowledged_finding));
         progress.waits.extend(population.and_then(crate::adaptive::weak_proof_finding));
         progress.waits.extend(ledger.summary().metrics.iter().map(ToString::to_string));

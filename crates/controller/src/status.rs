@@ -169,10 +169,10 @@ impl Statuses {
         status.counts = self.counts(&status, counters);
         let mut conditions = offer::conditions(self, &status);
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
-        conditions.extend(counters.filter(|counters| counters.are_offline).map(|_| Condition::from(Cause::DevicesOffline)));
+        conditions.extend(counters.filter(|counters| counters.waits.offline).map(|_| Condition::from(Cause::DevicesOffline)));
         conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
         if let Some(held) = status.held.as_ref().filter(|_| has_passed) {
-            conditions.push(Cause::from(held.cause).into());
+            conditions.push(Cause::of_held(held).into());
         }
         if is_active {
             let recent = || self.recent_waits.get(&release.id).filter(|(stage, _)| *stage == release.rollout.stage_index);

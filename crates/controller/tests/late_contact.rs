@@ -212,6 +212,24 @@ fn a_release_that_was_advanced_to_everybody_is_paused_once_it_has_cut_off_most_d
 }
 
 #[test]
+fn canaries_without_a_known_interval_stay_missing_after_an_advance() {
+    let mut fleet = Fleet { is_regular: |_, secs| secs >= 4 * STEP, ..Fleet::continuous(300) };
+    assert!(fleet.play(12, |_| IS_CUT_OFF).status().contains("10 missing"), "{}", fleet.status());
+    fleet.runner.act_because("r1", Verb::Advance { domain: None }, "urgent");
+    assert!(fleet.status().contains("10 missing"), "{}", fleet.status());
+    assert_eq!(fleet.runner.release("r1").rollout.state, RolloutState::Paused);
+}
+
+#[test]
+fn the_status_of_a_completed_release_names_a_first_failure() {
+    let mut fleet = Fleet::continuous(20).introduced();
+    fleet.play(29, |_| SUCCEEDS).runner.expect("r1", COMPLETED);
+    fleet.check(20, true);
+    fleet.runner.reports(20, "r1", tidegate_controller::EventKind::Failed, "");
+    assert!(fleet.status().contains("failed once and may retry: 1;"), "{}", fleet.status());
+}
+
+#[test]
 fn a_release_with_a_waitlist_is_paused_once_it_has_cut_off_the_devices_that_need_no_slot() {
     for (new, is_paused) in [(3, false), (8, true)] {
         let mut fleet =

@@ -122,6 +122,7 @@ fn devices_that_are_down_keep_their_slots_until_an_operator_frees_them() {
     assert!(waits.contains("0 of 2 updating, 6 queued, 2 down since their update (d0, d1)"), "{waits}");
     let statuses = tidegate_controller::status::Statuses::new(&runner.state, runner.now).with_health(&runner.health);
     assert_eq!(statuses.of(runner.release("r1"), None).cause().as_str(), "NO_UPDATE_SLOT");
+    assert_eq!(statuses.of(runner.release("r1"), None).command().as_deref(), Some("tidegate rollout outcomes r1"));
     assert_eq!(slots(runner.delete(ObjectRef::Hold(hold_id(&os(), &cohort_id("stable"))))), "d2 d3");
 }
 

@@ -47,6 +47,13 @@ impl Events {
         if is_withheld { statuses.withholding(crate::needs_monitoring) } else { statuses }
     }
 
+    /// The releases most of whose devices were offline when the cache was last refreshed.
+    #[must_use]
+    pub fn releases_with_offline_devices(&self) -> Vec<ReleaseId> {
+        let waits = self.recent_waits.lock().unwrap_or_else(PoisonError::into_inner);
+        waits.iter().filter(|(_, (_, waits))| waits.offline).map(|(id, _)| id.clone()).collect()
+    }
+
     /// The leader's counters of these rollouts, with one request and no scan. Those that it does not have in time are left out.
     pub async fn counters(self: &Arc<Self>, releases: Vec<ReleaseId>) -> BTreeMap<ReleaseId, Counters> {
         if releases.is_empty() {
@@ -103,7 +110,7 @@ fn encode(counters: &Counters) -> wire::RolloutCounters {
         awaits_doubtful: counters.waits.doubtful,
         metrics: counters.metrics.iter().map(encode_metric).collect(),
         awaits_waitlist: counters.waits.waitlist,
-        are_offline: counters.are_offline,
+        are_offline: counters.waits.offline,
         failing_slice: counters.failing_slice.clone(),
         held: counters.held.as_ref().map(Into::into),
         resends_until_ms: counters.waits.resends_until.map(Timestamp::as_millis),
@@ -130,7 +137,6 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
         online: counters.online,
         remaining: counters.remaining_ms.map(tidegate_model::Span::from_millis),
         metrics: counters.metrics.iter().filter_map(decode_metric).collect(),
-        are_offline: counters.are_offline,
         failing_slice: counters.failing_slice.clone(),
         waits: Waits {
             targets: counters.awaits_blocked.then_some(awaited),
@@ -139,6 +145,7 @@ fn decode(counters: &wire::RolloutCounters) -> Counters {
             metric: counters.awaits_metric,
             doubtful: counters.awaits_doubtful,
             waitlist: counters.awaits_waitlist,
+            offline: counters.are_offline,
         },
         held,
     }

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_controller::status::Cause;
 use tidegate_eligibility::{counts_as_required, missed_by_revert};
 use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
-    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, HeldCause, ObjectRef, OverrideId, ProductId, Release,
+    BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, ProductId, Release,
     ReleaseId, RolloutState, Spec, StageState, Trigger, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
@@ -30,6 +31,8 @@ enum Subject {
     SkippedLast(ReleaseId),
     /// Known before the command is executed.
     Warned(Warning),
+    /// It is published, and gains stages.
+    Widened(ReleaseId),
     Adopted(ReleaseId),
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
@@ -58,6 +61,12 @@ pub enum Warning {
     PacingEnded(ReleaseId),
     #[error("this skips the last gate of {0}, so the rollout finishes before its devices have proven it")]
     LastGateSkipped(ReleaseId),
+    #[error("this skips the remaining gates of {0}: all devices are offered it at once, without a verdict")]
+    GatesSkipped(ReleaseId),
+    #[error(
+        "most devices that installed {1} have stopped checking, and its gate cannot tell whether it is the cause; see `tidegate rollout status {1}`"
+    )]
+    DevicesOffline(ReleaseId, ReleaseId),
     #[error("the pacing of {0} has ended, so resuming offers it to all targets of the stage at once")]
     ResumedUnpaced(ReleaseId),
     #[error("the gate has stopped {1}, which has the same bundle as {0}; see `tidegate rollout status {1}`")]
@@ -65,7 +74,7 @@ pub enum Warning {
     #[error("this skips the gate of {0}, although {1} of {2} devices that tried it have failed")]
     FailuresSkipped(ReleaseId, u64, u64),
     #[error("this overrides the hold of {0}: {cause}", cause = describe(*.1))]
-    HoldOverridden(ReleaseId, HeldCause),
+    HoldOverridden(ReleaseId, Cause),
     #[error("override {0} sends these machines to {1} without a gate, even from a higher version")]
     Pinned(OverrideId, BundleId),
     #[error(
@@ -84,6 +93,7 @@ impl Publications {
             Spec::Policy(policy) if matches!(policy.trigger, Trigger::After(_)) => {
                 Some(Subject::Triggered(policy.release.clone()))
             }
+            Spec::Policy(policy) if gains_stages(before, policy) => Some(Subject::Widened(policy.release.clone())),
             Spec::Cohort(cohort) if cohort.follows.is_some() => {
                 Some(Subject::Follower(cohort.product.clone(), cohort.id.clone()))
             }
@@ -107,6 +117,7 @@ impl Publications {
                     subjects.extend(skipped_last_gate(before, &step.release).map(Subject::SkippedLast));
                 }
                 Command::Transition(step) if step.verb == Verb::Complete => {
+                    subjects.extend(skipped_gates(before, &step.release).map(Subject::Warned));
                     subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
                     subjects.extend(skipped_gate(before, &step.release));
                 }
@@ -129,6 +140,16 @@ impl Publications {
             let (failed, tried) =
                 evidence().outcomes(id).values().fold((0, 0), |sum, it| (sum.0 + it.failed, sum.1 + it.attempted));
             (failed > 0).then(|| Warning::FailuresSkipped(id.clone(), failed, tried))
+        })
+    }
+
+    /// The warnings about a bundle that goes to more devices, while most of those that have it are `offline`.
+    pub fn offline_devices(&self, after: &Catalog, offline: &[ReleaseId]) -> impl Iterator<Item = Warning> {
+        let bundle = |id: &ReleaseId| after.releases().get(id).map(|stored| &stored.body.bundle);
+        self.0.iter().filter_map(move |subject| {
+            let (Subject::Published(id) | Subject::Widened(id)) = subject else { return None };
+            let other = offline.iter().find(|other| bundle(other).is_some_and(|other| Some(other) == bundle(id)))?;
+            Some(Warning::DevicesOffline(id.clone(), other.clone()))
         })
     }
 
@@ -165,7 +186,7 @@ impl Publications {
                     .collect(),
             ),
             Subject::Warned(warning) => Some(vec![warning.clone()]),
-            Subject::Skipped(_) => None,
+            Subject::Skipped(_) | Subject::Widened(_) => None,
             Subject::SkippedLast(id) => {
                 (find(id)?.rollout.stage_state == StageState::Passed).then(|| vec![Warning::LastGateSkipped(id.clone())])
             }
@@ -203,7 +224,8 @@ impl From<&Warning> for types::Warning {
             Warning::FollowerNotGated(id, _) => ("FOLLOWER_NOT_GATED", ObjectRef::Release(id)),
             Warning::CopyNotReverted(id, _) => ("COPY_NOT_REVERTED", ObjectRef::Release(id)),
             Warning::PacingEnded(id) | Warning::ResumedUnpaced(id) => ("PACING_ENDED", ObjectRef::Release(id)),
-            Warning::LastGateSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
+            Warning::LastGateSkipped(id) | Warning::GatesSkipped(id) => ("LAST_GATE_SKIPPED", ObjectRef::Release(id)),
+            Warning::DevicesOffline(id, _) => ("DEVICES_OFFLINE", ObjectRef::Release(id)),
             Warning::StoppedElsewhere(id, _) => ("STOPPED_ELSEWHERE", ObjectRef::Release(id)),
             Warning::FailuresSkipped(id, ..) => ("FAILURES_SKIPPED", ObjectRef::Release(id)),
             Warning::HoldOverridden(id, _) => ("HOLD_OVERRIDDEN", ObjectRef::Release(id)),
@@ -230,6 +252,11 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     Some(warnings)
 }
 
+fn gains_stages(before: &Catalog, policy: &Policy) -> bool {
+    before.releases().get(&policy.release).is_some_and(|stored| stored.body.linked)
+        && before.policies().get(&policy.release).is_some_and(|stored| stored.body.stages.len() < policy.stages.len())
+}
+
 fn unpaced_resume(before: &Catalog, id: &ReleaseId) -> Option<Warning> {
     let (release, policy) = (&before.releases().get(id)?.body, &before.policies().get(id)?.body);
     let is_unpaced = pacing::current_exposure(release, policy) == Some(&Exposure::All);
@@ -243,25 +270,36 @@ fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {
     (stage.is_adaptive() && rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
 }
 
-fn skipped_last_gate(before: &Catalog, release: &ReleaseId) -> Option<ReleaseId> {
+/// How many stages have not passed, if the last has an adaptive gate that would decide by itself.
+fn stages_to_judge(before: &Catalog, release: &ReleaseId) -> Option<usize> {
     let (rollout, stages) = (&before.releases().get(release)?.body.rollout, &before.policies().get(release)?.body.stages);
-    let is_last_open = rollout.stage_state != StageState::Passed && rollout.stage_index as usize + 1 == stages.len();
-    (is_last_open && stages.last()?.is_adaptive() && stages.last()?.automatic_gate().is_some()).then(|| release.clone())
+    stages.last()?.automatic_gate().filter(|gate| gate.adaptive)?;
+    stages.len().checked_sub(rollout.passed.len())
+}
+
+fn skipped_last_gate(before: &Catalog, release: &ReleaseId) -> Option<ReleaseId> {
+    (stages_to_judge(before, release)? == 1).then(|| release.clone())
+}
+
+fn skipped_gates(before: &Catalog, release: &ReleaseId) -> Option<Warning> {
+    (stages_to_judge(before, release)? > 0).then(|| Warning::GatesSkipped(release.clone()))
 }
 
 /// It omits the stored message, whose counts are from the start of the hold.
 fn overridden_hold(before: &Catalog, release: &ReleaseId) -> Option<Warning> {
-    Some(Warning::HoldOverridden(release.clone(), before.releases().get(release)?.body.rollout.held()?.cause))
+    Some(Warning::HoldOverridden(release.clone(), Cause::of_held(&before.releases().get(release)?.body.rollout.held()?)))
 }
 
-const fn describe(cause: HeldCause) -> &'static str {
+fn describe(cause: Cause) -> &'static str {
     match cause {
-        HeldCause::NoDevices => "no known device matches it",
-        HeldCause::NoOffers => "no device has been offered it",
-        HeldCause::NoReports => "devices have not finished the update, or have stopped checking since",
-        HeldCause::DownloadErrors => "devices cannot download it",
-        HeldCause::TooFewSuccesses => "its gate has too little evidence",
-        HeldCause::ReportsRefused => "the cluster refuses the reports of devices",
+        Cause::NoDevices => "no known device matches it",
+        Cause::NoOffers => "no device has been offered it",
+        Cause::NoReports => "devices have not finished the update, or have stopped checking since",
+        Cause::DownloadErrors => "devices cannot download it",
+        Cause::TooFewSuccesses => "its gate has too little evidence",
+        Cause::ReportsRefused => "the cluster refuses the reports of devices",
+        Cause::QueryUnavailable => "its Prometheus query returns no data, or cannot be run",
+        other => other.as_str(), // No other cause is that of a hold.
     }
 }
 

@@ -1,7 +1,7 @@
 //! Whether a stage that is over has passed its gate.
 
 use tidegate_model::limits::DEVICE_KEYS_MAX;
-use tidegate_model::{Exposure, Policy, Release, RolloutState, StageState, pacing};
+use tidegate_model::{Exposure, Policy, Release, RolloutState, StageState, pacing, roster};
 
 use crate::targeting::SKIPPED;
 use crate::wait::was_gate_skipped;
@@ -32,11 +32,15 @@ impl StageEnd {
         // A gate that passes hands its pace on to the next stage, unless the roster is full. That ends with the next stage.
         let is_full = (rollout.admitted.len() + rollout.dismissed.len()).max(rollout.admitted_max as usize) >= DEVICE_KEYS_MAX;
         let is_unpaced = pacing::continues_pace(policy, index + 1) && passed.exposure == Exposure::All && !is_full;
-        Some(if stage.exposure == SKIPPED || is_unpaced && index + 1 == rollout.passed.len() {
+        let is_before_last = is_unpaced && index + 1 == current;
+        // Devices have succeeded without a slot. Earlier targets, and those that came after the verdict, needed none.
+        let exceeds_roster = rollout.evidence.stage.succeeded > roster::size(rollout);
+        let was_opened = is_before_last && exceeds_roster && index == 0 && !rollout.gate_failed;
+        Some(if stage.exposure == SKIPPED || is_unpaced && index + 1 == rollout.passed.len() || was_opened {
             Self::Skipped
         } else if lacks_verdict && index == current {
             if was_resumed { Self::Ended } else { Self::Skipped }
-        } else if lacks_verdict && is_unpaced && index + 1 == current {
+        } else if is_before_last && (lacks_verdict || exceeds_roster) {
             Self::Ended
         } else {
             Self::Passed

@@ -109,6 +109,14 @@ pub(crate) fn acknowledged(population: &Population) -> Option<String> {
     Some(format!("acknowledged failures: {devices}, including any missing devices; the gate counts only new failures"))
 }
 
+/// Says so if some devices have failed, but count as without an outcome so far.
+pub(crate) fn retrying(population: &Population) -> Option<String> {
+    let devices = Some(population.admitted.retrying + population.outside.retrying).filter(|devices| *devices > 0)?;
+    Some(format!(
+        "failed once and may retry: {devices}; they count as without an outcome until they fail again or their deadline ends"
+    ))
+}
+
 /// Says so if only time has proven some devices.
 pub(crate) fn weak_proof(population: &Population) -> Option<String> {
     let weak = Some(population.admitted.unchecked + population.outside.unchecked).filter(|weak| *weak > 0)?;

@@ -180,7 +180,7 @@ impl Status<'_> {
             Action::CheckOutcomes if let Some(to) = &self.release.rollout.revert_to => {
                 format!("events tail --release {to}")
             }
-            Action::CheckOutcomes => crate::held::outcomes_command(id, self.held_slice()),
+            Action::CheckOutcomes => crate::held::outcomes_command(self.release.id.as_str(), self.held_slice()),
         };
         Some(format!("tidegate {arguments}"))
     }

@@ -1,6 +1,6 @@
 //! The states of a rollout, and their causes.
 
-use tidegate_model::{HeldCause, ObjectRef, Timestamp, named_enum};
+use tidegate_model::{Held, HeldCause, ObjectRef, Timestamp, named_enum};
 
 named_enum! {
     /// What a rollout is doing. Unlike its lifecycle state, this accounts for everything that can stop it.
@@ -169,6 +169,20 @@ pub struct Condition {
 }
 
 impl Cause {
+    /// The cause of a rollout that the controller has marked as held.
+    #[must_use]
+    pub fn of_held(held: &Held) -> Self {
+        match held.cause {
+            HeldCause::NoDevices => Self::NoDevices,
+            HeldCause::NoOffers => Self::NoOffers,
+            HeldCause::NoReports if crate::held::is_for_query(held) => Self::QueryUnavailable,
+            HeldCause::NoReports => Self::NoReports,
+            HeldCause::DownloadErrors => Self::DownloadErrors,
+            HeldCause::TooFewSuccesses => Self::TooFewSuccesses,
+            HeldCause::ReportsRefused => Self::ReportsRefused,
+        }
+    }
+
     /// Whether no device is offered the release while this applies.
     #[must_use]
     pub fn stops_offers(self) -> bool {
@@ -261,18 +275,5 @@ impl Cause {
 impl From<Cause> for Condition {
     fn from(cause: Cause) -> Self {
         Self { cause, object: None, until: None }
-    }
-}
-
-impl From<HeldCause> for Cause {
-    fn from(cause: HeldCause) -> Self {
-        match cause {
-            HeldCause::NoDevices => Self::NoDevices,
-            HeldCause::NoOffers => Self::NoOffers,
-            HeldCause::NoReports => Self::NoReports,
-            HeldCause::DownloadErrors => Self::DownloadErrors,
-            HeldCause::TooFewSuccesses => Self::TooFewSuccesses,
-            HeldCause::ReportsRefused => Self::ReportsRefused,
-        }
     }
 }

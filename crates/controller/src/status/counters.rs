@@ -26,8 +26,6 @@ pub struct Counters {
     pub held: Option<Held>,
     /// The device metrics that its gate compares.
     pub metrics: Vec<MetricComparison>,
-    /// Whether most of the sampled devices that have proven the release are offline, although that holds nothing.
-    pub are_offline: bool,
     /// The slice that has most of the failures, if its gate has failed.
     pub failing_slice: Option<String>,
     /// What it waits for.
@@ -49,6 +47,8 @@ pub struct Waits {
     pub doubtful: bool,
     /// Whether devices on its waitlist have checked since the last stage opened.
     pub waitlist: bool,
+    /// Whether most of the sampled devices that have proven the release are offline, although that holds nothing.
+    pub offline: bool,
 }
 
 /// What keeps most of a stage's blocked targets from the release.
@@ -77,11 +77,11 @@ impl Counters {
             online: ledger.map_or(0, |ledger| ledger.summary().present),
             remaining: round.reports.slots(view).and_then(|slots| slots.remaining()),
             metrics: ledger.iter().flat_map(|it| &it.summary().metrics).map(|finding| finding.comparison.clone()).collect(),
-            are_offline: ledger.map(Ledger::summary).is_some_and(|it| it.overdue_proven.is_most() && !it.contact.loses_proven),
             failing_slice: ledger
                 .filter(|_| has_failed)
                 .and_then(|ledger| adaptive::failing_slice(&ledger.tests(view.stage()?)?, &ledger.summary().population)),
             waits: Waits {
+                offline: ledger.map(Ledger::summary).is_some_and(|it| it.overdue_proven.is_most() && !it.contact.loses_proven),
                 metric: view.is_running(round.now) && stage.metrics == MetricVerdict::InDoubt,
                 doubtful: view.is_running(round.now) && stage.is_growing && stage.adaptive.is_braked,
                 targets: awaits_blocked.then_some(if is_stranded { AwaitedTargets::Stranded } else { AwaitedTargets::Held }),

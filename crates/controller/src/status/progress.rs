@@ -28,7 +28,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
         AwaitedTargets::Stranded => stranded(inputs, release).unwrap_or(Cause::TargetsBlocked.into()),
     }));
     // Only a hold stops offers. The recorded cause outlasts it by one controller round.
-    let held = status.held.iter().filter(|_| !waits.query && !waits.metric).map(|held| Cause::from(held.cause));
+    let held = status.held.iter().filter(|_| !waits.query && !waits.metric).map(Cause::of_held);
     conditions.extend(held.filter(|cause| !cause.stops_offers()).map(Condition::from));
     conditions
         .extend(waits.resends_until.filter(|until| status.as_of < *until).map(|until| Cause::AwaitingResends.until(Some(until))));

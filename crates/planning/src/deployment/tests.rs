@@ -506,6 +506,20 @@ fn a_promoted_release_stays_gated() {
 }
 
 #[test]
+fn deploying_a_promoted_version_acts_on_the_promoted_release() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    cluster.apply(BETA);
+    cluster.deploy(to("2.0.0", "beta"));
+    cluster.deploy(step("web-beta-2.0.0", promote()));
+    let published = cluster.deploy(new("2.0.0"));
+    assert_eq!((published.release.as_str(), published.action), ("stable-2.0.0", Action::Publish));
+    let repeated = cluster.plan(new("2.0.0")).unwrap();
+    assert_eq!((&repeated.release, repeated.command), (&published.release, None));
+    cluster.transition("stable-2.0.0", Verb::Withdraw { revert_to: None, revert_share: Ppm::EVERYBODY, open_barrier: false });
+    assert_eq!(cluster.plan(new("2.0.0")), Err(Refusal::Withdrawn(published.release)));
+}
+
+#[test]
 fn a_promotion_keeps_the_stages_of_a_default_policy_and_adds_what_they_lack() {
     for (default, expected) in [
         ("{name: own, gate: {approvals: 1}}", vec![("own", false)]),
@@ -588,6 +602,34 @@ fn each_advance_of_the_built_in_policy_has_its_own_warning() {
 }
 
 #[test]
+fn completing_warns_unless_the_last_gate_is_over() {
+    for (advances, is_warned) in [(0, true), (1, true), (2, false)] {
+        let mut cluster = Cluster::with_versions(&["1.0.0"]);
+        let release = cluster.deploy(new("2.0.0")).release;
+        (0..advances).for_each(|_| cluster.transition("web-2.0.0", ADVANCE));
+        let transition = Transition { reason: Some("urgent".to_owned()), ..Transition::new(release.clone(), Verb::Complete) };
+        let warnings = Publications::of(&Command::Transition(transition), cluster.catalog());
+        let warnings = Vec::from_iter(warnings.warnings(&types::Outcome::default(), cluster.catalog()));
+        assert_eq!(warnings, Vec::from_iter(is_warned.then_some(Warning::GatesSkipped(release))));
+    }
+}
+
+#[test]
+fn deploying_further_warns_if_the_devices_that_have_the_bundle_are_offline() {
+    // Production gets the same release in the first cluster, and one of its own in the second.
+    for mut cluster in [Cluster::with_versions(&["1.0.0"]), Cluster::with_split()] {
+        let in_test = cluster.deploy(to("4.0.0", "test")).release;
+        let supersede = in_test.as_str() != "web-4.0.0";
+        let (before, plan) = (cluster.catalog().clone(), cluster.deploy(NewRelease { supersede, ..to("4.0.0", "prod") }));
+        let publications = Publications::of(&plan.command.unwrap(), &before);
+        let warnings =
+            |offline: &ReleaseId| Vec::from_iter(publications.offline_devices(cluster.catalog(), std::slice::from_ref(offline)));
+        assert_eq!(warnings(&in_test), [Warning::DevicesOffline(plan.release, in_test.clone())]);
+        assert_eq!(warnings(&ReleaseId::new("web-1.0.0").unwrap()), []);
+    }
+}
+
+#[test]
 fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
     use tidegate_model::{ControllerStep, Evidence, Outcomes, StepAction};
 
@@ -620,6 +662,7 @@ fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
     assert_eq!(ends_after(&["pass"]), [Some(Passed), None]);
     assert_eq!(ends_after(&["pass", "pass"]), [Some(Passed); 2]);
     assert_eq!(ends_after(&["advance"]), [Some(Skipped), None]);
+    assert_eq!(ends_after(&["advance", "pass"]), [Some(Skipped), Some(Passed)]);
     assert_eq!(ends_after(&["advance", "advance"]), [Some(Ended), Some(Skipped)]);
     assert_eq!(ends_after(&["complete"]), [Some(Skipped); 2]);
     assert_eq!(ends_after(&["pass", "complete"]), [Some(Passed), Some(Skipped)]);

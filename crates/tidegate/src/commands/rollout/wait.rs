@@ -211,8 +211,11 @@ fn observe(rollout: &RolloutSummary, progress: Option<&RolloutProgress>, has_oth
         let known = plural(progress.known, "known device");
         let scope = if has_other_targets { "with earlier stages, " } else { "" };
         let crashes = if progress.crashes > 0 { format!("; {}", plural(progress.crashes, "crash")) } else { String::new() };
-        let open =
-            if counts.running > 0 { format!(", {} in progress, deferred or missing", counts.running) } else { String::new() };
+        let open = if counts.running > 0 {
+            format!(", {} in progress, retrying, deferred or missing", counts.running)
+        } else {
+            String::new()
+        };
         format!(
             "has {known}: {scope}{admitted}{} tried, {} succeeded, {} failed{open}{crashes}",
             counts.attempted, counts.succeeded, counts.failed

@@ -12,6 +12,7 @@ use crate::device_reports::DeviceReports;
 use crate::gate::Verdict;
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::health::facts::VERSION_ATTRIBUTE;
+use crate::held_mark::CHECK_QUERY;
 use crate::judge::{self, GateTarget};
 use crate::ledger::{Ledger, Summary};
 use crate::limits::{HELD_AFTER_PERIODS, PREVIOUS_RELEASE, PREVIOUS_VERSION, SIGHTING_LAG, WINDOWED_SLICE};
@@ -19,11 +20,8 @@ use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
 use crate::quota;
 use crate::rollout_view::RolloutView;
-use crate::status::Cause;
 
 const OUTAGE: &str = "possible outage: devices have stopped checking, also those that are not updating";
-/// Precedes the release at the end of the message if the gate's query holds the rollout.
-const CHECK_QUERY: &str = ". Check the query with `tidegate get policy ";
 
 /// Why a rollout is held.
 pub(crate) struct Finding {
@@ -53,12 +51,6 @@ impl From<Held> for Finding {
     fn from(held: Held) -> Self {
         Self { held, suspicion: None }
     }
-}
-
-/// Whether the rollout is marked as held because its devices report nothing or have stopped checking. The release may be the cause.
-#[must_use]
-pub fn is_held_for_silence(release: &Release) -> bool {
-    release.rollout.held().is_some_and(|held| Cause::of_held(&held) == Cause::NoReports)
 }
 
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
@@ -242,11 +234,6 @@ fn describe(view: &RolloutView<'_>, domain: Option<&str>, counts: &GateCounts, s
     let known = format!("{} known device{}", counts.known, if counts.known == 1 { "" } else { "s" });
     let message = format!("stage {stage}{place}: {slice}{problem} ({known}; {numbers}). Investigate with `{command}`{skip}");
     Finding { held: Held { cause, message }, suspicion }
-}
-
-/// Whether the gate's query is the cause. The released [`HeldCause`] has no variant for that, so only the message tells.
-pub(crate) fn is_for_query(held: &Held) -> bool {
-    held.message.rsplit_once(CHECK_QUERY).is_some_and(|(_, release)| !release.contains(' '))
 }
 
 /// The slice that [`describe`] has named. A hold is stored and sent as that text alone.

@@ -171,6 +171,7 @@ impl Statuses {
         conditions.extend(counters.filter(|counters| counters.waits.waitlist).map(|_| Condition::from(Cause::WaitlistOnline)));
         conditions.extend(counters.filter(|counters| counters.waits.offline).map(|_| Condition::from(Cause::DevicesOffline)));
         conditions.extend(self.stuck_slots(release).map(|hold| Cause::NoUpdateSlot.by(tidegate_model::ObjectRef::Hold(hold))));
+        conditions.extend(self.refusal_by_agents(release).map(Condition::from));
         if let Some(held) = status.held.as_ref().filter(|_| has_passed) {
             conditions.push(Cause::of_held(held).into());
         }
@@ -198,6 +199,21 @@ impl Statuses {
     #[must_use]
     pub fn is_failing(&self, release: &Release) -> bool {
         self.health.as_ref().is_some_and(|health| crate::late::fails_unmonitored(&self.catalog, health, release))
+    }
+
+    /// Why agents that verify signatures refuse a release that is in progress, or is the latest of its cohort.
+    #[must_use]
+    pub fn refusal_by_agents(&self, release: &Release) -> Option<Cause> {
+        let repository = self.trust.products.get(&release.product)?.repository.as_ref()?;
+        let is_offered = match release.rollout.state {
+            RolloutState::Completed => !tidegate_model::continuous::is_replaced(&self.catalog, release),
+            state => state == RolloutState::Active,
+        };
+        let bundle = self.catalog.bundles().get(&release.bundle).filter(|_| is_offered && !release.disabled)?;
+        if repository.expiries().iter().any(|(_, at)| *at <= self.now) {
+            return Some(Cause::MetadataExpired);
+        }
+        repository.unsigned_file(&bundle.body).map(|_| Cause::FilesNotSigned)
     }
 
     /// Whether the device's latest outcome for the release is a success.

@@ -163,3 +163,24 @@ fn a_withheld_release_is_not_offered() {
     let status = statuses.of(runner.release("r1"), None);
     assert_eq!((status.cause(), status.is_offered()), (Cause::ReportsUnavailable, false));
 }
+
+#[test]
+fn expired_metadata_is_named_while_the_release_is_offered() {
+    use tidegate_model::{OnlineMetadata, ProductTrust, Repository, SignedTargets};
+
+    let mut runner = Runner::with(gated());
+    let (expires_at, text) = (after(HOUR), String::new);
+    let repository = Repository {
+        roots: Vec::new(),
+        targets: SignedTargets { json: text(), ids: [].into(), expires_at, root_expires_at: after(9 * HOUR) },
+        online: OnlineMetadata { version: 1, snapshot: text(), timestamp: text(), expires_at: after(9 * HOUR) },
+    };
+    let mut trust = runner.state.trust().clone();
+    trust.products.insert(product().id, ProductTrust { repository: Some(repository), ..ProductTrust::default() }.into());
+    let is_named = |runner: &Runner, now| {
+        let statuses = Statuses::of_catalog(runner.state.catalog().clone(), trust.clone(), now);
+        statuses.of(runner.release("r1"), None).message(&|at| at.to_string()).contains("the signed metadata has expired")
+    };
+    assert_eq!((is_named(&runner, after(HOUR - 1)), is_named(&runner, expires_at)), (false, true));
+    assert!(!is_named(runner.act("r1", Verb::Pause), expires_at));
+}

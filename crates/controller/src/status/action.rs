@@ -123,6 +123,8 @@ impl Status<'_> {
             | Cause::Completed
             | Cause::Failing
             | Cause::DevicesOffline
+            | Cause::MetadataExpired
+            | Cause::FilesNotSigned
             | Cause::Waitlist
             | Cause::WaitlistOnline
             | Cause::Overtaken

@@ -124,6 +124,10 @@ named_enum! {
         Failing = "FAILING",
         /// Most sampled devices that have proven it have stopped checking, and no control group shows that it is the cause.
         DevicesOffline = "DEVICES_OFFLINE",
+        /// The product's TUF metadata has expired, so agents that verify signatures install nothing.
+        MetadataExpired = "METADATA_EXPIRED",
+        /// The product is signed and its files are not, so agents that verify signatures refuse it.
+        FilesNotSigned = "FILES_NOT_SIGNED",
         /// Targets that were offline, blocked or deferring at its last gate wait for a slot.
         Waitlist = "WAITLIST",
         /// Some of them are online.
@@ -192,7 +196,14 @@ impl Cause {
     /// Whether it keeps the release from some or all of the devices that the stages admit.
     #[must_use]
     pub fn limits_offers(self) -> bool {
-        self.stops_offers() || self.is_exception() && !matches!(self, Self::Critical | Self::Failing | Self::DevicesOffline)
+        let keeps_offers = matches!(self, Self::Critical | Self::Failing | Self::DevicesOffline) || self.is_refusal_by_agents();
+        self.stops_offers() || self.is_exception() && !keeps_offers
+    }
+
+    /// Whether agents that verify signatures are offered the release, and refuse it.
+    #[must_use]
+    pub fn is_refusal_by_agents(self) -> bool {
+        matches!(self, Self::MetadataExpired | Self::FilesNotSigned)
     }
 
     /// Whether it affects only some devices.
@@ -214,6 +225,8 @@ impl Cause {
             | Self::AwaitingOutcomes
             | Self::Completing
             | Self::DevicesOffline
+            | Self::MetadataExpired
+            | Self::FilesNotSigned
             | Self::Waitlist
             | Self::WaitlistOnline
             | Self::Overtaken

@@ -138,6 +138,12 @@ impl Status<'_> {
             Cause::DevicesOffline => {
                 "Most devices that installed it have stopped checking; the gate cannot tell whether it is the cause.".into()
             }
+            Cause::MetadataExpired => {
+                "Agents with --root install nothing, because the signed metadata has expired; `tidegate doctor` says how to renew it.".into()
+            }
+            Cause::FilesNotSigned => {
+                "Agents with --root refuse it, because its files are not signed; run `tidegate bundle sign`, or withdraw it.".into()
+            }
             Cause::Overtaken => format!("It continues behind {id}, until that has finished. Devices that skip it are not counted."),
             Cause::RequiredRelease => format!("Older devices need the required release {id} first, which is not offered."),
             Cause::DevicesHeld => format!("It is not offered to devices under hold {id}{ends}."),

@@ -6,9 +6,10 @@ use tidegate_proto::admin::v1::RolloutSummary;
 
 use super::Finding;
 
-/// Warns about a rollout in progress that is held or blocked, a release that fails late, or a rollback that has stopped.
+/// Warns about a rollout in progress that is held or blocked, a release that fails late or lacks its signature, or a rollback that has stopped.
 pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let RolloutSummary { release, cause, message, .. } = rollout;
+    let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
         // These have checks of their own, and a freeze with an end is no fault.
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,
@@ -24,13 +25,9 @@ pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
         {
             format!("{release}: {message}")
         }
-        _ if rollout
-            .conditions
-            .iter()
-            .any(|it| matches!(Cause::parse(&it.cause), Some(Cause::RollbackFailed | Cause::Failing))) =>
-        {
-            format!("{release}: {message}")
-        }
+        _ if has(Cause::RollbackFailed) || has(Cause::Failing) => format!("{release}: {message}"),
+        // Expired metadata has a check of its own.
+        (State::Running | State::Waiting | State::Completed, _) if has(Cause::FilesNotSigned) => format!("{release}: {message}"),
         _ => return None, // It progresses, or waits for an operator by design.
     };
     Some(Finding::warning("rollout", found, format!("tidegate rollout status {release}")))

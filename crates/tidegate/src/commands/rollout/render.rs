@@ -27,7 +27,10 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
             let mut causes = rollout.conditions.iter().map(|condition| &condition.cause);
             causes
                 .find(|cause| {
-                    matches!(Cause::parse(cause), Some(Cause::RollbackFailed | Cause::RollbackIncomplete | Cause::Failing))
+                    Cause::parse(cause).is_some_and(|cause| {
+                        matches!(cause, Cause::RollbackFailed | Cause::RollbackIncomplete | Cause::Failing)
+                            || cause.is_refusal_by_agents()
+                    })
                 })
                 .cloned()
         }

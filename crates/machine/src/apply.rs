@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus, Role, TrustChange, identity};
 
-use crate::audit::{AuditRecord, AuditResult, Description};
+use crate::audit::{AuditRecord, AuditResult, Description, action_on_guards};
 use crate::commands::{attempt, drop_rosters};
 use crate::edit::Edit;
 use crate::limits;
@@ -44,7 +44,7 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     let makes_room = state.settings().cluster_version >= EXPOSURE_RULES;
     state.requests.evict_expired(state.log_time, if makes_room { limits::REQUEST_AGE_MIN } else { limits::REQUEST_AGE });
 
-    let digest = entry.command.digest();
+    let (digest, action) = (entry.command.digest(), action_on_guards(state, &entry.command));
     let (result, changes, replayed) = match admit(state, entry, digest) {
         Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
         Ok(Admitted::Replay(result)) => (result, Changes::default(), true),
@@ -56,7 +56,7 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
             (result, changes, false)
         }
     };
-    let audit = write_audit(state, entry, digest, &result, &changes, replayed);
+    let audit = write_audit(state, entry, (digest, action), &result, &changes, replayed);
     let (changes, replaced) = changes;
     Applied { result, changes: changes.into(), replaced, audit, replayed }
 }
@@ -209,7 +209,7 @@ fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
 fn write_audit(
     state: &mut State,
     entry: &Entry,
-    command: Digest,
+    (command, known_action): (Digest, Option<String>),
     result: &Result<Outcome, Rejection>,
     (changes, replaced): &Changes,
     replayed: bool,
@@ -218,6 +218,7 @@ fn write_audit(
     // The record of a refused command says all that was attempted.
     let done = objects.iter().zip(replaced).filter(|_| result.is_ok());
     let Description { action, reason } = Description::of(entry, done, state.settings.cluster_version);
+    let action = known_action.unwrap_or(action);
     let action = if result.is_err() && !changes.is_empty() { with_stops(&action, changes) } else { action };
     let action = match crate::audit::effect_of_step(&entry.command, changes) {
         Some(effect) => format!("{action}; {effect}"),

@@ -1,10 +1,12 @@
 //! The audit log: one record per entry, including rejected ones, hash-chained so that removals are detectable.
 
 mod description;
+mod guards;
 
 use tidegate_model::{Digest, ObjectRef, Principal, RequestId, Timestamp};
 
 pub(crate) use self::description::{Description, effect_of_step};
+pub(crate) use self::guards::action_on_guards;
 
 /// What one entry did, for the caller to store.
 #[derive(Clone, Debug, PartialEq, Eq)]

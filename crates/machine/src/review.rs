@@ -10,7 +10,7 @@ use tidegate_model::{
     RolloutState, Spec, TrustChange,
 };
 
-use crate::audit::Description;
+use crate::audit::{Description, action_on_guards};
 use crate::edit::Edit;
 use crate::limits::{PERMIT_RETRY_TIME, PROPOSAL_LIFETIME, PROPOSALS_MAX, PROPOSALS_PER_OWNER_MAX};
 use crate::rejection::{Cause, Code};
@@ -20,6 +20,7 @@ use crate::state::State;
 
 /// Stores the entry as a proposal, unless its owner has an equal one open. `edit` has its effects. Returns the caller's response.
 pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry, role: Role) -> Cause {
+    let action = action_on_guards(state, &entry.command);
     let (owner, trust) = (state.trust.owner_of(&entry.principal), Arc::make_mut(&mut state.trust));
     let own: Vec<_> = trust.open_proposals(edit.now).filter(|other| other.owner == owner.name).collect();
     if let Some(same) =
@@ -36,7 +37,7 @@ pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry, role: Role)
     let proposal = Proposal {
         id: state.applied_index,
         command: Some(entry.command.clone()),
-        action: Description::of(entry, [], edit.settings.cluster_version).action,
+        action: action.unwrap_or_else(|| Description::of(entry, [], edit.settings.cluster_version).action),
         proposer: entry.principal.clone(),
         role,
         products: scope::reached(edit, &entry.command).into_iter().collect::<Option<_>>().unwrap_or_default(),

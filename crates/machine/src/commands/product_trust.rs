@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidegate_model::{MetadataUpdate, ProductChange, ProductId, ProductTrust, Repository, Role};
+use tidegate_model::{JoinRole, MetadataUpdate, ProductChange, ProductId, ProductTrust, Repository, Role};
 
 use super::rule;
 use crate::edit::Edit;
@@ -34,9 +34,21 @@ pub(super) fn execute(edit: &mut Edit, product: &ProductId, change: &ProductChan
     ] {
         rule(count <= max, field, count, || format!("must be at most {max}"))?;
     }
+    if trust.review && !edit.trust.reviews(None) && edit.settings.cluster_version >= JOINING {
+        revoke_node_tokens(edit);
+    }
     trust.revision = edit.config_version;
     edit.trust_mut().products.insert(product.clone(), Arc::new(trust));
     Ok(())
+}
+
+/// With a token from before review, one person could still obtain all private keys.
+fn revoke_node_tokens(edit: &mut Edit) {
+    let nodes = JoinRole::Node.product();
+    if let Some(before) = edit.trust.products.get(&nodes).filter(|trust| !trust.enrolments.is_empty()) {
+        let trust = ProductTrust { revision: edit.config_version, enrolments: Vec::new(), ..ProductTrust::clone(before) };
+        edit.trust_mut().products.insert(nodes, Arc::new(trust));
+    }
 }
 
 fn modify(edit: &Edit, trust: &mut ProductTrust, change: &ProductChange) -> Result<(), Cause> {

@@ -1,7 +1,6 @@
 //! Streams a backup while writes continue.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use tidegate_model::OperationStatus;
@@ -29,7 +28,7 @@ impl Admin {
             format!("{}config version {} from node {}", Self::BACKUP_PREFIX, state.config_version(), replica.config.node);
         replica.audit(&caller.principal, &action, OperationStatus::Started).await;
         let mut chunks = tidegate_replica::backup::encode_chunks(replica, state, fleet_state);
-        let (backups, clock) = (Arc::clone(backups), Arc::clone(&replica.platform.clock));
+        let (backups, node) = (Arc::clone(backups), Arc::clone(replica));
         Ok(spawn_stream(&*replica.platform.spawner, "backup stream", BACKUP_CHUNKS_AHEAD, move |responses| async move {
             let _slot = slot;
             while let Some(bytes) = chunks.recv().await {
@@ -42,8 +41,8 @@ impl Admin {
                         .map_err(|_| RequestError::Busy)?;
                 }
             }
-            backups.last_sent_ms.store(clock.wall_ms(), Ordering::Relaxed);
-            Ok(())
+            let now_ms = node.platform.clock.wall_ms();
+            node.blocking("last backup", move || backups.record(now_ms)).await
         }))
     }
 }

@@ -43,7 +43,7 @@ const GAUGES: &[Definition] = &[
     ("tidegate_journal_lag", "Log entries whose history and audit rows are not written yet", |s| {
         s.state.applied_index().saturating_sub(s.replica.journal.applied_to())
     }),
-    ("tidegate_backup_sent_timestamp_seconds", "When this node last sent a complete backup; 0 if none since start", |s| {
+    ("tidegate_backup_sent_timestamp_seconds", "When this node last sent a complete backup; 0 if never", |s| {
         u64::try_from(s.backups.last_sent_ms().unwrap_or(0) / 1_000).unwrap_or(0)
     }),
     ("tidegate_token_expires_timestamp_seconds", "The next expiry of an API token, apart from logins; 0 if none", |s| {

@@ -99,7 +99,7 @@ impl Services {
         let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
         let analysis = Analysis::start(endpoints, Arc::clone(&events), &tasks);
         let membership = Membership::start(Arc::clone(&replica), Arc::clone(&events), config.peer_addr(), &config_peers);
-        let backups = Arc::new(Backups::default());
+        let backups = Arc::new(Backups::open(Arc::clone(&replica.platform.vfs), &replica.config.data_dir));
         let admin = Arc::new(Admin::new(
             Backends {
                 replica: Arc::clone(&replica),

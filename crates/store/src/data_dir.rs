@@ -29,7 +29,7 @@ fn is_ours(name: &str) -> bool {
     matches!(
         name,
         "lock" | "server.lock" | "identity" | "identity.tmp" | "events" | "archive" | "signing.key" | "keyring.json" | "tls"
-    ) || ["group-", "journal"].iter().any(|part| name.starts_with(part))
+    ) || ["group-", "journal", "last-backup"].iter().any(|part| name.starts_with(part))
 }
 
 /// The directory of one node, locked.

@@ -197,7 +197,7 @@ fn backups(nodes: &[NodeProbe], now: Timestamp) -> Finding {
     let advice = "schedule `tidegate cluster backup DIR --files`: tidegate explain restore";
     let newest = statuses(nodes).filter_map(|status| status.backup_sent_at_ms).max();
     let Some(at_ms) = newest else {
-        return Finding::warning("backup", "no running node has served one since it started", advice);
+        return Finding::warning("backup", "no running node has served one", advice);
     };
     let at = Timestamp::from_secs(at_ms.div_euclid(1_000));
     if now.as_millis() - at_ms > BACKUP_DAYS * DAY_MS {

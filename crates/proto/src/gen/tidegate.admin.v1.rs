@@ -3358,7 +3358,7 @@ pub struct GetStatusResponse {
     /// Expiry of its listeners' certificates.
     #[prost(message, repeated, tag = "24")]
     pub certificates: ::prost::alloc::vec::Vec<CertificateExpiry>,
-    /// When this node last sent a complete backup, in milliseconds since the Unix epoch; absent: not since it started.
+    /// When this node last sent a complete backup, in milliseconds since the Unix epoch; absent: never.
     #[prost(int64, optional, tag = "25")]
     pub backup_sent_at_ms: ::core::option::Option<i64>,
     /// Free disk space of the data directory; absent: unknown.

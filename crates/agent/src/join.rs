@@ -49,7 +49,6 @@ pub struct Join {
 /// Returns what to tell the user.
 pub(crate) async fn join(join: &Join, dir: &Path, platform: Platform) -> Result<String, Error> {
     let (dir, config_dir, vfs) = (std::path::absolute(dir)?, std::path::absolute(&join.config_dir)?, platform.vfs.clone());
-    let (token, product) = validate(join, &dir)?;
     let environment_file = config_dir.join("agent.env");
     let exists = vfs.exists(&environment_file).unwrap_or(false);
     let environment = if exists { vfs.read_text(&environment_file, ENVIRONMENT_BYTES_MAX)? } else { String::new() };
@@ -57,6 +56,15 @@ pub(crate) async fn join(join: &Join, dir: &Path, platform: Platform) -> Result<
     {
         return Err(JoinError::ForeignConfiguration(environment_file).into());
     }
+    let join = &mut join.clone();
+    if join.flags.run.upstream.is_empty() {
+        let earlier = earlier_flags(&environment).remove("upstream");
+        join.flags.run.upstream.extend(earlier.iter().flat_map(|urls| urls.split(',')).map(str::to_owned));
+    }
+    if join.flags.run.ca.is_none() {
+        join.flags.run.ca = earlier_flags(&environment).remove("ca").map(PathBuf::from).filter(|ca| *ca != dir.join("ca.pem"));
+    }
+    let (token, product) = validate(join, &dir)?;
     let services = join.flags.run.services.as_ref().map_or(Ok(config_dir.join("services")), std::path::absolute)?;
     let service = product.map(|id| ServiceFile::merge(&*vfs, &services, id, join.flags.of_service())).transpose()?;
     let is_rejoining = environment.starts_with(ENVIRONMENT_HEADER) && !vfs.exists(&dir.join(CREDENTIAL_FILE))?;
@@ -136,8 +144,12 @@ async fn enrol(
     let host = Host::new(platform, &urls, Tls { ca: ca.clone(), certificate: None, dir }, None).map_err(AgentError::from)?;
     let enrolled = host.upstreams.enrol_machine(&host_name(), &secret).await.map_err(|error| {
         let is_refused = stored.is_some() && error.kind == ErrorKind::Unauthenticated;
-        let advice = is_refused.then(|| format!("; if it was revoked, delete {} to join again", credential_file.display()));
-        let advice = advice.unwrap_or_default();
+        let advice = match is_refused {
+            true => format!("; if it was revoked, delete {} to join again", credential_file.display()),
+            // Other ports refuse in their own words.
+            false if error.message.contains("join token") => String::new(),
+            false => "; check that --upstream is the device port of a node or edge, 7400 by default".to_owned(),
+        };
         JoinError::Refused(error.message + &advice)
     })?;
     token::device(&bearer(&enrolled.credential).unwrap_or(HeaderValue::from_static("")))
@@ -157,7 +169,11 @@ async fn pinned_ca(platform: &Platform, urls: &[Url], pin: [u8; 32]) -> Result<S
             Err(error) => failure = error,
         }
     }
-    Err(JoinError::Pin(failure).into())
+    Err(match failure {
+        PinError::OtherCa(_) => JoinError::OtherCa(failure),
+        PinError::Connect(..) => JoinError::Unreachable(failure),
+    }
+    .into())
 }
 
 /// Stores the product's root unless one is pinned already. Returns whether there is one.
@@ -195,9 +211,8 @@ fn options(
         upstreams.extend(others.map(|node| format!("{scheme}://{node}")));
     }
     let text = |path: &Path| path.to_string_lossy().into_owned();
-    let earlier = environment.lines().find_map(|line| line.strip_prefix("OPTIONS=\"--")?.strip_suffix('"'));
-    let earlier = earlier.into_iter().flat_map(|line| line.split(" --")).filter_map(|flag| flag.split_once(' '));
-    let mut flags = BTreeMap::from_iter(earlier.chain(join.flags.of_agent()).map(|(key, value)| (key, value.to_owned())));
+    let given = earlier_flags(environment).into_iter().chain(join.flags.of_agent());
+    let mut flags = BTreeMap::from_iter(given.map(|(key, value)| (key, value.to_owned())));
     flags.extend([
         ("upstream", upstreams.join(",")),
         ("services", text(services)),
@@ -208,6 +223,12 @@ fn options(
         Some((key, _)) => Err(Error::Usage(format!("--{key} must have no spaces, quotes, backslashes or dollar signs"))),
         None => Ok(Vec::from_iter(flags.iter().map(|(key, value)| format!("--{key} {value}"))).join(" ")),
     }
+}
+
+/// The agent's flags that an earlier `join` has written.
+fn earlier_flags(environment: &str) -> BTreeMap<&str, &str> {
+    let line = environment.lines().find_map(|line| line.strip_prefix("OPTIONS=\"--")?.strip_suffix('"'));
+    line.into_iter().flat_map(|line| line.split(" --")).filter_map(|flag| flag.split_once(' ')).collect()
 }
 
 fn bearer(secret: &str) -> Option<HeaderValue> {

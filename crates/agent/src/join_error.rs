@@ -9,7 +9,10 @@ use tidegate_platform::tls::PinError;
 pub enum JoinError {
     /// The cluster's CA was not found.
     #[error("JOIN_REFUSED: cannot verify the cluster; if its device port has a certificate of another CA, pass that with --ca")]
-    Pin(#[from] PinError),
+    OtherCa(#[source] PinError),
+    /// No upstream has completed a TLS handshake.
+    #[error("cannot reach the cluster; check that --upstream is the device port of a node or edge, 7400 by default")]
+    Unreachable(#[source] PinError),
     /// The cluster is unreachable, or refuses the token.
     #[error("JOIN_REFUSED: {0}")]
     Refused(String),

@@ -33,7 +33,7 @@ impl ServiceFlags {
 
 impl Args for ServiceFlags {
     fn augment_args(command: Command) -> Command {
-        RunArguments::augment_args(command)
+        RunArguments::augment_args(command).mut_arg("upstream", |upstream| upstream.required(false))
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -15,7 +15,7 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::error::{Attempt, Error, FailureKind, classify, is_from_state_machine};
 use crate::limits;
-use crate::options::Options;
+use crate::options::{Options, Token};
 use crate::pool::Pool;
 
 /// The `send` argument of [`Client::call`] and [`Client::open`] for one gRPC method.
@@ -34,6 +34,8 @@ pub(crate) use rpc;
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
+    /// Replaces the token of the options.
+    token: Option<Token>,
 }
 
 struct Inner {
@@ -73,13 +75,19 @@ impl Client {
             random: Arc::clone(&platform.random),
             clock: Arc::clone(&platform.clock),
         };
-        Self { inner: Arc::new(inner) }
+        Self { inner: Arc::new(inner), token: None }
     }
 
     /// The options that this client was made with.
     #[must_use]
     pub fn options(&self) -> &Options {
         &self.inner.options
+    }
+
+    /// A client that shares these connections, and sends `token` instead of that of its options.
+    #[must_use]
+    pub fn with_token(&self, token: Token) -> Self {
+        Self { inner: Arc::clone(&self.inner), token: Some(token) }
     }
 
     /// A client with other options and its own connections.
@@ -92,7 +100,7 @@ impl Client {
             random: Arc::clone(&self.inner.random),
             clock: Arc::clone(&self.inner.clock),
         };
-        Self { inner: Arc::new(inner) }
+        Self { inner: Arc::new(inner), token: None }
     }
 
     /// A fresh request id: 128 random bits.
@@ -257,7 +265,7 @@ impl Client {
     fn request<Q>(&self, message: Q, wait: Duration) -> Request<Q> {
         let mut request = Request::new(message);
         request.set_timeout(wait);
-        if let Some(token) = &self.inner.options.token {
+        if let Some(token) = self.token.as_ref().or(self.inner.options.token.as_ref()) {
             request.metadata_mut().insert("authorization", token.header());
         }
         request

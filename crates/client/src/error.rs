@@ -113,7 +113,9 @@ pub struct Refusal {
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.code, self.message)?;
+        // The messages of the device port begin with their code.
+        let message = self.message.strip_prefix(&self.code).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(&self.message);
+        write!(f, "{}: {message}", self.code)?;
         if let Some(version) = self.current_version.filter(|_| self.code == "CONFLICT") {
             write!(f, " (current version {version})")?;
         }

@@ -3,6 +3,7 @@
 mod alarms;
 mod clones;
 mod cluster;
+mod context;
 mod discards;
 mod expiries;
 mod freeze;
@@ -16,6 +17,7 @@ mod trust;
 pub use alarms::{alarms, away_since, diverged_fleet_pair, diverged_pair};
 pub use clones::of_clone;
 pub use cluster::{NodeProbe, of_cluster, of_members};
+pub use context::of_context;
 pub use discards::{discards_summary, of_discards};
 pub use expiries::of_expiries;
 pub use freeze::of_freeze;

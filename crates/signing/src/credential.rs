@@ -54,7 +54,9 @@ impl Claims<'_> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages document the variants")]
 pub enum Unproven {
-    #[error("no valid device credential or token was sent; put one in the Authorization header")]
+    #[error(
+        "no valid device credential or token was sent; put one in the Authorization header, or present an X.509 v3 client certificate from a trusted CA"
+    )]
     Missing,
     #[error("the device credential is truncated or malformed; copy it again")]
     Malformed,

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::device::v1::{CheckRequest, CheckResponse, InstallEvent, InstallEventKind};
-use tidegate_client::{Client, Error};
+use tidegate_client::{Client, Error, Token};
 use tidegate_model::ProductId;
+use tidegate_signing::{Claims, SigningKey};
 use tidegate_simulator::Group;
 use tokio::time::Instant;
 
@@ -16,6 +18,7 @@ use crate::exit::Outcome;
 pub const TICK: Duration = Duration::from_millis(50);
 /// Events per report request.
 const EVENTS_MAX: usize = 500;
+const REPORTS_IN_FLIGHT_MAX: usize = 64;
 
 pub struct Device {
     key: String,
@@ -27,6 +30,7 @@ pub struct Device {
     next_check_at: Instant,
     installs: Option<(String, Instant)>,
     reports: u64,
+    credential: Option<Token>,
 }
 
 /// How a device fails.
@@ -56,37 +60,60 @@ pub async fn listeners(global: &Global, client: &Client, endpoints: Option<Vec<S
 /// Finishes due installations, sends due checks and reports the resulting events.
 pub async fn tick(client: &Client, behaviour: &Behaviour, devices: &mut [Device]) -> Outcome {
     let now = Instant::now();
-    let mut events = Vec::new();
+    // A credential proves one device, so such a device reports in a request of its own.
+    let (mut anonymous, mut requests) = (Vec::new(), Vec::new());
     for device in devices.iter_mut() {
-        if let Some((release, _)) = device.installs.take_if(|(_, done_at)| *done_at <= now) {
-            events.push(device.finish(behaviour, release));
-        }
-        if device.next_check_at > now || device.installs.is_some() {
-            continue;
-        }
-        device.next_check_at = now + behaviour.ask_every;
-        let response = match client.check_as_device(&device.check_request(behaviour)).await {
-            Ok(response) => response,
-            Err(refused @ Error::Refused(_)) => return Err(refused.into()),
-            Err(_) => continue, // Retried at its next check.
-        };
-        if let CheckResponse { eligible: true, target_release: Some(release), .. } = response
-            && device.runs.as_ref() != Some(&release)
-        {
-            events.push(device.event(behaviour, &release, InstallEventKind::Installing));
-            device.installs = Some((release, now + behaviour.install_in));
+        let own = device.credential.clone().map(|credential| client.with_token(credential));
+        let events = device.step(own.as_ref().unwrap_or(client), behaviour, now).await?;
+        match own {
+            Some(own) => requests.extend((!events.is_empty()).then_some((own, events))),
+            None => anonymous.extend(events),
         }
     }
-    for batch in events.chunks(EVENTS_MAX) {
-        client.report_as_device(batch.to_vec()).await?;
-    }
-    Ok(())
+    requests.extend(anonymous.chunks(EVENTS_MAX).map(|batch| (client.clone(), batch.to_vec())));
+    let report = |(client, events): (Client, _)| async move { client.report_as_device(events).await.map(drop) };
+    Ok(stream::iter(requests).map(Ok).try_for_each_concurrent(REPORTS_IN_FLIGHT_MAX, report).await?)
 }
 
 impl Device {
     /// A device whose first check comes after `delay`.
     pub fn new(key: String, facts: Group, runs: Option<String>, fault: Option<Fault>, delay: Duration) -> Self {
-        Self { key, facts, runs, fault, has_failed: false, next_check_at: Instant::now() + delay, installs: None, reports: 0 }
+        Self {
+            key,
+            facts,
+            runs,
+            fault,
+            has_failed: false,
+            next_check_at: Instant::now() + delay,
+            installs: None,
+            reports: 0,
+            credential: None,
+        }
+    }
+
+    /// Gives it a credential of the batch `simulated`.
+    pub fn issue_credential(&mut self, product: &ProductId, issuer: &SigningKey) {
+        let claims = Claims { product: product.as_str(), batch: "simulated", issued_at: crate::time::now(), device: &self.key };
+        self.credential = Some(Token::new(&claims.sign(issuer)).expect("a credential is printable ASCII"));
+    }
+
+    /// Finishes its installation and checks, if those are due. Returns the events to report.
+    async fn step(&mut self, client: &Client, behaviour: &Behaviour, now: Instant) -> Outcome<Vec<InstallEvent>> {
+        let finished = self.installs.take_if(|(_, done_at)| *done_at <= now);
+        let mut events = Vec::from_iter(finished.map(|(release, _)| self.finish(behaviour, release)));
+        if self.next_check_at > now || self.installs.is_some() {
+            return Ok(events);
+        }
+        self.next_check_at = now + behaviour.ask_every;
+        match client.check_as_device(&self.check_request(behaviour)).await {
+            Ok(CheckResponse { eligible: true, target_release: Some(release), .. }) if self.runs.as_ref() != Some(&release) => {
+                events.push(self.event(behaviour, &release, InstallEventKind::Installing));
+                self.installs = Some((release, now + behaviour.install_in));
+            }
+            Err(refused @ Error::Refused(_)) => return Err(refused.into()),
+            Ok(_) | Err(_) => {} // It has no offer, or retries at its next check.
+        }
+        Ok(events)
     }
 
     fn check_request(&self, behaviour: &Behaviour) -> CheckRequest {

@@ -39,6 +39,8 @@ async fn a_refused_machine_keeps_no_file() {
         ...
         error: [..]the join token [..]expired at [..]
         ...
+        $ for port in 7500 7401; do start-agent m $(sed s/7400/$port/ agent) --product app --run; done 2>&1 | grep -c 'is the device port'
+        2
         $ set-up 4 $(cat edge) > /dev/null && set-up 2 $(cat edge)
         error: JOIN_REFUSED: the join token is used up (its count was 1); [..]
         ...
@@ -63,7 +65,7 @@ async fn one_node_grows_to_three_that_sign_and_enrol_without_the_first() {
         $ set-up 1 tidegate init | grep -o 'tgj1.[a-z]*'
         tgj1.agent
         tgj1.edge
-        $ tidegate context set tidegate --endpoint https://10.0.0.2:7500,https://10.0.0.3:7500
+        $ $(tidegate doctor | grep -o 'tidegate context set .*')
         ...
         $ stop-node early; start-agent early
         $ grep -q 10.0.0.3 early/nodes && grep -q 10.0.0.3 machine-4/data/nodes # retry
@@ -111,7 +113,7 @@ async fn a_revoked_machine_joins_again_and_keeps_its_settings() {
         $ tidegate agent status --dir m --service app | grep -c $(sed -n 's/.* as device //p' m.out) # retry
         1
         $ echo 1 > f; tidegate deploy f --product web --version 1.0.0 --no-wait > /dev/null 2>&1
-        $ start-agent m $(cat agent) --product web --install true > /dev/null
+        $ start-agent m tidegate-agent join --product web --install true > /dev/null
         $ tidegate device runs $(sed -n 's/.* as device //p' m.out) 2>&1 | grep -q '^ *web' # retry
         $ tidegate trust set --product web --device-identity all 2>&1 | grep refuses
         this refuses 0 of 1 known device, which have shown no credential"#;
@@ -175,5 +177,24 @@ async fn flags_override_a_context_whose_token_goes_to_no_other_endpoint() {
         1
         $ tidegate context delete tidegate
         error: move [..]recovery.key to a safe place first[..]";
+    machines.run(steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn review_revokes_earlier_node_tokens_and_says_what_a_new_one_grants() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ tidegate cluster token create b --role admin --person b@example.com --secret-file b 2> /dev/null
+        $ tidegate --token-file b $(tidegate trust set --product app --review on 2>&1 | grep -o 'change approve [0-9]*') > /dev/null 2>&1
+        $ set-up 2 $(cat node)
+        error: JOIN_REFUSED: the join token is unknown or revoked[..]
+        ...
+        $ tidegate join-token create node > /dev/null 2>&1; tidegate change list | grep -o 'create join token .* keys'
+        create join token node-[..] for the role node, which receives all private keys
+        $ tidegate cluster token revoke --owner B@example
+        context: tidegate
+        error: NOT_FOUND: no token belongs to B@example; did you mean b@example.com?
+        ...";
     machines.run(steps).await;
 }

@@ -173,3 +173,22 @@ async fn an_agent_that_cannot_enrol_updates_while_it_may_and_keeps_trying() {
         $ test -e agent/credential # retry";
     run(&cluster, steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn simulated_devices_prove_themselves_and_a_misspelled_revocation_gets_a_warning() {
+    let steps = "
+        $ for n in 1 2; do echo $n > f; tidegate release create $n.0.0 --product app --file f --publish --yes || exit; done
+        ...
+        $ tidegate credential add-issuer factory.key --generate --product app && tidegate trust set --product app --device-identity all
+        ...
+        $ tidegate device simulate --product app --devices 3 --ask-every 100ms --for 1m
+        error: UNAUTHENTICATED: no valid [..]
+        ...
+        $ tidegate device simulate --product app --devices 3 --ask-every 100ms --on app-1.0.0 --install-in 10ms --for 2s --issuer-key factory.key
+        3 devices ask, 0 failed
+        $ tidegate events tail | grep -c succeeded # retry
+        3
+        $ tidegate credential revoke --product app --device simulated-1 --device simulatde-2 2>&1 | grep -o 'never seen device [^;]*'
+        never seen device simulatde-2";
+    run(&start().await, steps).await;
+}

@@ -242,3 +242,24 @@ async fn no_call_stores_an_unsigned_override_or_unverified_metadata() {
     let channel = tonic::transport::Endpoint::from_shared(cluster.endpoints()).expect("a URL").connect_lazy();
     assert!(ApplyServiceClient::new(channel).batch(batch).await.expect_err("only nodes may").message().contains("ChangeTrust"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn status_doctor_and_the_audit_log_show_that_the_offered_release_was_unsigned() {
+    let steps = "
+        $ tidegate rollout complete app-1.0.0 > /dev/null 2>&1; tidegate doctor | grep -c 'not signed' || true
+        0
+        $ tidegate bundle unsign 1.0.0 --product app --keys keys
+        ...
+        $ tidegate doctor | grep -o 'app-1.0.0: .*its files are not signed'
+        app-1.0.0: Completed; [..] Agents with --root refuse it, because its files are not signed
+        $ tidegate -o json rollout status app-1.0.0 | grep -c FILES_NOT_SIGNED
+        1
+        $ tidegate audit export audit.jsonl > /dev/null 2>&1; grep -o '[a-z]* TUF targets ([^)]*)' audit.jsonl | sort
+        sign TUF targets (files: 1, added: 1, removed: 0)
+        unsign TUF targets (files: 0, added: 0, removed: 1)
+        $ for n in 1 2; do tidegate trust rotate --product app --keys keys --replace targets --draft draft; done 2>&1 | grep -c ALREADY_EXISTS:
+        1
+        $ ls keys/targets-*.key | wc -l
+        2";
+    run(&start_signed().await, steps).await;
+}

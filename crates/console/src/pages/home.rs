@@ -4,7 +4,7 @@ use askama::Template;
 use tidegate_controller::scans::{Overview, Trouble, operator_holds};
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{Release, RolloutState};
-use tidegate_planning::diagnosis;
+use tidegate_planning::diagnosis::{self, Severity};
 use tidegate_proto::admin::v1::{GetStatusRequest, MemberState};
 use tidegate_replica::Result;
 
@@ -59,7 +59,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let mut attention = cluster_items(cx).await?;
     let listed = failing.into_iter().chain(stopped.into_iter().map(|(_, release)| release)).take(rows);
     attention.extend(listed.map(|release| rollout_item(cx, &overview, release)).chain(freeze_items(cx)));
-    attention.extend(change_items(cx)?);
+    attention.extend(expiry_items(cx).await.into_iter().chain(change_items(cx)?));
 
     let mut rollouts = Table::new("Rollouts in progress", &ROLLOUT_COLUMNS, "No rollout is in progress.");
     index.active.iter().take(SUMMARY_ROWS).for_each(|stored| summary::add_rollout(&mut rollouts, cx, &stored.body));
@@ -111,6 +111,18 @@ fn change_items(cx: &Context<'_>) -> Result<Vec<Item>> {
         }
     });
     Ok(items.collect())
+}
+
+async fn expiry_items(cx: &Context<'_>) -> Vec<Item> {
+    let findings = cx.admin.expiries(cx.caller).await.unwrap_or_default();
+    let items = findings.into_iter().filter(|finding| finding.severity > Severity::Ok).take(SUMMARY_ROWS).map(|finding| Item {
+        badge: Badge::new(if finding.severity == Severity::Problem { Tone::Bad } else { Tone::Warn }, "Renew"),
+        text: format!("{} To renew it: {}", text::message(&finding.found, cx.view.now), finding.advice),
+        href: link("/cluster", &[("check", &finding.about)]),
+        subject: finding.about,
+        buttons: Vec::new(),
+    });
+    items.collect()
 }
 
 /// Freezes without an end, such as those of a restore.

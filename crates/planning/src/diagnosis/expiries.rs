@@ -30,7 +30,8 @@ pub fn of_expiries(ca: Option<Timestamp>, tokens: &[(String, TokenTerms)], table
         ..warning("CA".to_owned(), at, "tidegate cluster rotate-keys".to_owned())
     }));
     for (name, terms) in tokens.iter().filter(|(_, terms)| terms.rule.is_none()) {
-        let renewal = format!("tidegate cluster token update {name} --expires 365d");
+        let removal = terms.expired_at(now).map(|_| format!(", or: tidegate cluster token revoke {name}")).unwrap_or_default();
+        let renewal = format!("tidegate cluster token update {name} --expires 365d{removal}");
         all.extend(terms.expires_at.map(|at| warning(format!("token {name}"), at, renewal)));
     }
     for (product, trust) in table {

@@ -26,13 +26,13 @@ pub fn of_trust(
     warn(
         "signing",
         "off, so agents install whatever a node offers",
-        "tidegate trust init --help",
+        "tidegate trust init --product P --keys DIR",
         with(|trust| trust.repository.is_none()),
     );
     warn(
         "device identity",
         "not required, so invented devices can pass or fail a gate",
-        "tidegate credential --help",
+        "once devices have credentials: tidegate trust set --product P --device-identity reports",
         with(|trust| trust.identity < IdentityMode::Reports),
     );
     warn(
@@ -44,7 +44,7 @@ pub fn of_trust(
     warn(
         "review",
         "gates pass only by `rollout advance`, because devices are unproven",
-        "require device identity",
+        "tidegate trust set --product P --device-identity reports",
         with(|trust| trust.review && trust.identity < IdentityMode::Reports),
     );
     let anonymous = products.iter().filter(|product| {

@@ -81,3 +81,14 @@ async fn one_person_pauses_and_a_second_one_approves_the_resume() {
     assert!(cluster.clients[0].check("r0").await.eligible);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_token_that_expires_soon_needs_attention() {
+    let (cluster, mut browser) = start_rollout().await;
+    let expires_at = Some(cluster.nodes[0].services().replica.now().plus(tidegate_model::Span::from_days(3)));
+    cluster.grant("root", Role::Admin, TokenTerms::default()).await;
+    cluster.grant("ci", Role::Operate, TokenTerms { expires_at, ..TokenTerms::default() }).await;
+    browser.sign_in("root-secret").await;
+    browser.get("/").await.expect(200, &["token ci", "tidegate cluster token update ci --expires 365d"]);
+    cluster.stop().await;
+}

@@ -137,4 +137,7 @@ pub struct SimulatedDevices {
     /// Device endpoints; defaults to the addresses that the nodes advertise
     #[arg(long, value_delimiter = ',', value_name = "URL[,URL...]")]
     pub device_endpoint: Option<Vec<String>>,
+    /// Private key of one of the product's issuers; each device then sends a credential of the batch `simulated`
+    #[arg(long, value_name = "FILE")]
+    pub issuer_key: Option<std::path::PathBuf>,
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use tidegate_client::Client;
+use futures_util::future::join_all;
+use tidegate_client::{Client, Consistency};
 use tidegate_machine::limits::REVOCATIONS_MAX;
 use tidegate_model::{BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ProductChange, ProductId, PublicKey};
 use tidegate_platform::{OsRandom, Random as _, csv};
@@ -17,6 +18,9 @@ use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
 use crate::output::{map, note, print_item, text};
 use crate::{files, progress, time};
+
+/// Of the keys in `--device`, this many are looked up.
+const LOOKUPS_MAX: usize = 20;
 
 /// Runs a credential command.
 pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, command: &Credential) -> Outcome {
@@ -48,7 +52,11 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
                 files::write_private(file, &SigningKey::generate(|seed| OsRandom.fill(seed)).1)?;
                 note(format!("created {}", file.display()));
             }
-            change_product(&client()?, product, ProductChange::AddIssuer(public_key(file)?)).await
+            let (client, key) = (client()?, public_key(file)?);
+            if tidegate_platform::tls::ca_pin(&files::secret_text(file)?).is_some() {
+                warn_without_device_ca(&client).await;
+            }
+            change_product(&client, product, ProductChange::AddIssuer(key)).await
         }
         Credential::Reinstate { product, keys } => {
             let client = client()?;
@@ -59,7 +67,9 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
         }
         Credential::Revoke { product, keys, batch, issuer, yes } => {
             let client = client()?;
-            for id in products(&client, product.as_deref()).await? {
+            let products = products(&client, product.as_deref()).await?;
+            warn_of_unknown_devices(&client, &products, keys).await?;
+            for id in products {
                 let change = match (batch, issuer) {
                     (Some(batch), _) => ProductChange::RevokeBatch(batch_id(batch)?),
                     (_, Some(issuer)) => {
@@ -88,9 +98,31 @@ async fn products(client: &Client, named: Option<&str>) -> Outcome<Vec<ProductId
     if products.is_empty() { Err(Failure::usage("no product has an issuer; name one with --product")) } else { Ok(products) }
 }
 
+async fn warn_without_device_ca(client: &Client) {
+    if let Ok(status) = client.cluster_status().await
+        && status.certificates.iter().all(|certificate| certificate.listener != "device.client_ca")
+    {
+        note(format!(
+            "warning: node {} verifies no device certificates; set tls.device.client_ca in the node.toml of each node, and restart it",
+            status.node
+        ));
+    }
+}
+
+/// A device on a shelf is unknown too, so a misspelled key only gets a warning.
+async fn warn_of_unknown_devices(client: &Client, products: &[ProductId], flags: &DeviceKeys) -> Outcome {
+    for key in flags.devices.iter().take(LOOKUPS_MAX) {
+        let key = keys::typed(key).map_err(Failure::flag("--device"))?;
+        let lookups = products.iter().map(|product| client.known_device(product, &key, Consistency::Local));
+        if join_all(lookups).await.iter().all(|found| found.as_ref().is_err_and(|error| error.code() == "NOT_FOUND")) {
+            note(format!("warning: the cluster has never seen device {key}; check the spelling with `tidegate device list`"));
+        }
+    }
+    Ok(())
+}
+
 fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flags: &DeviceKeys) -> Outcome {
-    let issuer = SigningKey::from_pem(&files::secret_text(key_file)?)
-        .map_err(|error| Failure::usage(format!("{}: {error}", key_file.display())))?;
+    let issuer = issuer_key(key_file)?;
     let (batch, keys, issued_at) = (batch_id(batch)?, device_keys(flags, &product_id(product)?)?, time::now());
     let (is_list, mut report) = (flags.from_file.is_some() || keys.len() > 1, progress::Throttle::new());
     if is_list && output == Output::Table {
@@ -110,6 +142,10 @@ fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flag
         }
     }
     Ok(())
+}
+
+pub(super) fn issuer_key(path: &Path) -> Outcome<SigningKey> {
+    SigningKey::from_pem(&files::secret_text(path)?).map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
 }
 
 /// Without quotes where that is safe, so that `cut` can read the list.

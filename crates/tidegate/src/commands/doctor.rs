@@ -14,8 +14,8 @@ use tidegate_manifest::print::Value;
 use tidegate_model::ReleaseId;
 use tidegate_model::{Hold, ObjectKind, StoredBody as _, Timestamp, TokenTerms};
 use tidegate_planning::diagnosis::{
-    Finding, NodeProbe, START_NODES, Severity, of_clone, of_cluster, of_discards, of_expiries, of_freeze, of_held, of_quota,
-    of_reboot_groups, of_storage, of_task, of_trust,
+    Finding, NodeProbe, START_NODES, Severity, of_clone, of_cluster, of_context, of_discards, of_expiries, of_freeze, of_held,
+    of_quota, of_reboot_groups, of_storage, of_task, of_trust,
 };
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
@@ -25,6 +25,7 @@ use tokio::time::timeout;
 use crate::cli::{Global, Output};
 use crate::commands::rollback::progress::Progress;
 use crate::commands::rollback::review::awaiting_review;
+use crate::contexts::Context;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::NodeSettings;
@@ -45,6 +46,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             }
             let tokens = client.tokens().await.ok().map(|response| response.tokens);
             findings.extend(of_cluster(&nodes, tokens.as_ref().map(Vec::len), time::now()));
+            findings.extend(context(global, client, &nodes));
             findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings
@@ -104,6 +106,14 @@ fn client_of(client: &Client, member: &Member) -> Outcome<Client> {
     let scheme = if client.options().is_tls() { "https" } else { "http" };
     let endpoint = Endpoint::parse(&format!("{scheme}://{}", member.admin_addr)).map_err(Failure::usage)?;
     Ok(client.with_options(Options { endpoints: vec![endpoint], ..client.options().clone() }))
+}
+
+/// Checks the context, unless flags have replaced its endpoints.
+fn context(global: &Global, client: &Client, nodes: &[NodeProbe]) -> Option<Finding> {
+    let context = Context::find(global.context.as_ref()?).ok().filter(|context| context.endpoints() == global.endpoint)?;
+    let endpoints = Vec::from_iter(client.options().endpoints.iter().map(Endpoint::authority));
+    let members = Vec::from_iter(nodes.iter().map(|node| node.member.admin_addr.as_str()));
+    of_context(&context.name, if client.options().is_tls() { "https" } else { "http" }, &endpoints, &members)
 }
 
 /// Checks the file storage through every reachable node: each has its own bucket credentials.

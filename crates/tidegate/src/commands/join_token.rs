@@ -101,8 +101,11 @@ pub async fn join_token(client: &Client, output: Output, command: &Command) -> O
         }
         Command::Revoke { id } => {
             let found = list(client).await?.into_iter().find(|(_, token, _)| token.batch.as_str() == id);
-            let missing =
-                || Failure::Refused(format!("NOT_FOUND: join token {id} does not exist; see `tidegate join-token list`"));
+            let missing = || {
+                Failure::Refused(format!(
+                    "NOT_FOUND: join token {id} does not exist or is already revoked; see `tidegate join-token list`"
+                ))
+            };
             let (role, token, _) = found.ok_or_else(missing)?;
             change(client, role, ProductChange::CloseEnrolment(token.batch))
                 .await

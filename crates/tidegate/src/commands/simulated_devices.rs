@@ -38,6 +38,9 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     };
     let deadline = Instant::now() + time("--for", &arguments.duration)?;
     let mut devices = devices(client, &behaviour, arguments).await?;
+    if let Some(issuer) = arguments.issuer_key.as_deref().map(super::credential::issuer_key).transpose()? {
+        devices.iter_mut().for_each(|device| device.issue_credential(&behaviour.product, &issuer));
+    }
     let listeners = listeners(global, client, arguments.device_endpoint.clone()).await?;
 
     let (mut ticks, mut printed_at, began_at) = (tokio::time::interval(TICK), Instant::now(), Instant::now());

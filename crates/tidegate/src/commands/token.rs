@@ -98,9 +98,18 @@ async fn revoke_owner(client: &Client, wanted: &str) -> Outcome {
             it.name == wanted || identity::of_owner(&Owner { name: it.name.clone(), is_person: true }).as_str() == wanted
         })
     };
-    let tokens = Vec::from_iter(client.tokens().await?.tokens.into_iter().filter(is_wanted));
+    let (tokens, others): (Vec<_>, Vec<_>) = client.tokens().await?.tokens.into_iter().partition(is_wanted);
     if tokens.is_empty() {
-        return Err(Failure::Refused(format!("NOT_FOUND: no token belongs to {wanted}; see `tidegate cluster token list`")));
+        // The owner of a login is ISSUER#SUBJECT, and the name of its token has the address that people know.
+        let similar = BTreeSet::from_iter(others.iter().filter_map(|token| {
+            let owner = &token.terms.as_ref()?.owner.as_ref()?.name;
+            [owner, &token.name].iter().any(|name| name.to_lowercase().contains(&wanted.to_lowercase())).then(|| owner.clone())
+        }));
+        let advice = match similar.is_empty() {
+            true => "see `tidegate cluster token list`".to_owned(),
+            false => format!("did you mean {}?", super::backup::abridged(&Vec::from_iter(similar))),
+        };
+        return Err(Failure::Refused(format!("NOT_FOUND: no token belongs to {wanted}; {advice}")));
     }
     let mut outcome = Ok(());
     for token in &tokens {

@@ -71,6 +71,9 @@ pub async fn init(global: &Global, arguments: &Init) -> Outcome {
     if is_unfinished && config.epoch == 1 {
         client.change_trust(&TrustChange::RequireEdgeRole(true), &client.request_id()).await?;
     }
+    if is_unfinished && config.epoch > 1 {
+        note(format!("token {admin} now has the secret in {}, and no other", context.file("token").display()));
+    }
     let _was_unfinished = is_unfinished && std::fs::remove_file(node::unfinished_file(&config)).is_ok();
     note(format!("cluster {} is running; later commands use the context {}", config.cluster_name, context.name));
     if context.file("recovery.key").exists() {

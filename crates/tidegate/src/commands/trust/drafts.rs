@@ -55,7 +55,9 @@ pub async fn publish(client: &Client, signer: &Signer, file: &Path) -> Outcome {
     }
     let (_, draft) = read(signer, file, previous.as_ref().map(|it| &it.root))?;
     let (current, targets) = roots::sign_and_save(signer, previous, draft)?;
-    roots::upload(client, signer, &current, &targets).await
+    roots::upload(client, signer, &current, &targets).await?;
+    note(format!("give each root holder the new {}/root.json: they need it to sign the next root", signer.directory.display()));
+    Ok(())
 }
 
 fn read(signer: &Signer, file: &Path, previous: Option<&Root>) -> Outcome<(Root, Unsigned)> {

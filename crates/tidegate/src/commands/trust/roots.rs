@@ -93,6 +93,12 @@ pub async fn rotate(client: &Client, flags: &Roles, replace: &[String]) -> Outco
 }
 
 async fn publish_root(client: &Client, signer: &Signer, previous: Option<Current>, flags: &Roles, replace: &[String]) -> Outcome {
+    if let Some(path) = flags.draft.as_ref().filter(|path| path.exists()) {
+        return Err(Failure::Refused(format!(
+            "ALREADY_EXISTS: {} may have signatures and new keys; finish it with `tidegate trust publish-root`, or delete it",
+            path.display()
+        )));
+    }
     let (nodes, mut created) = (node_keys(client, signer).await?, Vec::new());
     let draft = draft_root(signer, previous.as_ref().map(|it| &it.root), (flags, replace), &nodes, &mut created);
     let signed = draft.and_then(|draft| match &flags.draft {
@@ -101,11 +107,12 @@ async fn publish_root(client: &Client, signer: &Signer, previous: Option<Current
     });
     let signed = signed.inspect_err(|_| created.iter().for_each(|(_, path)| drop(std::fs::remove_file(path))))?;
     for (role, path) in created {
-        note(format!(
-            "created {}: {}",
-            path.display(),
-            if role == "root" { "keep it offline, with a copy" } else { "releases are signed with it" }
-        ));
+        let purpose = match (role, &signed) {
+            ("root", _) => "keep it offline, with a copy",
+            (_, Some(_)) => "releases are signed with it",
+            (_, None) => "releases are signed with it once this root is published",
+        };
+        note(format!("created {}: {purpose}", path.display()));
     }
     if let Some((current, targets)) = signed {
         return upload(client, signer, &current, &targets).await;

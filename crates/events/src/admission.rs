@@ -201,7 +201,7 @@ fn record_issuer(sighting: &mut Sighting, is_proven: bool) {
     }
     let token = DeviceToken::new(&sighting.authorization);
     let issuer = match (Credential::parse(token.secret()), CertifiedDevice::from_authorization(token.expose())) {
-        (_, Some(certified)) => format!("{:.12}", certified.issuer.to_string()),
+        (_, Some(certified)) => Vec::from_iter(certified.issuers.iter().map(|ca| format!("{:.12}", ca.to_string()))).join("+"),
         (Ok(credential), None) => {
             attributes.insert(BATCH_ATTRIBUTE.to_owned(), credential.claims().batch.to_owned());
             hex::encode(credential.issuer_hint())

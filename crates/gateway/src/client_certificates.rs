@@ -50,8 +50,9 @@ impl Client {
 
 fn authorization(role: ClientRole) -> Option<HeaderValue> {
     let ClientRole::Device(certificate) = role else { return None };
-    let (issuer, issued_at) = (PublicKey(certificate.ca_pin), Timestamp::from_millis(certificate.begins_at_ms));
-    CertifiedDevice { issuer, issued_at, device: certificate.name }.to_authorization().parse().ok()
+    let (issuers, issued_at) =
+        (certificate.ca_pins.into_iter().map(PublicKey).collect(), Timestamp::from_millis(certificate.begins_at_ms));
+    CertifiedDevice { issuers, issued_at, device: certificate.name }.to_authorization().parse().ok()
 }
 
 /// `Client-Cert`, as in RFC 9440 or as URL-encoded PEM, which nginx sends. Only that header counts, because the proxy must overwrite it.

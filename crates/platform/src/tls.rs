@@ -30,7 +30,7 @@ pub use devices::{ClientRole, DeviceCas, DeviceCertificate, DeviceVerifier};
 pub use error::TlsError;
 pub use following::following_ca_file;
 pub use known_time::KnownTime;
-pub use pinning::{PinError, ca_pin, fetch_pinned_ca};
+pub use pinning::{PinError, ca_pin, fetch_pinned_ca, is_ca};
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 pub use validity::ValidityError;

@@ -178,6 +178,21 @@ impl Signer {
         files::write_private(&path, &pem).map(|()| (key, path))
     }
 
+    /// The generated key files of the directory that no role of this root has, as after a rotation or an interrupted command.
+    pub fn unused_keys(&self, root: &Root) -> Vec<PathBuf> {
+        let is_unused = |name: &str, role: &str| {
+            let id = name.strip_prefix(role).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".key"));
+            id.is_some_and(|id| id.len() == 8 && hex::decode(id).is_ok())
+                && root.role(role).keys.iter().all(|key| file_name(role, key) != name)
+        };
+        let mut paths = files::entries(&self.directory).unwrap_or_default();
+        paths.retain(|path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            ["root", "targets"].iter().any(|role| is_unused(&name, role))
+        });
+        paths
+    }
+
     pub async fn push(&self, client: &Client, current: &Current, targets: &str) -> Result<(), tidegate_client::Error> {
         let (product, roots) = (self.product.to_string(), current.roots.clone());
         client

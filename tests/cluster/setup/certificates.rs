@@ -58,3 +58,23 @@ async fn a_certificate_proves_its_own_device_directly_or_through_a_trusted_proxy
     );
     machines.run(&steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_intermediate_ca_is_admitted_and_revoked_by_itself() {
+    let machines = Machines::new().await;
+    for transcript in [ONE_NODE, SIGNED_PRODUCT, FACTORY] {
+        machines.run(transcript).await;
+    }
+    let steps = r"
+        $ mkdir line; cd line; cp ../factory.* .; sed s/CA:FALSE/CA:TRUE/ ../issue | sh -s factory line; sh ../issue line pump-1; cat line.crt >> pump-1.pem
+        $ sh check --cert line/pump-1.pem # retry
+        200
+        $ for verb in add-issuer 'revoke --issuer'; do tidegate credential $verb line/line.crt --product app || exit; done
+        ...
+        $ sh check --cert line/pump-1.pem; sh check --cert pump-1.pem # retry
+        401
+        200
+        $ tidegate credential add-issuer pump-1.crt --product app 2>&1 | grep -o 'is no CA certificate'
+        is no CA certificate";
+    machines.run(steps).await;
+}

@@ -144,7 +144,7 @@ fn disks(nodes: &[NodeProbe]) -> Vec<Finding> {
 fn certificates(nodes: &[NodeProbe], now: Timestamp) -> Vec<Finding> {
     let advice = "replace the certificate files; nodes reload them within a second";
     let mut soonest: Option<i64> = None;
-    let mut findings = Vec::new();
+    let (mut findings, mut device_cas) = (Vec::new(), Vec::new());
     for status in statuses(nodes) {
         for certificate in &status.certificates {
             let about = format!("certificate of node {}, {}", status.node, certificate.listener);
@@ -155,6 +155,8 @@ fn certificates(nodes: &[NodeProbe], now: Timestamp) -> Vec<Finding> {
                 findings.push(Finding::problem(&about, format!("expired at {at}"), advice));
             } else if days < CERTIFICATE_DAYS {
                 findings.push(Finding::warning(&about, format!("expires in {}, at {at}", plural(days, "day")), advice));
+            } else if certificate.listener == "device.client_ca" {
+                device_cas.push(Finding::ok(&about, format!("valid until {at}")));
             }
             soonest = Some(soonest.map_or(days, |soonest| soonest.min(days)));
         }
@@ -168,7 +170,9 @@ fn certificates(nodes: &[NodeProbe], now: Timestamp) -> Vec<Finding> {
         }));
     }
     let ok = soonest.filter(|_| findings.is_empty());
-    findings.extend(ok.map(|days| Finding::ok("certificates", format!("valid for {}", plural(days, "day")))));
+    findings.extend(
+        ok.map(|days| Finding::ok("certificates", format!("valid for {}", plural(days, "day")))).into_iter().chain(device_cas),
+    );
     findings
 }
 

@@ -26,8 +26,8 @@ pub struct DeviceCas {
 /// What a device certificate states.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceCertificate {
-    /// The [`ca_pin`](super::ca_pin) of the trusted CA that it descends from.
-    pub ca_pin: [u8; 32],
+    /// The [`ca_pin`](super::ca_pin) of each CA on its verified path, from the one that issued it to the trusted one.
+    pub ca_pins: Vec<[u8; 32]>,
     /// The start of its validity, in Unix milliseconds.
     pub begins_at_ms: i64,
     /// The common name of its subject.
@@ -68,15 +68,20 @@ impl DeviceVerifier {
         let (anchors, chain) = (self.0.current(), Vec::from_iter(chain.iter().map(|der| CertificateDer::from(&der[..]))));
         let (leaf, intermediates) = chain.split_first()?;
         let (parsed, algorithms) = (webpki::EndEntityCert::try_from(leaf).ok()?, provider().signature_verification_algorithms);
-        let position = |trusted: &[TrustAnchor<'static>]| {
+        // The position of the trusted CA, and the pins of the CAs below it.
+        let verify = |trusted: &[TrustAnchor<'static>]| {
             let (now, usage) = (unix_time(self.1.wall_ms()), webpki::KeyUsage::client_auth());
             let path = parsed.verify_for_usage(algorithms.all, trusted, intermediates, now, usage, None, None).ok()?;
-            trusted.iter().position(|anchor| anchor.subject_public_key_info == path.anchor().subject_public_key_info)
+            let pins = path.intermediate_certificates().map(|ca| Certificate::read(&ca.der())?.key_pin());
+            let is_anchor = |anchor: &TrustAnchor<'_>| anchor.subject_public_key_info == path.anchor().subject_public_key_info;
+            trusted.iter().position(is_anchor).zip(pins.collect::<Option<Vec<_>>>())
         };
-        let Some(ca) = position(&anchors.devices) else { return position(&anchors.proxies).map(|_| ClientRole::Proxy) };
+        let Some((ca, mut ca_pins)) = verify(&anchors.devices) else {
+            return verify(&anchors.proxies).map(|_| ClientRole::Proxy);
+        };
         let fields = Certificate::read(leaf)?;
-        let (ca_pin, begins_at_ms) = (anchors.pins[ca], fields.begins_at_ms());
-        Some(ClientRole::Device(DeviceCertificate { ca_pin, begins_at_ms, name: fields.common_name()? }))
+        ca_pins.push(anchors.pins[ca]);
+        Some(ClientRole::Device(DeviceCertificate { ca_pins, begins_at_ms: fields.begins_at_ms(), name: fields.common_name()? }))
     }
 }
 

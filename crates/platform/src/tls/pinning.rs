@@ -33,6 +33,12 @@ pub fn ca_pin(pem: &str) -> Option<[u8; 32]> {
     files::certificates(Path::new(""), pem.as_bytes()).ok()?.first()?.fields.key_pin()
 }
 
+/// Whether the first certificate in a PEM file says that it is a CA; `None` if there is none.
+#[must_use]
+pub fn is_ca(pem: &str) -> Option<bool> {
+    Some(files::certificates(Path::new(""), pem.as_bytes()).ok()?.first()?.fields.is_ca())
+}
+
 /// The CA file for the certificate with this pin, among those that the server at `HOST:PORT` sends. Certificates are public, so this
 /// proves nothing about the server and sends it nothing: later connections verify it against the file.
 ///

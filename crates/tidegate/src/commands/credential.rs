@@ -53,8 +53,12 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
                 note(format!("created {}", file.display()));
             }
             let (client, key) = (client()?, public_key(file)?);
-            if tidegate_platform::tls::ca_pin(&files::secret_text(file)?).is_some() {
-                warn_without_device_ca(&client).await;
+            match tidegate_platform::tls::is_ca(&files::secret_text(file)?) {
+                Some(true) => warn_without_device_ca(&client).await,
+                Some(false) => {
+                    note(format!("warning: {} is no CA certificate; add that of the CA that issued it", file.display()))
+                }
+                None => {}
             }
             change_product(&client, product, ProductChange::AddIssuer(key)).await
         }
@@ -106,6 +110,8 @@ async fn warn_without_device_ca(client: &Client) {
             "warning: node {} verifies no device certificates; set tls.device.client_ca in the node.toml of each node, and restart it",
             status.node
         ));
+    } else {
+        note("tls.device.client_ca of each node must have this CA, or its root; otherwise devices get the TLS alert UnknownCA");
     }
 }
 
@@ -115,7 +121,9 @@ async fn warn_of_unknown_devices(client: &Client, products: &[ProductId], flags:
         let key = keys::typed(key).map_err(Failure::flag("--device"))?;
         let lookups = products.iter().map(|product| client.known_device(product, &key, Consistency::Local));
         if join_all(lookups).await.iter().all(|found| found.as_ref().is_err_and(|error| error.code() == "NOT_FOUND")) {
-            note(format!("warning: the cluster has never seen device {key}; check the spelling with `tidegate device list`"));
+            note(format!(
+                "warning: the cluster has never seen device {key}; check the spelling with `tidegate device list --known`"
+            ));
         }
     }
     Ok(())

@@ -39,6 +39,7 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
     let (reverts, removed) = (std::cell::Cell::new(String::new()), std::cell::Cell::new(Vec::new()));
     let files = bundles.iter().map(|bundle| bundle.artifacts.len()).sum();
     let is_full = signer.current(client).await?.targets.lacks_room(files);
+    let is_changed = std::cell::Cell::new(false);
     let catalog = if is_full { Some(lookup::catalog(client, &signer.product).await?.0) } else { None };
     let obsolete = catalog.map(|catalog| obsolete_bundles(&catalog, &signer.product));
     // A version without bundles has been pruned.
@@ -54,7 +55,8 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
         bundles.iter().try_for_each(|bundle| add(targets, bundle, wanted, revert_to.clone()))?;
         removed.set(targets.make_room(is_obsolete));
         reverts.set(Vec::from_iter(revert_to).join(", "));
-        Ok(*targets != before)
+        is_changed.set(*targets != before);
+        Ok(is_changed.get())
     };
     signer.update(client, edit).await?;
     if let removed @ [_, ..] = &removed.take()[..] {
@@ -62,7 +64,8 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
     }
     let reverts =
         Some(reverts.take()).filter(|list| !list.is_empty()).map(|list| format!("; the signature allows a downgrade to {list}"));
-    note(format!("version {} of {} is signed{}", wanted.version, signer.product, reverts.unwrap_or_default()));
+    let already = if is_changed.get() { "" } else { "already " };
+    note(format!("version {} of {} is {already}signed{}", wanted.version, signer.product, reverts.unwrap_or_default()));
     Ok(())
 }
 

@@ -29,8 +29,10 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
             return Ok(());
         }
     };
+    // A certificate has an issuer for each CA of its chain.
+    let is_refused = |own: &str| own == value || attribute == ISSUER_ATTRIBUTE && own.split('+').any(|issuer| issuer == value);
     let known: u64 = counts.iter().map(|count| count.devices).sum();
-    let refused: u64 = counts.iter().filter(|count| count.value == value).map(|count| count.devices).sum();
+    let refused: u64 = counts.iter().filter(|count| is_refused(&count.value)).map(|count| count.devices).sum();
     if known == 0 {
         return Ok(());
     }

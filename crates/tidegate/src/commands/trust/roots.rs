@@ -85,10 +85,7 @@ pub async fn rotate(client: &Client, flags: &Roles, replace: &[String]) -> Outco
     if flags.draft.is_some() {
         return Ok(());
     }
-    note(format!(
-        "check the signed versions with `tidegate trust status --product {}`, and delete key files that it no longer lists",
-        signer.product
-    ));
+    note(format!("check the signed versions with `tidegate trust status --product {}`", signer.product));
     Ok(())
 }
 
@@ -130,6 +127,9 @@ async fn publish_root(client: &Client, signer: &Signer, previous: Option<Current
 pub(super) async fn upload(client: &Client, signer: &Signer, current: &Current, targets: &str) -> Outcome {
     signer.push(client, current, targets).await?;
     note(format!("product {} has root {}, valid until {}", signer.product, current.root.version(), current.root.expires_at()));
+    for path in signer.unused_keys(&current.root) {
+        note(format!("warning: this root does not use {}; delete it", path.display()));
+    }
     Ok(())
 }
 

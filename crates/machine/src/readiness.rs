@@ -54,7 +54,7 @@ fn require_signed(edit: &Edit, subject: &ObjectRef, id: &BundleId) -> Result<(),
         Some(repository.unsigned_file(&bundle.body)?.name.clone())
     });
     let Some(file) = unsigned else { return Ok(()) };
-    let rule = format!("file {file} of bundle {id} is not signed; add --sign KEYS to the command, or run `tidegate bundle sign`");
+    let rule = format!("file {file} of bundle {id} is not signed; repeat the `deploy` or `release` with --sign KEYS, or run `tidegate bundle sign`");
     Err(Cause::guard(Code::Unsigned, subject.clone(), rule))
 }
 

@@ -21,8 +21,8 @@ pub(super) struct ServiceFile {
 }
 
 impl ServiceFile {
-    /// Reads the file, if there is one. The given keys replace its own, and those that conflict with them.
-    pub(super) fn merge(vfs: &dyn Vfs, directory: &Path, product: ProductId, given: Table) -> Result<Self, Error> {
+    /// Reads the file, if there is one. The given keys replace its own, and those that conflict with them; attributes merge by name.
+    pub(super) fn merge(vfs: &dyn Vfs, directory: &Path, product: ProductId, mut given: Table) -> Result<Self, Error> {
         let path = directory.join(format!("{product}.toml"));
         let content = if vfs.exists(&path)? { vfs.read_bounded(&path, SERVICE_FILE_BYTES_MAX)? } else { Vec::new() };
         let stored = config::table(&content).map_err(|cause| Error::Usage(format!("{}: {cause}", path.display())))?;
@@ -32,9 +32,15 @@ impl ServiceFile {
             let flag = command.get_arguments().find(|flag| name(flag) == one);
             flag.is_some_and(|flag| command.get_arg_conflicts_with(flag).into_iter().any(|flag| name(flag) == other))
         };
+        if let Some(Value::Array(attributes)) = given.get_mut("with") {
+            keep_other_attributes(attributes, &stored);
+        }
         merged.retain(|key, _| !given.keys().any(|new| new == key || excludes(new, key) || excludes(key, new)));
         let kept = merged.keys().filter(|key| *key != "root").cloned().collect();
         merged.extend(given);
+        if !merged.contains_key("run") && !merged.contains_key("install") {
+            return Err(Error::Usage(format!("--run or --install is required, because service {product} is new")));
+        }
         Ok(Self { product, path, stored, merged, kept })
     }
 
@@ -54,4 +60,15 @@ impl ServiceFile {
     pub(super) fn changed_text(&self) -> Option<String> {
         (self.merged != self.stored).then(|| self.merged.to_string())
     }
+}
+
+/// An attribute decides the cohort, so adding one must not drop another.
+fn keep_other_attributes(given: &mut Vec<Value>, stored: &Table) {
+    let pairs = |values: &[Value]| -> Vec<String> {
+        values.iter().filter_map(Value::as_str).flat_map(|list| list.split(',')).map(str::to_owned).collect()
+    };
+    let name = |pair: &str| pair.split('=').next().unwrap_or_default().trim().to_owned();
+    let new: Vec<String> = pairs(given).iter().map(|pair| name(pair)).collect();
+    let old = stored.get("with").map(|with| pairs(with.as_array().map_or(std::slice::from_ref(with), Vec::as_slice)));
+    given.splice(0..0, old.into_iter().flatten().filter(|pair| !new.contains(&name(pair))).map(Value::from));
 }

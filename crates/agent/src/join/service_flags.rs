@@ -33,7 +33,9 @@ impl ServiceFlags {
 
 impl Args for ServiceFlags {
     fn augment_args(command: Command) -> Command {
-        RunArguments::augment_args(command).mut_arg("upstream", |upstream| upstream.required(false))
+        RunArguments::augment_args(command)
+            .mut_arg("upstream", |upstream| upstream.required(false))
+            .mut_arg("is_run", |run| run.required_unless_present(clap::builder::Resettable::Reset))
     }
 
     fn augment_args_for_update(command: Command) -> Command {

@@ -26,8 +26,9 @@ const NAMED_MAX: usize = 20;
 /// Takes a backup. It gets its name only after its files, so an interrupted run leaves nothing that looks complete.
 pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outcome {
     let target = &arguments.file;
-    if arguments.keep.is_some() && !target.is_dir() {
-        return Err(Failure::usage(format!("--keep: {} must be a directory", target.display())));
+    if (arguments.keep.is_some() || target.as_os_str().as_encoded_bytes().ends_with(b"/")) && !target.is_dir() {
+        // It is never created: it may be a volume that is not mounted.
+        return Err(Failure::usage(format!("{} must be a directory; create it first", target.display())));
     }
     let path = if target.is_dir() { directory::new_name(target).await } else { target.clone() };
     let store_path = backup::files_of(&path);
@@ -42,13 +43,17 @@ pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outc
         Some(locked) => Some(transfer::download(client, &locked.store, &required).await?),
         None => None,
     };
-    keys::save(client, &path).await?;
+    let keys_path = keys::save(client, &path).await?;
     let header = file.finish_with(&mut progress::reporter("verifying the backup")).map_err(|fault| unreadable(&fault.into()))?;
     if !header.has_fleet_state && !arguments.no_fleet_state {
         note("warning: the node sent no fleet state: it runs an older build, or the cluster has no event log yet");
     }
     // An incomplete backup ends here: older ones may hold the last copy of a file.
     report(output, &path, &header, &state, missing.as_deref())?;
+    let companions = Vec::from_iter(keys_path.iter().chain(missing.and(Some(&store_path))).map(|path| path.display()));
+    if !companions.is_empty() && !target.is_dir() {
+        note(format!("a restore also needs {}", abridged(&companions)));
+    }
     arguments.keep.map_or(Ok(()), |keep| directory::prune(target, &path, keep.into(), locked.as_ref()))
 }
 

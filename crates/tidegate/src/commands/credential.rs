@@ -6,7 +6,7 @@ use std::path::Path;
 use futures_util::future::join_all;
 use tidegate_client::{Client, Consistency};
 use tidegate_machine::limits::REVOCATIONS_MAX;
-use tidegate_model::{BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ProductChange, ProductId, PublicKey};
+use tidegate_model::{BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, PublicKey};
 use tidegate_platform::{OsRandom, Random as _, csv};
 use tidegate_signing::{Claims, SigningKey, parse_public_key};
 
@@ -17,7 +17,7 @@ use crate::cli::credential::{Batch, Credential, DeviceKeys};
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
 use crate::output::{map, note, print_item, text};
-use crate::{files, progress, time};
+use crate::{files, lookup, progress, time};
 
 /// Of the keys in `--device`, this many are looked up.
 const LOOKUPS_MAX: usize = 20;
@@ -64,35 +64,56 @@ pub async fn credential(client: impl Fn() -> Outcome<Client>, output: Output, co
         }
         Credential::Reinstate { product, keys } => {
             let client = client()?;
-            for id in products(&client, product.as_deref()).await? {
-                change_product(&client, id.as_str(), ProductChange::ReinstateDevices(revocable(keys, &id)?)).await?;
-            }
-            Ok(())
+            for_each(products(&client, product.as_deref()).await?, async |id| {
+                change_product(&client, id.as_str(), ProductChange::ReinstateDevices(revocable(keys, id)?)).await
+            })
+            .await
         }
         Credential::Revoke { product, keys, batch, issuer, yes } => {
             let client = client()?;
             let products = products(&client, product.as_deref()).await?;
             warn_of_unknown_devices(&client, &products, keys).await?;
-            for id in products {
+            for_each(products, async |id| {
                 let change = match (batch, issuer) {
                     (Some(batch), _) => ProductChange::RevokeBatch(batch_id(batch)?),
                     (_, Some(issuer)) => {
                         ProductChange::RevokeIssuer(parse_public_key(issuer).map_or_else(|| public_key(Path::new(issuer)), Ok)?)
                     }
-                    (None, None) => ProductChange::RevokeDevices(revocable(keys, &id)?),
+                    (None, None) => ProductChange::RevokeDevices(revocable(keys, id)?),
                 };
-                lockout::confirm(&client, &id, &change, *yes).await?;
-                revoke(&client, &id, change).await?;
-            }
-            Ok(())
+                lockout::confirm(&client, id, &change, *yes).await?;
+                revoke(&client, id, change).await
+            })
+            .await
         }
     }
+}
+
+/// Under review, every product gets its proposal in one run.
+async fn for_each(products: Vec<ProductId>, change: impl AsyncFn(&ProductId) -> Outcome) -> Outcome {
+    let mut outcome = Ok(());
+    for product in &products {
+        match change(product).await {
+            Err(proposal @ Failure::AwaitsReview(..)) => {
+                if let Err(Failure::AwaitsReview(_, earlier)) = std::mem::replace(&mut outcome, Err(proposal)) {
+                    note(earlier);
+                }
+            }
+            result => result?,
+        }
+    }
+    outcome
 }
 
 /// The named product, or all that have an issuer. The joined machines come first, because they can obtain the other credentials.
 async fn products(client: &Client, named: Option<&str>) -> Outcome<Vec<ProductId>> {
     if let Some(name) = named {
-        return Ok(vec![product_id(name)?]);
+        let id = product_id(name)?;
+        let has_guards = status::table(&client.trust(Some(&id), false).await?)?.contains_key(&id);
+        if !has_guards && lookup::find::<Product>(client, &ObjectRef::Product(id.clone())).await?.is_none() {
+            return Err(Failure::Refused(format!("NOT_FOUND: product {id} does not exist and has no issuer")));
+        }
+        return Ok(vec![id]);
     }
     let mut products = Vec::new();
     for filter in [Some(product_id(JoinRole::Agent.product_name())?), None] {

@@ -1,6 +1,6 @@
 //! The cluster's keys, encrypted, in one file beside its backups. A keyring only grows, so the newest serves all of them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use tidegate_client::Client;
@@ -10,15 +10,16 @@ use tidegate_platform::Platform;
 use crate::exit::{Failure, Outcome};
 use crate::files;
 
-/// Stores them, if the cluster has a recovery key.
-pub async fn save(client: &Client, backup: &Path) -> Outcome {
+/// Stores them, if the cluster has a recovery key, and returns the path.
+pub async fn save(client: &Client, backup: &Path) -> Outcome<Option<PathBuf>> {
     let response = match client.export_keys().await {
-        Err(error) if error.code() == "UNIMPLEMENTED" => return Ok(()),
+        Err(error) if error.code() == "UNIMPLEMENTED" => return Ok(None),
         response => response?,
     };
-    let Some(name) = Path::new(&response.file_name).file_name() else { return Ok(()) };
+    let Some(name) = Path::new(&response.file_name).file_name() else { return Ok(None) };
     let path = backup.with_file_name(name);
-    Ok(Platform::system().vfs.replace(&path, &response.sealed).with_context(|| format!("cannot write {}", path.display()))?)
+    Platform::system().vfs.replace(&path, &response.sealed).with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(Some(path))
 }
 
 /// Decrypts them.

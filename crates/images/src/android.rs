@@ -1,0 +1,35 @@
+//! Android OTA packages: a zip file with `key=value` lines in one entry.
+
+use std::io::{Read, Seek};
+
+use zip::ZipArchive;
+use zip::result::ZipError;
+
+use crate::{Android, Error, Format, Image, input, present};
+
+const METADATA: &str = "META-INF/com/android/metadata";
+
+pub(crate) fn read(file: impl Read + Seek) -> Result<Option<Image>, Error> {
+    let mut archive = ZipArchive::new(file).map_err(std::io::Error::from)?;
+    let text = match archive.by_name(METADATA) {
+        Err(ZipError::FileNotFound) => return Ok(None),
+        entry => input::text(&input::part(entry.map_err(std::io::Error::from)?)?),
+    };
+    let value =
+        |key: &str| text.lines().filter_map(|line| line.split_once('=')).find(|(own, _)| own.trim() == key).map(|it| it.1);
+    let list = |key| value(key).into_iter().flat_map(|list| list.split('|')).filter_map(present);
+    let one = |key| value(key).and_then(present);
+    let boards = Vec::from_iter(list("pre-device"));
+    if boards.is_empty() {
+        return Err(Error::Malformed("metadata, which lacks pre-device,"));
+    }
+    let android = Android {
+        built_at: one("post-timestamp"),
+        sdk: one("post-sdk-level"),
+        patch_level: one("post-security-patch-level"),
+        property_files: one("ota-property-files"),
+        wipes_data: one("ota-wipe").is_some_and(|flag| flag == "yes"),
+    };
+    let from = list("pre-build-incremental").chain(list("pre-build")).collect();
+    Ok(Some(Image { version: one("post-build-incremental"), boards, from, android, ..Image::new(Format::Android) }))
+}

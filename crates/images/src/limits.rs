@@ -1,0 +1,10 @@
+//! What reading a file may cost. Beyond a limit, its metadata counts as unreadable.
+
+/// Bytes that are read of one file, including the directory of a zip file.
+pub const READ_BYTES_MAX: u64 = 64 << 20;
+/// Bytes of one manifest or header, after decompression.
+pub const PART_BYTES_MAX: u64 = 4 << 20;
+/// The largest window of a decompressor, as a power of two.
+pub const WINDOW_LOG_MAX: u32 = 27;
+/// Nesting of a description.
+pub const DEPTH_MAX: usize = 32;

@@ -79,6 +79,7 @@ async fn configuration_in_git() {
 async fn updaters_with_default_settings() {
     let cluster = Cluster::start(1).await;
     let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints()), ("SERVER", format!("http://{}", cluster.device(0).address()))];
+    crate::updaters::phones::build(cluster.folder.path(), &["heron", "egret"], 1);
     for entry in std::fs::read_dir(Path::new(GUIDES).join("updaters")).expect("the guides are part of the repository") {
         let path = entry.expect("it can be read").path();
         let steps = console::steps(&std::fs::read_to_string(&path).expect("it can be read"));

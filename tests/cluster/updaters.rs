@@ -1,7 +1,10 @@
 //! Stateful updater protocols: any node can continue a device's session from another node.
 
 mod conformance;
+mod mender;
+mod offers;
 mod outcomes;
+pub mod phones;
 mod platforms;
 
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};

@@ -18,8 +18,8 @@ async fn expect(addresses: &[&str], version: &str) {
         let check = async |updater: Updater| updater.check(&mut Device::new(*address), subject, TIMEOUT).await;
         let is_offered = || async { check(Updater::Native).await.ok()?.filter(|found| found == version) };
         wait::until(&format!("{address} offers {version}"), TIMEOUT, is_offered).await;
-        // hawkBit keeps its state in the event log, so it is unavailable anyway.
-        for updater in Updater::all().into_iter().filter(|updater| !matches!(updater, Updater::Ddi | Updater::DdiNoVersion)) {
+        // hawkBit and Mender keep their state in the event log, so they are unavailable anyway.
+        for updater in Updater::all().into_iter().filter(|updater| !updater.is_stateful()) {
             let falls_back = !updater.hides_version() && updater != Updater::Openfeature;
             let expected = (version == "2.0.0" || falls_back).then_some(version);
             assert_eq!(check(updater).await.expect("it responds").as_deref(), expected, "{updater:?} at {address}");

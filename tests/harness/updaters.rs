@@ -1,5 +1,7 @@
 //! A minimal client for every device protocol, which finds out what a real client would install.
 
+pub mod mender;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -9,7 +11,7 @@ use serde_json::{Value, json};
 use tidegate_client::device::v1::CheckRequest;
 use tidegate_client::{Client, Options};
 use tidegate_dialects::Route;
-use tidegate_model::{DottedVersion, Protocol};
+use tidegate_model::DottedVersion;
 use tidegate_platform::{Platform, TcpNetwork};
 
 use crate::http::Device;
@@ -41,6 +43,10 @@ pub enum Updater {
     ElectronNoVersion,
     /// Sparkle.
     Sparkle,
+    /// The LineageOS Updater, with a device key in its URL.
+    Lineageos,
+    /// The Mender client.
+    Mender,
 }
 
 /// The device that checks for an update.
@@ -58,7 +64,7 @@ pub struct Subject<'a> {
 
 /// Manifests of a product that enables all protocols, and of its cohort.
 pub fn product(id: &str) -> String {
-    let protocols = Protocol::ALL.map(Protocol::as_str).join(", ");
+    let protocols = tidegate_model::Updater::ALL.map(tidegate_model::Updater::as_str).join(", ");
     format!(
         "{{kind: product, id: {id}, default_cohort: {id}, allow_unregistered: true, protocols: [{protocols}]}}\n---\n\
          {{kind: cohort, id: {id}, product: {id}, fixed_salt: 000102030405060708090a0b0c0d0e0f}}\n---\n"
@@ -70,7 +76,7 @@ pub fn release(product: &str, id: &str, version: &str, fields: &str) -> String {
     let [md5, sha1, sha256, sha512] = [16, 20, 32, 64].map(|bytes| "ab".repeat(bytes));
     format!(
         "{{kind: bundle, id: {id}, product: {product}, version: {version}, artifacts: [{{name: app.zip, size: 3, signature: c2ln, \
-         url: 'https://dl.example/{id}/app.zip', md5: {md5}, sha1: {sha1}, sha256: {sha256}, sha512: {sha512}}}]}}\n---\n\
+         platform: 'any;built_at=1', url: 'https://dl.example/{id}/app.zip', md5: {md5}, sha1: {sha1}, sha256: {sha256}, sha512: {sha512}}}]}}\n---\n\
          {{kind: release, id: {id}, product: {product}, cohort: {product}, bundle: {id}, version: {version}, \
          version_requirement: '<{version}', {fields}}}\n---\n"
     )
@@ -88,6 +94,8 @@ impl Updater {
             Route::Tauri => vec![Self::Tauri],
             Route::Electron => vec![Self::Electron, Self::ElectronNoVersion],
             Route::Sparkle => vec![Self::Sparkle],
+            Route::Lineageos => vec![Self::Lineageos],
+            Route::Mender => vec![Self::Mender],
             // Reboot locks name no software.
             Route::RebootLock | Route::RebootUnlock => vec![],
         };
@@ -97,6 +105,11 @@ impl Updater {
     /// Whether neither the server nor the client compares the offer with the installed version.
     pub fn hides_version(self) -> bool {
         matches!(self, Self::DdiNoVersion | Self::ElectronNoVersion)
+    }
+
+    /// Whether the server keeps the state of each of its devices in the event log.
+    pub fn is_stateful(self) -> bool {
+        matches!(self, Self::Ddi | Self::DdiNoVersion | Self::Mender)
     }
 
     /// The version that the client would change to.
@@ -151,6 +164,12 @@ impl Updater {
                 let feed = http.get(&format!("/v1/appcast/{product}/{product}.xml")).await?;
                 between(&feed, "<sparkle:version>", '<').find(|item| DottedVersion::read(item) > DottedVersion::read(version))
             }
+            Self::Lineageos => {
+                let builds = http.get(&format!("/v1/lineageos/{product}/v1/heron/{product}/{version}?key={key}")).await?;
+                // The client compares the times of builds, which follow the versions.
+                text(&builds["response"][0]["version"]).filter(|build| DottedVersion::read(build) > DottedVersion::read(version))
+            }
+            Self::Mender => mender::poll(http.connection, subject, timeout).await?,
         };
         Ok(offered.filter(|offered| !self.hides_version() || offered != version))
     }

@@ -91,8 +91,11 @@ impl Admin {
         };
         let run = run.map_err(stale)?;
         let mut response = wire::response(request, &plan, warnings::dry_outcome(&run));
-        response.opens_to_all = run.impact.opens_to_all.contains(&plan.release);
-        if has_fleet && let Some(counted) = fleet::preview(node, intent, &plan, &run).await {
+        response.opens_to_all = plan.boards.iter().chain([&plan]).any(|it| run.impact.opens_to_all.contains(&it.release));
+        if has_fleet
+            && plan.boards.is_empty()
+            && let Some(counted) = fleet::preview(node, intent, &plan, &run).await
+        {
             wire::add_preview(&mut response, &counted.value, counted.percent.is_some());
         }
         Ok(response)

@@ -102,7 +102,7 @@ impl Admin {
         let catalog = published.state.catalog();
         let existing = catalog.products().get(&product).and_then(|stored| Target::existing(&stored.body, None));
         let target = existing.unwrap_or_else(|| Target::new_product(product, None));
-        let version = version.normalized(target.scheme).unwrap_or(version);
+        let version = target.scheme.normalize(&version).unwrap_or(version);
         let plan = machines::plan(catalog, &target, &bundle, &version, &targets)
             .map_err(|invalid| RequestError::field("version", &invalid.value, invalid.rule))?;
         let mut warnings: Vec<types::Warning> = plan.warning.iter().map(Into::into).collect();

@@ -116,9 +116,27 @@ pub struct CheckResponse {
     pub retry_after_s: u64,
     /// Earliest time at which the device may become eligible without a configuration change.
     pub next_eligible_at: Option<String>,
+    /// What the device may download before its maintenance window opens.
+    #[serde(default)]
+    pub download: Option<EarlyDownload>,
+}
+
+/// Software to download, but not to install.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct EarlyDownload {
+    #[serde(flatten)]
+    target: Target,
+    files: Vec<Artifact>,
 }
 
 impl CheckResponse {
+    /// The early download as a response that names its software and is not eligible.
+    #[must_use]
+    pub fn early(&self) -> Option<Self> {
+        let EarlyDownload { target: Target { release, bundle, version }, files } = self.download.clone()?;
+        Some(Self { eligible: false, target_release: release, target_bundle: bundle, version, artifacts: files, ..self.clone() })
+    }
+
     /// The software that the response names.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
@@ -234,6 +252,9 @@ mod tests {
             urgency: Some("normal"),
             install_mode: Some("auto"),
             source: Some("release"),
+            notes: "",
+            deadline: None,
+            download: None,
             config_version: 7,
             epoch: 1,
             staleness_ms: Some(3),

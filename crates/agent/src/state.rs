@@ -222,6 +222,9 @@ pub struct Update {
     pub delta: Option<Artifact>,
     /// Whether the last response still offered it.
     pub is_offered: bool,
+    /// Whether it may only be downloaded, because the maintenance window is closed. Nothing about it is reported so far.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_early: bool,
     /// Whether the user must approve it.
     pub needs_approval: bool,
     /// When it was last offered.

@@ -76,7 +76,7 @@ impl Origin for EdgeOrigin {
     }
 
     fn relayed_product(&self, request: &RelayRequest) -> Option<String> {
-        tidegate_gateway::routes::relayed_product(&request.path)
+        tidegate_gateway::routes::relayed_product(request)
     }
 
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {

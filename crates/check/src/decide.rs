@@ -8,9 +8,11 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
+use tidegate_eligibility::{Decision, InstallMode, Premises, Query, Reason, Request, Snapshot, Source, Stamp, Target, Urgency};
+use tidegate_model::updater::Abilities;
 use tidegate_model::{Artifact, CohortId, ReleaseId, Span, Timestamp, TrustTable, VersionText};
 
+use crate::download::Download;
 use crate::files;
 use crate::limits::{RETRIES_PER_OUTAGE, RETRY_DELAYS};
 use crate::monitoring::{gated_target, is_monitored};
@@ -41,6 +43,11 @@ pub trait SnapshotGuard {
     /// Time since reports that are sent here were last proven to be recorded and judged; `None` before the first proof. Beyond the
     /// staleness bound, gated rollouts in progress are withheld.
     fn monitoring_age(&self) -> Option<Duration>;
+
+    /// Whether the device has reported that it failed to install the target. Only asked if an incremental package fits it.
+    fn has_failed(&self, _device: &str, _target: &Target<'_>) -> bool {
+        false
+    }
 }
 
 /// Why an offer is refused although the snapshot allows it.
@@ -67,6 +74,10 @@ pub enum NoDecision {
 pub struct Decided<'s> {
     decision: Decision<'s>,
     artifacts: Cow<'s, [Artifact]>,
+    notes: &'s str,
+    deadline: Option<Timestamp>,
+    download: Option<Box<Download<'s>>>,
+    check_within: Option<Span>,
     trace: Vec<TraceLine>,
     /// The release that the device would have got with a recent proof of monitoring.
     pub withheld: Option<&'s ReleaseId>,
@@ -88,8 +99,12 @@ pub struct Verdict<'s> {
     pub reason: Reason,
     /// What the device may install.
     pub offer: Option<Offer<'s>>,
+    /// What it may only download.
+    pub download: Option<Box<Download<'s>>>,
     /// When the device should check again, without jitter.
     pub retry_after: Span,
+    /// A limit on that delay with its jitter, so that the check falls in the device's next maintenance window.
+    pub check_within: Option<Span>,
     /// See [`Decided::queued_in`].
     pub queued_in: Option<&'s CohortId>,
 }
@@ -107,7 +122,9 @@ pub fn decide<'s>(guard: &'s (impl SnapshotGuard + ?Sized), request: &Request<'_
         // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
-    conclude(guard, request, Query::Update, decision, lines, now)
+    // The response says that the user must be asked.
+    let abilities = Abilities { downloads_ahead: true, ..Abilities::default() };
+    conclude(guard, request, (Query::Update, abilities), decision, lines, now)
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
@@ -115,16 +132,21 @@ pub fn decide_query<'s>(
     guard: &'s (impl SnapshotGuard + ?Sized),
     request: &Request<'_>,
     query: Query<'_>,
+    abilities: Abilities,
     now: Timestamp,
 ) -> Verdict<'s> {
-    let decision = tidegate_eligibility::decide_query(guard.snapshot(), request, query, now);
-    let decided = conclude(guard, request, query, decision, Vec::new(), now);
+    let premises = Premises { asks_user: abilities.asks_user, ..Premises::default() };
+    let decision = tidegate_eligibility::decide_under(guard.snapshot(), request, query, premises, now);
+    let decided = conclude(guard, request, (query, abilities), decision, Vec::new(), now);
+    let is_fresh = !decided.is_stale();
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
     Verdict {
         reason: decision.reason,
         queued_in: decided.queued_in(),
         offer: Offer::of(&decision, decided.artifacts, guard.snapshot().catalog()),
+        download: decided.download.filter(|_| is_fresh),
         retry_after: decision.retry_after,
+        check_within: decided.check_within,
     }
 }
 
@@ -133,7 +155,7 @@ pub fn decide_query<'s>(
 fn conclude<'s>(
     guard: &'s (impl SnapshotGuard + ?Sized),
     request: &Request<'_>,
-    query: Query<'_>,
+    (query, abilities): (Query<'_>, Abilities),
     mut decision: Decision<'s>,
     mut trace: Vec<TraceLine>,
     now: Timestamp,
@@ -141,7 +163,7 @@ fn conclude<'s>(
     let may_withhold = decision.target.is_some() && lacks_monitoring(guard);
     let withheld = if may_withhold { gated_target(guard.snapshot().catalog(), &decision, request.device) } else { None };
     if let Some(release) = withheld {
-        decision = fall_back(guard, request, query, now);
+        decision = fall_back(guard, request, (query, abilities), now);
         if trace.pop().is_some() {
             trace.extend(TraceLine::withheld(release, decision.reason));
         }
@@ -150,11 +172,33 @@ fn conclude<'s>(
     if let Some(cohort) = queued_in.filter(|_| trace.pop().is_some()) {
         trace.extend(TraceLine::queued(cohort, decision.reason));
     }
-    let artifacts = files::fitting(&decision, guard.snapshot(), request);
+    let (snapshot, target) = (guard.snapshot(), decision.target.as_ref());
+    let artifacts = files::fitting(target, guard, request, abilities);
+    let notes = target.and_then(|target| snapshot.notes(target)).unwrap_or_default();
+    let deadline = target.filter(|_| decision.install_mode == InstallMode::Ask).and_then(|it| snapshot.deadline(it.bundle));
+    let is_early = abilities.downloads_ahead && decision.reason == Reason::HoldWindow;
+    let download =
+        is_early.then(|| Download::ahead_of(&decision, guard, (request, query, abilities), now)).flatten().map(Box::new);
+    let check_within = tidegate_eligibility::check_in_window(snapshot, request, &decision, now).map(|at| at.since(now));
     let max_staleness = staleness_bound(guard, request.product);
     // Must come last: the clock is read after the decision.
     let staleness = guard.staleness();
-    Decided { decision, artifacts, trace, withheld, queued_in, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
+    let stamp = snapshot.stamp();
+    Decided {
+        decision,
+        artifacts,
+        notes,
+        deadline,
+        download,
+        check_within,
+        trace,
+        withheld,
+        queued_in,
+        stamp,
+        now,
+        staleness,
+        max_staleness,
+    }
 }
 
 /// Withholds the offer from a device that lacks an update slot, and then also returns its cohort. Overrides need no slot, nor do feature
@@ -188,10 +232,11 @@ pub(crate) fn lacks_monitoring(guard: &(impl SnapshotGuard + ?Sized)) -> bool {
 fn fall_back<'s>(
     guard: &'s (impl SnapshotGuard + ?Sized),
     request: &Request<'_>,
-    query: Query<'_>,
+    (query, abilities): (Query<'_>, Abilities),
     now: Timestamp,
 ) -> Decision<'s> {
-    let decision = tidegate_eligibility::decide_unmonitored(guard.snapshot(), request, query, now);
+    let premises = Premises { is_unmonitored: true, asks_user: abilities.asks_user, ..Premises::default() };
+    let decision = tidegate_eligibility::decide_under(guard.snapshot(), request, query, premises, now);
     if decision.target.is_some() { decision } else { denied_as_stale(decision, guard.monitoring_age()) }
 }
 
@@ -265,7 +310,10 @@ impl<'s> Decided<'s> {
             epoch: self.stamp.epoch,
             staleness_ms: self.staleness.map(ceil_ms),
             node,
-            retry_after_s: retry_after_s(decision.retry_after),
+            notes: target.map_or("", |_| self.notes),
+            deadline: target.and(self.deadline),
+            download: self.download.as_deref().filter(|_| !self.is_stale()),
+            retry_after_s: limited(retry_after_s(decision.retry_after), self.check_within),
             next_eligible_at: decision.next_eligible_at,
             expires_at: decision.is_offer().then(|| self.now.plus(decision.retry_after)),
             nonce,
@@ -273,6 +321,12 @@ impl<'s> Decided<'s> {
             trace: if trace.is_empty() { Vec::new() } else { trace.to_vec() },
         })
     }
+}
+
+/// A delay in seconds, at most [`Verdict::check_within`].
+#[must_use]
+pub fn limited(delay_s: u64, check_within: Option<Span>) -> u64 {
+    check_within.map_or(delay_s, |limit| delay_s.min(limit.as_millis() / 1_000).max(1))
 }
 
 /// Removes from a decision what the device must not see.

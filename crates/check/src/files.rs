@@ -1,29 +1,48 @@
 //! The files of a decision: those that fit the device, and their URLs.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use tidegate_eligibility::{Decision, Request, Snapshot, platform_of};
-use tidegate_model::{Artifact, PAYLOADS};
+use tidegate_eligibility::{Request, Snapshot, Target, hardware_of};
+use tidegate_model::updater::Abilities;
+use tidegate_model::{Artifact, PAYLOADS, hardware};
+
+use crate::decide::SnapshotGuard;
 
 /// Characters to escape in a path segment.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// The files of the decision's bundle that fit the device, the best first.
+/// The files of the target's bundle that fit the device, the best first.
 #[inline]
-pub(crate) fn fitting<'s>(decision: &Decision<'s>, snapshot: &Snapshot, request: &Request<'_>) -> Cow<'s, [Artifact]> {
-    let all = decision.target.as_ref().map_or(&[][..], |target| &target.bundle.artifacts);
-    if all.iter().any(|artifact| artifact.platform.is_some()) { platform_of(snapshot, request).select(all) } else { all.into() }
+pub(crate) fn fitting<'s>(
+    target: Option<&Target<'s>>,
+    guard: &(impl SnapshotGuard + ?Sized),
+    request: &Request<'_>,
+    abilities: Abilities,
+) -> Cow<'s, [Artifact]> {
+    let Some(target) = target else { return Cow::Borrowed(&[]) };
+    if target.bundle.artifacts.iter().all(|artifact| artifact.platform.is_none()) {
+        return Cow::Borrowed(&target.bundle.artifacts);
+    }
+    let files = hardware_of(guard.snapshot(), request).select(&target.bundle.artifacts);
+    let has_failed = || request.device.is_some_and(|device| guard.has_failed(device, target));
+    if abilities.chooses_package { files } else { hardware::one_package(files, has_failed) }
 }
 
 /// Says that a release has no file for the device, if that is so.
 pub(crate) fn mismatch(snapshot: &Snapshot, request: &Request<'_>, release: &str) -> Option<String> {
-    let (catalog, platform) = (snapshot.catalog(), platform_of(snapshot, request));
+    let (catalog, device) = (snapshot.catalog(), hardware_of(snapshot, request));
     let artifacts = &catalog.bundles().get(&catalog.releases().get(release)?.body.bundle)?.body.artifacts;
-    let mut built: Vec<_> = artifacts.iter().filter(|file| file.is_installable()).map(|file| file.target().to_string()).collect();
-    built.sort();
-    built.dedup();
-    (!platform.can_install(artifacts)).then(|| format!("{release} has no file for {platform}, only for {}", built.join(", ")))
+    let built = BTreeSet::from_iter(artifacts.iter().filter(|file| file.is_installable()).map(Artifact::audience));
+    let is_image = artifacts.iter().any(|file| file.parameter(hardware::parameter::BOARD).is_some());
+    let own = match device.boards().next().filter(|_| is_image || device.platform().is_any()) {
+        Some(board) => format!("board {board}"),
+        None if is_image => "a device without the attribute board".to_owned(),
+        None => device.platform().to_string(),
+    };
+    (!device.can_install(artifacts))
+        .then(|| format!("{release} has no file for {own}, only for {}", Vec::from_iter(built).join(", ")))
 }
 
 /// Prefixes the URLs of hosted files with the base URL that the device used. They end with the digest, by which deployed agents

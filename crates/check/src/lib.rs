@@ -8,6 +8,7 @@
 //! Pure: the snapshot's age comes from the caller's guard. No input causes a panic. All limits are in [`limits`].
 
 mod decide;
+mod download;
 mod feed;
 mod files;
 mod json_request;
@@ -27,9 +28,10 @@ mod value;
 mod tests;
 
 pub use decide::{
-    Decided, NoDecision, SnapshotGuard, Stop, Verdict, apply_update_slots, ceil_ms, decide, decide_query, public_decision,
-    retry_delay,
+    Decided, NoDecision, SnapshotGuard, Stop, Verdict, apply_update_slots, ceil_ms, decide, decide_query, limited,
+    public_decision, retry_delay,
 };
+pub use download::Download;
 pub use feed::{Feed, FeedEntry};
 pub use files::{absolute_urls, named_urls, path_segment};
 pub use json_request::request_from_json;
@@ -39,5 +41,5 @@ pub use problem::{Problem, ProblemField};
 pub use query::request_from_query;
 pub use request::{BadRequest, BorrowedRequest, CheckRequest};
 pub use response::CheckResponse;
-pub use tidegate_eligibility::{Mode, Query, Reason, RequiredReleases, is_newer, needs_monitoring};
+pub use tidegate_eligibility::{Mode, Query, Reason, RequiredReleases, Target, needs_monitoring};
 pub use trace::TraceLine;

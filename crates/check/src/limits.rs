@@ -19,3 +19,6 @@ pub const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration
 pub const RETRIES_PER_OUTAGE: u32 = 4;
 /// A proof of monitoring is valid for at least this long, so that it cannot expire between two probes.
 pub const MONITORING_BOUND_MIN: Duration = Duration::from_secs(2);
+
+/// A device downloads ahead only if its window opens within this time. Earlier, a newer release is likely to replace the file.
+pub const DOWNLOAD_AHEAD_MAX: tidegate_model::Span = tidegate_model::Span::from_days(7);

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
-use tidegate_eligibility::{Decision, InstallMode, Urgency};
-use tidegate_model::{Artifact, Catalog, ReleaseId, Timestamp, VersionText};
+use tidegate_eligibility::{Decision, InstallMode, Source, Urgency};
+use tidegate_model::{Artifact, Catalog, Product, ReleaseId, Scheme, Timestamp, VersionScheme, VersionText};
 
 use crate::files::named_urls;
 
@@ -26,6 +26,8 @@ pub struct Offer<'s> {
     notes: &'s str,
     published_at: Option<Timestamp>,
     is_critical: bool,
+    asks_user: bool,
+    product: Option<&'s Product>,
 }
 
 impl<'s> Offer<'s> {
@@ -41,6 +43,8 @@ impl<'s> Offer<'s> {
             notes: release.map_or("", |release| &release.notes),
             published_at: release.and_then(|release| release.published_at.or(release.rollout.activated_at)),
             is_critical: decision.urgency == Urgency::Critical,
+            asks_user: decision.install_mode == InstallMode::Ask && decision.source == Some(Source::Release),
+            product: catalog.products().get(&target.bundle.product).map(|stored| &stored.body),
         })
     }
 
@@ -56,6 +60,8 @@ impl<'s> Offer<'s> {
             notes: "Better.\n\"Faster\"",
             published_at: Some(Timestamp::from_secs(1_767_225_600)),
             is_critical: false,
+            asks_user: false,
+            product: None,
         }
     }
 
@@ -65,6 +71,15 @@ impl<'s> Offer<'s> {
         if let Cow::Owned(artifacts) = named_urls(&self.artifacts, base_url) {
             self.artifacts = Cow::Owned(artifacts);
         }
+        self
+    }
+
+    /// The same offer with a query in the URLs of the files that are hosted below `base_url`.
+    #[must_use]
+    pub fn with_query(mut self, base_url: &str, query: &str) -> Self {
+        let hosted = [base_url, tidegate_model::PAYLOADS].concat();
+        let urls = self.artifacts.to_mut().iter_mut().filter_map(|file| file.url.as_mut());
+        urls.filter(|url| url.starts_with(&hosted)).for_each(|url| *url = format!("{url}?{query}"));
         self
     }
 
@@ -84,6 +99,20 @@ impl<'s> Offer<'s> {
     #[must_use]
     pub fn version(&self) -> &'s str {
         self.version
+    }
+
+    /// The same for clients that read only semantic versions. A natural one is stored as it was written, such as `v1.2`.
+    #[must_use]
+    pub fn semantic_version(&self) -> Cow<'s, str> {
+        let natural = self.product.filter(|product| product.scheme() == Scheme::Natural);
+        let normalized = natural.and_then(|_| VersionText::new(self.version).ok()?.normalized(VersionScheme::SemVer));
+        normalized.map_or(Cow::Borrowed(self.version), |text| Cow::Owned(text.to_string()))
+    }
+
+    /// Whether the user must agree before it is installed.
+    #[must_use]
+    pub fn asks_user(&self) -> bool {
+        self.asks_user
     }
 
     /// The files of the bundle that fit the device, the best first.

@@ -3,6 +3,7 @@
 use tidegate_eligibility::Reason;
 use tidegate_model::{Artifact, Timestamp};
 
+use crate::download::Download;
 use crate::json_writer as json;
 use crate::trace::TraceLine;
 
@@ -27,6 +28,12 @@ pub struct CheckResponse<'a> {
     pub install_mode: Option<&'a str>,
     /// `release`, `override` or `revert`; only with an offer.
     pub source: Option<&'a str>,
+    /// The notes of the offered release; only in JSON, like the next two fields.
+    pub notes: &'a str,
+    /// From when the offer installs without asking the user.
+    pub deadline: Option<Timestamp>,
+    /// What the device may download now, but not install.
+    pub download: Option<&'a Download<'a>>,
     /// Config version of the snapshot.
     pub config_version: u64,
     /// Epoch of the cluster; not in JSON.
@@ -50,7 +57,7 @@ pub struct CheckResponse<'a> {
 }
 
 impl CheckResponse<'_> {
-    /// Encodes all fields; `hypothetical` only when true.
+    /// Encodes all fields; `notes`, `deadline`, `download` and `hypothetical` only if they are set.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut text = String::with_capacity(1024);
@@ -103,6 +110,14 @@ impl CheckResponse<'_> {
             json::field(out, name);
             json::optional(out, value, json::text);
         }
+        if !self.notes.is_empty() {
+            json::text_field(out, "notes", self.notes);
+        }
+        if let Some(deadline) = self.deadline {
+            json::field(out, "deadline");
+            json::instant(out, deadline);
+        }
+        self.download.into_iter().for_each(|it| download(out, it));
         json::field(out, "config_version");
         json::number(out, self.config_version);
         json::field(out, "next_eligible_at");
@@ -110,6 +125,21 @@ impl CheckResponse<'_> {
         json::field(out, "expires_at");
         json::optional(out, self.expires_at, json::instant);
     }
+}
+
+/// An object of its own, so that no client takes its files for those of an offer.
+fn download(out: &mut String, download: &Download<'_>) {
+    json::field(out, "download");
+    json::open(out, "release");
+    json::optional(out, download.release, json::text);
+    json::text_field(out, "bundle", download.bundle);
+    json::field(out, "version");
+    json::optional(out, download.version, json::text);
+    json::field(out, "files");
+    json::list(out, &download.artifacts, artifact);
+    json::field(out, "install_after");
+    json::instant(out, download.install_after);
+    out.push('}');
 }
 
 fn artifact(out: &mut String, artifact: &Artifact) {

@@ -225,6 +225,9 @@ fn bad_queries_are_refused() {
 
 fn offer(artifacts: &[Artifact], trace: Vec<TraceLine>) -> CheckResponse<'_> {
     CheckResponse {
+        notes: "",
+        deadline: None,
+        download: None,
         eligible: true,
         reason: Reason::OfferLatest,
         target_release: Some("r5"),

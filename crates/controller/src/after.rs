@@ -60,18 +60,23 @@ fn lacks(catalog: &Catalog, product: &Product, follower: &CohortId, release: &Re
     if catalog.releases().contains_key(&copy) {
         return false;
     }
-    let Some(version) = version_of(catalog, product, release) else { return false };
+    let software = |release: &Release| {
+        let bundle = catalog.bundles().get(&release.bundle)?;
+        Some((release.version.as_ref().or(bundle.body.version.as_ref())?.clone(), bundle.created))
+    };
+    let Some((version, created)) = software(release) else { return false };
     let latest = catalog
         .releases()
         .values()
         .map(|stored| &stored.body)
         .find(|other| other.product == release.product && other.cohort == *follower && other.linked && other.next.is_none());
-    latest.is_none_or(|latest| version_of(catalog, product, latest).is_some_and(|latest| latest.is_below(&version)))
+    let precedes = |own: &str, since| product.scheme().precedes((own, since), (version.as_str(), created));
+    latest.is_none_or(|latest| software(latest).is_some_and(|(own, since)| precedes(own.as_str(), since)))
 }
 
 /// The version of the software: the release's own, else its bundle's.
 pub(crate) fn version_of(catalog: &Catalog, product: &Product, release: &Release) -> Option<Version> {
     let bundle = || catalog.bundles().get(&release.bundle)?.body.version.clone();
     let text = release.version.clone().or_else(bundle)?;
-    Version::parse(product.version_scheme, text.as_str()).ok()
+    product.scheme().version(text.as_str())
 }

@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_machine::retention::{self, Kept, Plan};
 use tidegate_machine::{State, rollback};
-use tidegate_model::{
-    Catalog, ProductId, Release, ReleaseId, RetentionRule, RolloutState, Timestamp, Version, continuous, withdrawal,
-};
+use tidegate_model::{Catalog, ProductId, Release, ReleaseId, RetentionRule, RolloutState, Timestamp, continuous, withdrawal};
 
 use crate::health::{Health, tally};
 
@@ -62,11 +60,11 @@ fn future_rollback_targets<'a>(state: &'a State, product: &ProductId) -> impl It
 fn could_return(catalog: &Catalog, release: &Release) -> bool {
     let version = |it: &Release| {
         let text = it.version.as_ref().or_else(|| catalog.bundles().get(&it.bundle)?.body.version.as_ref())?;
-        Version::parse(catalog.products().get(&it.product)?.body.version_scheme, text.as_str()).ok()
+        catalog.products().get(&it.product)?.body.scheme().version(text.as_str())
     };
     let rollout = &release.rollout;
     let is_bad = rollout.state == RolloutState::RolledBack && (rollout.gate_failed || rollout.revert_to.is_some());
-    let Some(own) = is_bad.then(|| version(release)).flatten() else { return false };
+    let Some(own) = is_bad.then(|| version(release)).flatten() else { return is_bad && release.version.is_some() };
     let is_healthy = |it: &&Release| it.rollout.state == RolloutState::Completed || withdrawal::is_superseded_healthy(it);
     continuous::successors(catalog, release)
         .filter(is_healthy)

@@ -4,7 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Timestamp, VersionText, metrics};
+use tidegate_model::hardware::parameter::BUILD;
+use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Scheme, Timestamp, VersionText, metrics};
 
 use crate::event::Sighting;
 use crate::fleet::Known;
@@ -98,9 +99,20 @@ impl Software {
         let mut found: Vec<_> = match self {
             Self::Bundle(bundle) => published.filter(|stored| stored.body.bundle.as_str() == bundle).collect(),
             Self::Version(version) => {
-                let normalized = VersionText::new(version).ok().and_then(|text| text.normalized(product.version_scheme));
+                let (scheme, published) = (product.scheme(), Vec::from_iter(published));
+                let normalized = VersionText::new(version).ok().and_then(|text| scheme.normalize(&text));
                 let spellings = [version.as_str(), normalized.as_ref().map_or(version.as_str(), VersionText::as_str)];
-                published.filter(|stored| version_of(catalog, &stored.body).is_some_and(|own| spellings.contains(&own))).collect()
+                let is_named = |release: &Release| {
+                    let files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
+                    let mut names =
+                        version_of(catalog, release).into_iter().chain(files.filter_map(|file| file.parameter(BUILD)));
+                    names.any(|own| spellings.contains(&own))
+                };
+                // A natural version is stored as it was written, and a device may spell it otherwise.
+                let is_natural = scheme == Scheme::Natural && !published.iter().any(|stored| is_named(&stored.body));
+                let is_same =
+                    |it: &Release| is_natural && version_of(catalog, it).is_some_and(|own| scheme.is_same(own, version));
+                published.into_iter().filter(|stored| is_named(&stored.body) || is_same(&stored.body)).collect()
             }
         };
         found.sort_by_key(|stored| Reverse(stored.created));

@@ -42,6 +42,7 @@ impl RuleAttributes {
     fn contains(&self, name: &str) -> bool {
         let name = normalized(name);
         BUILT_IN.contains(&name.as_str())
+            || tidegate_model::hardware::attributes().any(|own| own == name)
             || BUILT_IN_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
             || self.0.contains(&name)
     }

@@ -48,6 +48,14 @@ pub fn parse_request(
     )
 }
 
+/// The channel of a file such as `beta-mac.yml`; `None` for `latest`, which is that of an app that sets none.
+#[must_use]
+pub fn channel(file: &str) -> Option<&str> {
+    let name = file.rsplit_once('.').map_or(file, |(name, _)| name);
+    let name = name.split_once("-linux").map_or(name.strip_suffix("-mac").unwrap_or(name), |(name, _)| name);
+    Some(name).filter(|name| *name != "latest")
+}
+
 /// The channel file for an offer, or one that means "no update".
 #[must_use]
 pub fn response(offer: Option<&Offer<'_>>) -> String {
@@ -56,7 +64,7 @@ pub fn response(offer: Option<&Offer<'_>>) -> String {
     // A JSON string is a YAML string, and a quoted version is not read as a number.
     let text = |text: &str| Value::from(text).to_string();
     let sha512 = |file: &Artifact| text(&base64_of_hex(file.digests.sha512.as_deref().unwrap_or_default()));
-    let mut lines = vec![format!("version: {}", text(offer.version())), "files:".to_owned()];
+    let mut lines = vec![format!("version: {}", text(&offer.semantic_version())), "files:".to_owned()];
     for file in &files {
         lines.push(format!("  - url: {}\n    sha512: {}", text(&url(file)), sha512(file)));
         lines.extend((file.size > 0).then(|| format!("    size: {}", file.size)));

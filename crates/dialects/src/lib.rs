@@ -12,6 +12,8 @@ pub mod ddi;
 pub mod electron;
 mod endpoint;
 pub mod fleet_lock;
+pub mod lineageos;
+pub mod mender;
 pub mod omaha;
 pub mod openfeature;
 mod path;

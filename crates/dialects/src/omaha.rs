@@ -36,6 +36,7 @@ pub struct App {
     attributes: Vec<(String, String)>,
     has_ping: bool,
     has_updatecheck: bool,
+    is_on_demand: bool,
     events: Vec<RawEvent>,
     /// Session or boot id, which distinguishes otherwise equal events.
     session: String,
@@ -114,6 +115,12 @@ impl App {
     #[must_use]
     pub fn wants_update(&self) -> bool {
         self.has_updatecheck
+    }
+
+    /// Whether a user has started the check.
+    #[must_use]
+    pub fn is_on_demand(&self) -> bool {
+        self.is_on_demand
     }
 
     /// Whether the app reports events.

@@ -3,8 +3,8 @@
 //! The gateway serves exactly [`Route::ALL`]. The conformance suite runs over the same list with an exhaustive match, so a new route
 //! does not compile until the suite has a client for it.
 
-use crate::ddi;
 use crate::endpoint::Endpoint;
+use crate::{ddi, mender};
 
 /// An HTTP endpoint of another updater's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,11 +29,15 @@ pub enum Route {
     Electron,
     /// A Sparkle appcast.
     Sparkle,
+    /// The LineageOS Updater.
+    Lineageos,
+    /// All resources of Mender's device API.
+    Mender,
 }
 
 impl Route {
     /// The registered routes, in matching order.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 12] = [
         Self::OmahaXml,
         Self::OmahaJson,
         Self::Cincinnati,
@@ -44,6 +48,8 @@ impl Route {
         Self::Tauri,
         Self::Electron,
         Self::Sparkle,
+        Self::Lineageos,
+        Self::Mender,
     ];
 
     /// The paths and methods of the route. Requests are matched against these, and the OpenAPI document is tested against them.
@@ -68,6 +74,8 @@ impl Route {
             Self::Tauri => const { &[Endpoint::new("GET", "/v1/tauri/{product}/{target}/{arch}/{current_version}")] },
             Self::Electron => const { &[Endpoint::new("GET", "/v1/electron/{product}/{cohort}/{file}")] },
             Self::Sparkle => const { &[Endpoint::new("GET", "/v1/appcast/{product}/{cohort}.xml")] },
+            Self::Lineageos => const { &[Endpoint::new("GET", "/v1/lineageos/{product}/{api}/{device}/{type}/{incr}")] },
+            Self::Mender => mender::ENDPOINTS,
         }
     }
 
@@ -81,6 +89,9 @@ impl Route {
             if route == Self::Ddi {
                 return (path.split('/').nth(2) == Some("controller")).then_some((route, None, path));
             }
+            if route == Self::Mender {
+                return mender::resource(path).map(|(endpoint, _)| (route, Some(endpoint), path));
+            }
             route.endpoints().iter().find_map(|endpoint| Some((route, Some(endpoint), endpoint.strip(path)?)))
         })
     }
@@ -88,6 +99,6 @@ impl Route {
     /// Whether the route needs per-device state, which only nodes have. Edges relay such requests.
     #[must_use]
     pub const fn is_stateful(self) -> bool {
-        matches!(self, Self::Ddi | Self::RebootLock | Self::RebootUnlock)
+        matches!(self, Self::Ddi | Self::Mender | Self::RebootLock | Self::RebootUnlock)
     }
 }

@@ -33,7 +33,7 @@ pub fn response(request: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
     let format = format(default.or(files.first().copied())?.url.as_deref().unwrap_or_default());
     let entry = |file: &Artifact| json!({"url": file.url, "signature": file.signature, "format": format});
     let mut response = default.map_or_else(|| json!({}), entry);
-    response["version"] = offer.version().into();
+    response["version"] = offer.semantic_version().into();
     response["notes"] = offer.notes().into();
     response["pub_date"] = offer.published_at().map(|at| at.to_string()).into();
     // In reverse, so that the best file of an installer wins.

@@ -22,6 +22,7 @@ mod networks;
 mod origin;
 mod payloads;
 mod queue_delivery;
+mod recent_failures;
 mod refusal;
 mod report_parts;
 mod reports;

@@ -42,3 +42,6 @@ pub const PIECE_PART_BYTES: u32 = 256 * 1024;
 pub const QUOTA_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The age at which the proof of monitoring is renewed, and the longest delay between probes once it has expired.
 pub const MONITORING_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Failed installations that an edge remembers at least. A device whose failure is forgotten tries its incremental package again.
+pub const RECENT_FAILURES_MAX: usize = 100_000;

@@ -41,6 +41,7 @@ pub(crate) struct Shared {
     pub(crate) metrics: Metrics,
     pub(crate) reports: Arc<Reports>,
     pub(crate) payloads: Arc<PieceCache>,
+    pub(crate) failures: crate::recent_failures::RecentFailures,
     is_open: AtomicBool,
     is_connected: AtomicBool,
     /// Rejected upstreams with the reason, until a probe succeeds.
@@ -76,6 +77,7 @@ impl Shared {
             monitoring: MonitoringProof::new(Arc::clone(&platform.clock)),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             metrics,
+            failures: Default::default(),
             is_open: AtomicBool::new(true),
             is_connected: AtomicBool::new(false),
             refusals: Mutex::default(),

@@ -58,6 +58,11 @@ impl SnapshotGuard for CatalogGuard<'_> {
     fn monitoring_age(&self) -> Option<Duration> {
         self.shared.monitoring.age()
     }
+
+    fn has_failed(&self, device: &str, target: &tidegate_check::Target<'_>) -> bool {
+        let mut names = target.release.map(|id| id.as_str()).into_iter().chain([target.bundle.id.as_str()]);
+        names.any(|software| self.shared.failures.contains(device, software))
+    }
 }
 
 impl SnapshotSource for Source {
@@ -100,6 +105,7 @@ impl SnapshotSource for Source {
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
+        self.0.failures.record(&events);
         let authorizations = vec![token.expose().to_owned(); events.len()];
         Box::pin(self.0.record(ReportRequest { events, authorizations, sightings: Vec::new() }))
     }

@@ -11,12 +11,16 @@ mod pages;
 mod product;
 mod release;
 mod rule;
+mod version_names;
 
 pub use self::release::counts_as_required;
 pub(crate) use bundle::BundleView;
+#[cfg(any(test, feature = "testing"))]
+pub use bundle::deadline;
 pub(crate) use graph::{Graph, Node, SearchNext};
 pub(crate) use hold::{HoldIndex, HoldView};
 pub(crate) use overrides::OverrideView;
 pub(crate) use product::{CohortView, ProductView};
 pub(crate) use release::{FromVersion, Install, Origin, Reached, ReleaseView, UrgencyView};
 pub(crate) use rule::RuleView;
+pub(crate) use version_names::VersionNames;

@@ -12,6 +12,7 @@ mod check;
 mod context;
 pub(crate) mod feed;
 mod holds;
+pub(crate) mod next_check;
 mod overriding;
 mod path;
 mod phase;
@@ -21,8 +22,9 @@ mod verdict;
 
 use std::cell::OnceCell;
 
+use tidegate_model::hardware::Hardware;
 use tidegate_model::platform::Platform;
-use tidegate_model::{Product, ProductId, Timestamp};
+use tidegate_model::{Product, Timestamp};
 
 pub(crate) use self::check::incompatibility;
 pub(crate) use self::holds::is_hold_bypassed;
@@ -36,7 +38,7 @@ use crate::decide::verdict::Failure;
 use crate::decision::{Decision, InstallMode, Source, Target, Urgency};
 use crate::facts::Facts;
 use crate::limits;
-use crate::monitoring::Monitoring;
+use crate::premises::Premises;
 use crate::query::Query;
 use crate::reason::Reason;
 use crate::request::Request;
@@ -47,20 +49,26 @@ use crate::trace::{Entry, TraceSink, Tracer};
 /// Decides an update check at `now`. Pure and total; allocates nothing.
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, Monitoring::Assumed, now, &mut Tracer(None))
+    answer(snapshot, request, &Query::Update, Premises::default(), now, &mut Tracer(None))
 }
 
 /// The platform that decisions assume for a device: what the request names, completed from the device's record.
 #[must_use]
 pub fn platform_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Platform<'a> {
-    let record = || snapshot.catalog().records().get(&ProductId::new(request.product).ok()?, request.device?);
-    Facts { request, device: record(), key: None, cohort: None }.platform()
+    hardware_of(snapshot, request).platform()
+}
+
+/// The same for all that selects its files.
+#[doc(hidden)]
+pub fn hardware_of<'a>(snapshot: &'a Snapshot, request: &'a Request<'a>) -> Hardware<impl Fn(&str) -> Option<&'a str>> {
+    let record = || snapshot.view(request.product)?.0.devices.get(request.device?);
+    Facts { request, device: record(), key: None, cohort: None }.hardware()
 }
 
 /// As [`decide`], for any [`Query`]. For a device without a position, time and memory grow with the releases of its cohort.
 #[must_use]
 pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &query, Monitoring::Assumed, now, &mut Tracer(None))
+    answer(snapshot, request, &query, Premises::default(), now, &mut Tracer(None))
 }
 
 /// As [`decide`], but skips normalization. All strings must already be normalized ([`crate::spelling::plain`]) and tag lists
@@ -68,7 +76,7 @@ pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Qu
 #[must_use]
 pub fn decide_plain<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     debug_assert!(!request.is_well_formed() || request.is_expanded(), "{request:?}");
-    decide_normalized(snapshot, request, &Query::Update, Monitoring::Assumed, request.is_well_formed(), now, &mut Tracer(None))
+    decide_normalized(snapshot, request, &Query::Update, Premises::default(), request.is_well_formed(), now, &mut Tracer(None))
 }
 
 /// As [`decide`], and records every step and candidate in `trace`. Time and memory are linear in the path length.
@@ -78,14 +86,27 @@ pub fn decide_traced<'s>(
     now: Timestamp,
     trace: &mut dyn TraceSink<'s>,
 ) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, Monitoring::Assumed, now, &mut Tracer(Some(trace)))
+    answer(snapshot, request, &Query::Update, Premises::default(), now, &mut Tracer(Some(trace)))
 }
 
 /// As [`decide_query`], but a candidate that [needs monitoring](crate::needs_monitoring) fails with `SNAPSHOT_STALE`. Earlier releases,
 /// reverts to them, and overrides are still offered.
 #[must_use]
 pub fn decide_unmonitored<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &query, Monitoring::Lost, now, &mut Tracer(None))
+    decide_under(snapshot, request, query, Premises { is_unmonitored: true, ..Premises::default() }, now)
+}
+
+/// As [`decide_query`], under these premises.
+#[doc(hidden)]
+#[must_use]
+pub fn decide_under<'s>(
+    snapshot: &'s Snapshot,
+    request: &Request<'_>,
+    query: Query<'_>,
+    premises: Premises,
+    now: Timestamp,
+) -> Decision<'s> {
+    answer(snapshot, request, &query, premises, now, &mut Tracer(None))
 }
 
 /// The result of the steps, without the fields that all decisions share.
@@ -138,18 +159,18 @@ fn answer<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
     query: &Query<'_>,
-    monitoring: Monitoring,
+    premises: Premises,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
 ) -> Decision<'s> {
     if !request.is_well_formed() {
-        return decide_normalized(snapshot, request, query, monitoring, false, now, tracer);
+        return decide_normalized(snapshot, request, query, premises, false, now, tracer);
     }
     if request.is_tidy() {
-        return decide_normalized(snapshot, request, query, monitoring, true, now, tracer);
+        return decide_normalized(snapshot, request, query, premises, true, now, tracer);
     }
     let tidied = request.tidied();
-    tidied.with(request, |request| decide_normalized(snapshot, request, query, monitoring, tidied.is_valid(), now, tracer))
+    tidied.with(request, |request| decide_normalized(snapshot, request, query, premises, tidied.is_valid(), now, tracer))
 }
 
 /// Steps 1 and 2, and the common fields. `REPLICA_BEHIND` precedes `UNKNOWN_PRODUCT`, so that reads stay monotonic.
@@ -157,7 +178,7 @@ fn decide_normalized<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
     query: &Query<'_>,
-    monitoring: Monitoring,
+    premises: Premises,
     is_valid: bool,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
@@ -170,7 +191,7 @@ fn decide_normalized<'s>(
         Reason::ReplicaBehind.into()
     } else {
         found.map_or(Reason::UnknownProduct.into(), |(view, product)| {
-            in_product(view, product, request, query, monitoring, now, tracer)
+            in_product(view, product, request, query, premises, now, tracer)
         })
     };
     tracer.record(Entry::Decided { reason: answer.reason });
@@ -194,12 +215,12 @@ fn in_product<'s>(
     product: &'s Product,
     request: &Request<'_>,
     query: &Query<'_>,
-    monitoring: Monitoring,
+    premises: Premises,
     now: Timestamp,
     tracer: &mut Tracer<'_, 's>,
 ) -> Answer<'s> {
-    let dotted = OnceCell::new();
-    let context = Context::new(view, product, request, monitoring, now, &dotted);
+    let owned = OnceCell::new();
+    let context = Context::new(view, product, request, premises, now, &owned);
     match context.kind {
         DeviceKind::Decommissioned => return Reason::DeviceDecommissioned.into(),
         DeviceKind::Unknown => return Reason::UnknownDevice.into(),
@@ -213,7 +234,7 @@ fn in_product<'s>(
             tracer.record(Entry::Hold { hold: &hold.hold().id, reason: Reason::of_hold(hold.hold().kind) });
         });
     }
-    let active = Active::of(&view.holds.unlimited, &context.facts, now);
+    let active = context.active(&view.holds.unlimited);
     if let Some(blocked) = active.hard() {
         let rollback = (!matches!(query, Query::Release(_))).then(|| revert::past_freeze(&context, &active, tracer)).flatten();
         return rollback.unwrap_or(Failure { reason: blocked.reason(), next_eligible_at: blocked.until }.into());

@@ -1,7 +1,7 @@
 //! A device's record merged with its request.
 
 use tidegate_model::device::is_authoritative;
-use tidegate_model::platform::Platform;
+use tidegate_model::hardware::Hardware;
 use tidegate_model::{CohortId, DeviceFacts, DeviceRecord, DottedVersion};
 
 use crate::request::Request;
@@ -31,11 +31,12 @@ impl<'a> Facts<'a> {
         DottedVersion::read(reported.or_else(recorded)?)
     }
 
-    /// No attribute of a platform is authoritative. Out of line, because most bundles name no platform.
-    #[inline(never)]
-    pub(crate) fn platform(&self) -> Platform<'a> {
-        let reported = |name: &str| self.request.attributes.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);
-        Platform::of_device(|name| reported(name).or_else(|| self.device?.attribute(name)))
+    /// No attribute of the hardware is authoritative. The reported version counts as one.
+    pub(crate) fn hardware(self) -> Hardware<impl Fn(&str) -> Option<&'a str>> {
+        Hardware(move |name: &str| {
+            let version = self.request.version.filter(|version| name == "version" && !version.is_empty());
+            version.or_else(|| self.request.attribute(name)).or_else(|| self.device?.attribute(name))
+        })
     }
 
     /// The operating system's version.

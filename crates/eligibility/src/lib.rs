@@ -1,7 +1,7 @@
 //! Decides which device may take which release: [`compile`] turns a catalog into a [`Snapshot`], [`decide`] answers one
 //! request from it.
 //!
-//! Both are pure. A decision is a function of (snapshot, request, now), allocates nothing and borrows from the snapshot; a
+//! Both are pure. A decision is a function of (snapshot, request, now), allocates nothing (except to read a natural version with a suffix) and borrows from the snapshot; a
 //! [`TraceSink`] can record its steps. The crate must not depend on `tidegate-machine`, because edges and SDKs embed it.
 //!
 //! Start with the `decide` module, which follows the steps of `docs/reference/decisions.md`. The `naive` module is the reference
@@ -21,6 +21,7 @@ mod membership;
 mod monitoring;
 #[cfg(any(test, feature = "testing"))]
 pub mod naive;
+mod premises;
 mod query;
 mod reason;
 mod request;
@@ -55,6 +56,10 @@ pub use snapshot::{Snapshot, Stamp};
 pub use trace::{Entry, Field, PositionedBy, TraceSink};
 pub use version::is_newer;
 pub use window::{window_error, window_is_readable};
+#[doc(hidden)]
+pub use {
+    compiled::deadline, decide::decide_under, decide::hardware_of, decide::next_check::check_in_window, premises::Premises,
+};
 // Its former name.
 #[doc(hidden)]
 pub use window::window_error as window_fault;

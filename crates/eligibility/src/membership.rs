@@ -4,7 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, DeviceRecord, Product, Selector};
+use tidegate_model::hardware::Hardware;
+use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, DeviceRecord, Feature, Product, Selector, board};
 
 use crate::spelling::Tidy as _;
 
@@ -16,6 +17,7 @@ pub struct Membership<'c> {
     index: RuleIndex,
     cohorts: Vec<&'c CohortId>,
     default: Option<&'c CohortId>,
+    has_boards: bool,
 }
 
 impl<'c> Membership<'c> {
@@ -38,11 +40,11 @@ impl<'c> Membership<'c> {
         rules.sort_by_key(|(created, id, _)| (*created, *id));
         cohorts.sort();
         let index = RuleIndex::of(rules.iter().map(|(_, _, selectors)| &**selectors));
-        Self { rules, index, cohorts, default: product.default_cohort.as_ref() }
+        Self { rules, index, cohorts, default: product.default_cohort.as_ref(), has_boards: product.has(Feature::Boards) }
     }
 
     /// The device's cohort, by precedence: its record's, the first matching rule's, the reported one (unregistered devices only),
-    /// the default. `None` if its record names a missing cohort.
+    /// the default; and then that of its board below it. `None` if its record names a missing cohort.
     #[must_use]
     pub fn cohort(&self, record: Option<&Device>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
         self.assign(record.map(|device| device.cohort.as_ref().map(CohortId::as_str)), facts)
@@ -56,6 +58,12 @@ impl<'c> Membership<'c> {
 
     /// `record` is the cohort that the device's record names, if it has one.
     fn assign(&self, record: Option<Option<&str>>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
+        let parent = self.assign_parent(record, facts)?;
+        let of_board = || board::find_cohort(parent.as_str(), &Hardware(|name: &str| facts.attribute(name)), |id| self.find(id));
+        self.has_boards.then(of_board).flatten().or(Some(parent))
+    }
+
+    fn assign_parent(&self, record: Option<Option<&str>>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
         if let Some(named) = record.flatten() {
             return self.find(named);
         }

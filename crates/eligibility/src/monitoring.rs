@@ -11,10 +11,3 @@ pub fn needs_monitoring(catalog: &Catalog, release: &Release) -> bool {
 pub(crate) fn is_gated_rollout(release: &Release, policy: &Policy) -> bool {
     release.rollout.state == RolloutState::Active && policy.stages.iter().any(|stage| stage.gate.is_some())
 }
-
-/// Whether a decision may assume that device reports are recorded and judged.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Monitoring {
-    Assumed,
-    Lost,
-}

@@ -7,10 +7,11 @@ mod copies;
 mod denial;
 mod device;
 mod holds;
+mod names;
 
 use tidegate_model::{
     Bundle, BundleId, Catalog, CatalogChange, Object, Override, OverrideTarget, Release, ReleaseId, RolloutState, Stored,
-    Timestamp, Version, VersionRequirement, withdrawal,
+    Timestamp, Version, withdrawal,
 };
 
 use crate::decision::{Decision, InstallMode, Source, Urgency};
@@ -203,11 +204,7 @@ impl<'c> Device<'c> {
         self.no_hard_hold_on(&chosen.bundle)?;
         let unavailable = Denial::from(Reason::OverrideUnavailable);
         let bundle = self.known_bundle(&chosen.bundle).ok_or(unavailable)?;
-        let is_lower = match (self.version_of_bundle(bundle), self.version()) {
-            (Some(to), Some(from)) => to.is_below(&from),
-            (Some(_), None) => self.reports_version(),
-            (None, _) => false,
-        };
+        let is_lower = self.may_be_lower(bundle);
         let is_kept = bundle.security_epoch >= self.epoch() && (!is_lower || chosen.allow_downgrade);
         if self.trust(bundle).is_err() || self.fits(bundle, &[&bundle.requires]).is_err() || !is_kept {
             return Err(unavailable);
@@ -266,23 +263,29 @@ impl<'c> Device<'c> {
         if let Some(current) = self.bundle.as_deref().and_then(|bundle| self.of_bundle(bundle)) {
             return Some((Some(current), None));
         }
+        if let Some(current) = self.named() {
+            return Some((Some(current), None));
+        }
         if self.product.version_identifies_release == Some(true) {
             let is_it = |release: &Release| self.version_of(release).is_some_and(|own| self.reported_version() == Some(own));
             let of_version: Vec<_> = linked.iter().copied().filter(|release| is_it(&release.body)).collect();
-            if let [current] = of_version[..] {
+            if let Some(current) =
+                of_version.first().copied().filter(|_| of_version.len() == 1).or_else(|| self.without_metadata())
+            {
                 return Some((Some(current), None));
             }
         }
         let enters = |release: &Release| {
             let (Some(own), Some(requirement)) = (self.own_version(release), &release.version_requirement) else { return false };
             let Some(reported) = self.reported_version() else { return false };
-            let requirement = VersionRequirement::parse(self.product.version_scheme, requirement);
+            let requirement = self.product.scheme().requirement(requirement);
             reported.is_below(&own) && requirement.is_ok_and(|requirement| requirement.accepts(&reported))
         };
         let entries = linked.iter().copied().filter(|release| enters(&release.body)).collect();
         let entry = || find(self.cohort?.body.entry_release.as_ref()?.as_str());
         let copy = || Some((Some(find(&format!("{}@{}", self.request.release?, self.cohort?.body.id))?), None));
-        self.lowest(entries).or_else(entry).map(|first| (None, Some(first))).or_else(copy)
+        let first = self.lowest(entries).or_else(|| self.published_after()).or_else(entry).or_else(|| self.entry_of_blank());
+        first.map(|first| (None, Some(first))).or_else(copy)
     }
 
     /// The release at which a bundle places a device.

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, CohortId, Digest, Product, ReleaseId, update_slots, withdrawal};
+use tidegate_model::{Bundle, Catalog, CohortId, Digest, Product, ReleaseId, Timestamp, update_slots, withdrawal};
 
 use crate::compiled::ProductView;
+use crate::decision::Target;
 use crate::request::Request;
 use crate::spelling::trimmed;
 use crate::table::Table;
@@ -92,6 +93,20 @@ impl Snapshot {
         let has_slot =
             request.device.zip(update_slots::holders(self.catalog(), hold)).is_some_and(|(key, all)| all.contains(key));
         (!has_slot && request.attribute(withdrawal::UNHEALTHY_ATTRIBUTE).is_none()).then_some(cohort)
+    }
+
+    /// The notes of a target's release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notes(&self, target: &Target<'_>) -> Option<&str> {
+        Some(&self.view(target.bundle.product.as_str())?.0.releases.get(target.release?.as_str())?.release().notes)
+    }
+
+    /// From when a bundle installs without asking the user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn deadline(&self, bundle: &Bundle) -> Option<Timestamp> {
+        self.view(bundle.product.as_str())?.0.bundles.get(bundle.id.as_str())?.deadline
     }
 
     /// Selectors of unlimited holds and of overrides of this product that no index serves; see

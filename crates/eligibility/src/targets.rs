@@ -7,11 +7,10 @@ mod restriction;
 
 use std::collections::BTreeSet;
 
-use tidegate_model::platform::Platform;
+use tidegate_model::hardware::{self, Hardware};
 use tidegate_model::{
     Artifact, BundleId, BundleState, Catalog, CohortId, Created, DeviceFacts, DeviceRecord, Ppm, Release, ReleaseId, Requirement,
-    RolloutState, Salt, Stored, Timestamp, Urgency, Version, VersionRequirement, VersionScheme, VersionText, environment,
-    withdrawal,
+    RolloutState, Salt, Scheme, Stored, Timestamp, Urgency, Version, VersionRequirement, VersionText, environment, withdrawal,
 };
 
 pub use self::restriction::Restriction;
@@ -58,7 +57,7 @@ pub struct Targets {
     requirements: [Option<Requirement>; 2],
     /// The attributes that the requirements read.
     required_names: Vec<String>,
-    scheme: VersionScheme,
+    scheme: Scheme,
     version: Option<Version>,
     from_version: Option<VersionRequirement>,
     security_epoch: u64,
@@ -102,8 +101,7 @@ impl Targets {
     #[must_use]
     pub fn under(catalog: &Catalog, release: &Release, active: impl Iterator<Item = Restriction>) -> Self {
         let bundle = catalog.bundles().get(&release.bundle).map(|stored| &stored.body);
-        let scheme =
-            catalog.products().get(&release.product).map_or(VersionScheme::SemVer, |product| product.body.version_scheme);
+        let scheme = catalog.products().get(&release.product).map(|product| product.body.scheme()).unwrap_or_default();
         let version = release.version.as_ref().or(bundle.and_then(|bundle| bundle.version.as_ref()));
         let files = bundle.map(|bundle| &bundle.artifacts).filter(|files| files.iter().any(|file| file.platform.is_some()));
         let requirements = [bundle.map(|bundle| &bundle.requires), Some(&release.requirement)]
@@ -119,8 +117,8 @@ impl Targets {
             required_names: requirements.iter().flatten().flat_map(names_in).collect(),
             requirements,
             scheme,
-            version: version.and_then(|text| Version::parse(scheme, text.as_str()).ok()),
-            from_version: release.version_requirement.as_ref().and_then(|text| VersionRequirement::parse(scheme, text).ok()),
+            version: version.and_then(|text| scheme.version(text.as_str())),
+            from_version: release.version_requirement.as_ref().and_then(|text| scheme.requirement(text).ok()),
             security_epoch: bundle.map_or(0, |bundle| bundle.security_epoch),
             urgency: release.urgency.clone(),
             index: RuleIndex::of(selectors.iter().map(|selector| std::slice::from_ref(&**selector))),
@@ -150,7 +148,11 @@ impl Targets {
         runs: Option<&ReleaseId>,
         own: &[Restriction],
     ) -> Targeting {
-        if !self.files.is_empty() && !Platform::of_device(|name| facts.attribute(name)).can_install(&self.files) {
+        // An incremental package no longer fits the devices that it has updated.
+        let has_applied = || runs == Some(&self.release) && self.files.iter().any(Artifact::is_incremental);
+        let attribute =
+            |name: &str| runs.filter(|_| name == "version").and_then(|it| build_of(catalog, it)).or(facts.attribute(name));
+        if !self.files.is_empty() && !Hardware(attribute).can_install(&self.files) && !has_applied() {
             return Targeting::Excluded(Mismatch::Platform);
         }
         if runs == Some(&self.release) {
@@ -244,7 +246,7 @@ impl Targets {
     }
 
     fn parse(&self, text: &VersionText) -> Option<Version> {
-        Version::parse(self.scheme, text.as_str()).ok()
+        self.scheme.version(text.as_str())
     }
 }
 
@@ -290,6 +292,14 @@ pub fn can_revert_to(catalog: &Catalog, release: &Release) -> bool {
     (matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed)
         || withdrawal::is_superseded_healthy(release))
         && !(release.disabled || release.dead_end || is_recalled(catalog, release))
+}
+
+/// What a device reports as its version if it runs the release.
+fn build_of<'c>(catalog: &'c Catalog, release: &ReleaseId) -> Option<&'c str> {
+    let release = &catalog.releases().get(release)?.body;
+    let bundle = &catalog.bundles().get(&release.bundle)?.body;
+    let build = bundle.artifacts.iter().find_map(|file| file.parameter(hardware::parameter::BUILD));
+    build.or(release.version.as_ref().or(bundle.version.as_ref()).map(VersionText::as_str))
 }
 
 fn is_recalled(catalog: &Catalog, release: &Release) -> bool {

@@ -1,11 +1,11 @@
-//! Borrowed versions, so that parsing a request allocates nothing. A property test shows that they agree with `Version::read`.
+//! Borrowed versions, so that parsing a request allocates nothing unless a natural version has a suffix. A property test shows that they agree with `Version::read`.
 
 use std::cell::OnceCell;
 use std::cmp::Ordering;
 
 use semver::{Comparator, Op};
 use tidegate_model::version::{DottedVersion, bare};
-use tidegate_model::{Version, VersionRequirement, VersionScheme};
+use tidegate_model::{Scheme, Version, VersionRequirement, VersionScheme};
 
 /// A semantic version without its build metadata, which does not affect precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,22 +25,27 @@ pub(crate) enum VersionRef<'a> {
 /// Whether the version that a device reports is above `other`. Both are read as in a decision; false if one is unreadable.
 #[must_use]
 pub fn is_newer(scheme: VersionScheme, reported: &str, other: &str) -> bool {
+    let scheme = Scheme::from(scheme);
     let cells = (OnceCell::new(), OnceCell::new());
     let read = |text, cell| VersionRef::read(scheme, self::reported(Some(crate::spelling::trimmed(text)))?, cell);
     read(other, &cells.0).zip(read(reported, &cells.1)).is_some_and(|(other, reported)| other.is_below(&reported))
 }
 
 impl<'a> VersionRef<'a> {
-    /// Parses the output of [`reported`]; `None` if it is invalid or ambiguous. A dotted version is stored in the empty cell
-    /// `dotted`, to keep this type small.
-    pub(crate) fn read(scheme: VersionScheme, text: &'a str, dotted: &'a OnceCell<DottedVersion>) -> Option<Self> {
+    /// Parses the output of [`reported`]; `None` if it is invalid or ambiguous. What cannot be borrowed is stored in the empty cell
+    /// `owned`, to keep this type small.
+    pub(crate) fn read(scheme: Scheme, text: &'a str, owned: &'a OnceCell<Version>) -> Option<Self> {
         if text.len() > tidegate_model::limits::VERSION_BYTES_MAX {
             return None;
         }
         match scheme {
-            VersionScheme::SemVer => Semantic::read(text).map(Self::Semantic),
-            VersionScheme::Dotted => DottedVersion::read(text).map(|read| Self::Dotted(dotted.get_or_init(|| read))),
-            VersionScheme::Integer => numbers(text).and_then(|read| match read {
+            Scheme::Natural => match numbers(text) {
+                Some((core, "")) => Some(Self::Semantic(Semantic { core, pre: "" })),
+                _ => scheme.read(text).map(|read| Self::of(owned.get_or_init(|| read))),
+            },
+            Scheme::SemVer => Semantic::read(text).map(Self::Semantic),
+            Scheme::Dotted => DottedVersion::read(text).map(|read| Self::of(owned.get_or_init(|| Version::Dotted(read)))),
+            Scheme::Integer => numbers(text).and_then(|read| match read {
                 ([number, 0, 0], "") => Some(Self::Integer(number)),
                 _ => None,
             }),
@@ -85,6 +90,11 @@ impl<'a> VersionRef<'a> {
 /// The reported version without decoration; `None` if that leaves nothing.
 pub(crate) fn reported(version: Option<&str>) -> Option<&str> {
     version.map(bare).filter(|text| !text.is_empty())
+}
+
+/// Whether a version is only numbers. Its place in the order then identifies it.
+pub(crate) fn is_plain(text: &str) -> bool {
+    numbers(text).is_some_and(|(_, rest)| rest.is_empty())
 }
 
 /// The greater of two versions; one that is unknown does not count.
@@ -275,8 +285,8 @@ mod tests {
         /// Reading, ordering and matching agree with the model's versions, however they are written.
         #[test]
         fn agrees_with_the_model(a in versions(), b in versions(), requirement in requirements()) {
-            for scheme in [VersionScheme::SemVer, VersionScheme::Dotted, VersionScheme::Integer] {
-                let (read_a, read_b) = (Version::read(scheme, &a), Version::read(scheme, &b));
+            for scheme in Scheme::ALL {
+                let (read_a, read_b) = (scheme.read(&a), scheme.read(&b));
                 let (kept_a, kept_b) = (OnceCell::new(), OnceCell::new());
                 let (ours_a, ours_b) = (VersionRef::read(scheme, bare(&a), &kept_a), VersionRef::read(scheme, bare(&b), &kept_b));
                 prop_assert_eq!(read_a.is_some(), ours_a.is_some(), "{} {:?}", a, scheme);
@@ -284,7 +294,7 @@ mod tests {
                     prop_assert_eq!(a.precedence(b), ours_a.precedence(&ours_b));
                     prop_assert_eq!(a.precedence(b), VersionRef::of(a).precedence(&ours_b));
                 }
-                if let (Ok(requirement), Some(a), Some(ours)) = (VersionRequirement::parse(scheme, &requirement), &read_a, ours_a) {
+                if let (Ok(requirement), Some(a), Some(ours)) = (scheme.requirement(&requirement), &read_a, ours_a) {
                     prop_assert_eq!(requirement.accepts(a), ours.satisfies(&requirement), "{:?} {:?}", requirement, a);
                 }
             }
@@ -294,7 +304,7 @@ mod tests {
     #[test]
     fn the_greater_of_two_is_never_the_unknown() {
         let unused = OnceCell::new();
-        let read = |text| VersionRef::read(VersionScheme::Integer, bare(text), &unused);
+        let read = |text| VersionRef::read(Scheme::Integer, bare(text), &unused);
         assert!(greater(read("1"), read("2")).unwrap().precedence(&read("2").unwrap()).unwrap().is_eq());
         assert!(greater(None, read("x")).is_none());
         assert!(greater(read("x"), read("1")).is_some());

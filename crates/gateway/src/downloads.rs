@@ -25,7 +25,10 @@ use crate::payload::{Download, Payload, PayloadUnavailable};
 use crate::peers::{DOWNLOADING_HEADER, PEERS_HEADER, Peer, PeerTracker};
 use crate::problem::{HttpResult, Refusal};
 use crate::ranges::{self, ByteRange, parse_range};
-use crate::response::{JSON, if_none_match, of_type};
+use crate::response::{JSON, if_none_match, respond};
+
+/// The content of a URL never changes. The time only bounds how long a cache serves a file after its recall.
+const CACHEABLE: &str = "public, max-age=3600, must-revalidate";
 
 /// Devices retry after a 503. After a 404 for a delta they download the full file.
 fn missing(file: &HostedFile, checks: &CheckService) -> Refusal {
@@ -71,7 +74,9 @@ impl Downloads {
     ) -> Result<Option<HostedFile>, Refusal> {
         let guard = checks.source().current().ok_or_else(|| checks.not_ready())?;
         let (names, rules) = (self.names(&*guard), Rules::of(&*guard, checks.source().decision_now()));
-        Ok(names.find(sha256, name, |product| names.admit(rules, product.as_str(), token))?)
+        let found = names.find(sha256, name, |product| names.admit(rules, product.as_str(), token))?;
+        Ok(found
+            .map(|file| file.public_if(|product| rules.admit_request(product.as_str(), None, &DeviceToken::default()).is_ok())))
     }
 
     /// Serves `PRODUCT/FILE` of a TUF repository.
@@ -84,7 +89,7 @@ impl Downloads {
             &DeviceToken::from_headers(headers),
         )?;
         let file = guard.trust().get(product.as_str()).and_then(|trust| trust.repository.as_ref()?.file(&name));
-        Ok(crate::response::respond(StatusCode::OK, JSON, file.ok_or(Refusal::NotFound)?.clone()))
+        Ok(respond(StatusCode::OK, JSON, file.ok_or(Refusal::NotFound)?.clone()))
     }
 
     fn names(&self, guard: &dyn SnapshotGuard) -> Arc<HostedFiles> {
@@ -119,9 +124,16 @@ impl Downloads {
         Ok((file, payload))
     }
 
-    pub(crate) async fn handle(&self, checks: &CheckService, path: &str, method: &Method, headers: &HeaderMap) -> HttpResult {
+    pub(crate) async fn handle(
+        &self,
+        checks: &CheckService,
+        path: &str,
+        method: &Method,
+        headers: &HeaderMap,
+        token: &DeviceToken,
+    ) -> HttpResult {
         let (path, is_list) = path.strip_suffix("/pieces").map_or((path, false), |path| (path, true));
-        let (file, payload) = self.open(checks, path, &DeviceToken::from_headers(headers)).await?;
+        let (file, payload) = self.open(checks, path, token).await?;
         let sha256 = file.artifact().sha256.as_str();
         let peer = Peer::of(headers);
         if is_list {
@@ -130,7 +142,9 @@ impl Downloads {
                 peer.filter(|_| headers.contains_key(DOWNLOADING_HEADER)).map(|peer| self.peers.join(sha256, &peer));
             return Ok(pieces(&*payload, [(PEERS_HEADER, complete), (DOWNLOADING_HEADER, downloading)]));
         }
-        if let Some(peer) = peer.filter(|_| *method == Method::HEAD) {
+        let is_announcement = peer.is_some() && *method == Method::HEAD;
+        let is_cacheable = file.is_public && !is_announcement;
+        if let Some(peer) = peer.filter(|_| is_announcement) {
             self.peers.add(sha256, &peer);
         }
         let (size, tag) = (payload.size(), format!("\"{sha256}\""));
@@ -140,8 +154,8 @@ impl Downloads {
             let headers = response.headers_mut();
             headers.insert(ETAG, text(&tag));
             headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-            // A bundle may be recalled at any time, so caches must revalidate.
-            headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+            let is_cacheable = is_cacheable && status != StatusCode::RANGE_NOT_SATISFIABLE;
+            headers.insert(CACHE_CONTROL, HeaderValue::from_static(if is_cacheable { CACHEABLE } else { "private, no-store" }));
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
             headers.insert(HeaderName::from_static("x-content-type-options"), HeaderValue::from_static("nosniff"));
             headers.insert(
@@ -193,7 +207,7 @@ impl Downloads {
 fn pieces(payload: &dyn Payload, peers: [(HeaderName, Option<Vec<SocketAddr>>); 2]) -> Response<Body> {
     let (piece_bytes, pieces) = payload.pieces();
     let list = serde_json::json!({"size": payload.size(), "piece_bytes": piece_bytes, "pieces": pieces});
-    let mut response = of_type(JSON, list.to_string());
+    let mut response = respond(StatusCode::OK, JSON, list.to_string());
     for (header, peers) in peers {
         let addresses: Vec<String> = peers.iter().flatten().map(ToString::to_string).collect();
         if !addresses.is_empty() {

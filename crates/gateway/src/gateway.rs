@@ -296,7 +296,11 @@ impl Gateway {
             }
             Target::Metadata => self.downloads.metadata(&self.check_service, parameters, request.headers()),
             Target::Events => self.events(request).await,
-            Target::Download => self.downloads.handle(&self.check_service, parameters, request.method(), request.headers()).await,
+            Target::Download => {
+                let token_query = request.uri().query().unwrap_or_default();
+                let token = RequestOrigin { token_query, ..RequestOrigin::of(request, &self.listener) }.device_token();
+                self.downloads.handle(&self.check_service, parameters, request.method(), request.headers(), &token).await
+            }
             Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
             Target::Page(page) => self.page(page, request.headers()),
             Target::Protocol(route) => {
@@ -349,7 +353,9 @@ impl Gateway {
         request: &mut Request<B>,
     ) -> HttpResult {
         let coding = Coding::of(request.headers())?;
-        let max = limits::BODY_BYTES_MAX;
+        let is_log = route == Route::Mender && request.uri().path().ends_with("/log");
+        let _permit = is_log.then(|| self.event_service.permit()).transpose()?;
+        let max = if is_log { limits::EVENTS_BODY_BYTES_MAX } else { limits::BODY_BYTES_MAX };
         let body = http_check::read_body(request.body_mut(), max).await?;
         let body = coding.decoded(body, max)?;
         let handler = ProtocolHandler {

@@ -25,11 +25,18 @@ pub(crate) struct HostedFile {
     index: usize,
     /// The bundle is held because of missing files.
     pub(crate) is_held: bool,
+    /// Anybody may download it.
+    pub(crate) is_public: bool,
 }
 
 impl HostedFile {
     pub(crate) fn artifact(&self) -> &Artifact {
         &self.bundle.body.artifacts[self.index]
+    }
+
+    /// Marks it as public if the files of its product are.
+    pub(crate) fn public_if(self, is_public: impl FnOnce(&ProductId) -> bool) -> Self {
+        Self { is_public: is_public(&self.bundle.body.product), ..self }
     }
 
     /// The block map or extra file of this name, in the same bundle and for the same platform.
@@ -50,8 +57,12 @@ impl HostedFiles {
         let mut files = Self::default();
         for bundle in catalog.bundles().values().filter(|bundle| bundle.body.state != BundleState::Recalled) {
             for (index, artifact) in bundle.body.artifacts.iter().enumerate().filter(|(_, artifact)| artifact.is_hosted()) {
-                let file =
-                    HostedFile { bundle: Arc::clone(bundle), index, is_held: missing_files::is_held(catalog, &bundle.body.id) };
+                let file = HostedFile {
+                    bundle: Arc::clone(bundle),
+                    index,
+                    is_held: missing_files::is_held(catalog, &bundle.body.id),
+                    is_public: false,
+                };
                 if artifact.is_block_map() {
                     files.block_maps.insert((bundle.body.product.clone(), artifact.file_name().to_owned()), file.clone());
                 }

@@ -6,7 +6,10 @@ mod desktop;
 mod flags;
 mod fleet_lock;
 mod graph;
+mod lineageos;
+mod mender;
 mod omaha;
+mod register;
 mod relay;
 mod sparkle;
 
@@ -14,7 +17,7 @@ use http::{HeaderMap, Method, Response};
 use siphasher::sip128::{Hasher128, SipHasher13};
 use tidegate_dialects::omaha::Form;
 use tidegate_dialects::{Endpoint, Route};
-use tidegate_model::{Catalog, Product, Protocol};
+use tidegate_model::{Catalog, Product, Updater};
 
 use crate::body::Body;
 use crate::check_service::CheckService;
@@ -29,6 +32,7 @@ pub(crate) use self::relay::{OLD_EDGE, to_http};
 pub(crate) use self::sparkle::AppcastCache;
 
 /// A request in one of the protocols.
+#[derive(Clone, Copy)]
 pub(crate) struct ProtocolRequest<'r> {
     pub(crate) route: Route,
     pub(crate) endpoint: Option<&'static Endpoint>,
@@ -56,9 +60,10 @@ pub(crate) struct ProtocolHandler<'g> {
 
 impl ProtocolRequest<'_> {
     fn origin<'a>(&'a self, handler: &ProtocolHandler<'a>) -> RequestOrigin<'a> {
-        let is_omaha = matches!(self.route, Route::OmahaXml | Route::OmahaJson);
-        let omaha_query = if is_omaha { self.query } else { "" };
-        RequestOrigin { listener: handler.listener, authority: self.authority, headers: self.headers, omaha_query }
+        // These clients cannot set headers.
+        let token_query =
+            if matches!(self.route, Route::OmahaXml | Route::OmahaJson | Route::Lineageos) { self.query } else { "" };
+        RequestOrigin { listener: handler.listener, authority: self.authority, headers: self.headers, token_query }
     }
 }
 
@@ -68,8 +73,8 @@ impl ProtocolHandler<'_> {
         if http.route.is_stateful()
             && let Some(response) = relay::relayed(self, http).await
         {
-            return Ok(response
-                .unwrap_or_else(|()| if http.route == Route::Ddi { ddi::BUSY.to_http() } else { fleet_lock::unavailable() }));
+            let is_lock = matches!(http.route, Route::RebootLock | Route::RebootUnlock);
+            return Ok(response.unwrap_or_else(|()| if is_lock { fleet_lock::unavailable() } else { register::BUSY.to_http() }));
         }
         match http.route {
             Route::OmahaXml => omaha::handle(self, Form::Xml, http).await,
@@ -81,6 +86,8 @@ impl ProtocolHandler<'_> {
             Route::Tauri => desktop::tauri(self, http).await,
             Route::Electron => desktop::electron(self, http).await,
             Route::Sparkle => sparkle::handle(self, http).await,
+            Route::Lineageos => lineageos::handle(self, http).await,
+            Route::Mender => mender::handle(self, http).await,
         }
     }
 
@@ -104,16 +111,16 @@ impl ProtocolHandler<'_> {
         }
     }
 
-    fn serves(&self, product: &Product, protocol: Protocol) -> bool {
-        product.protocols.contains(&protocol) || self.serves_all_protocols && product.protocols.is_empty()
+    fn serves(&self, product: &Product, updater: impl Into<Updater>) -> bool {
+        product.serves(updater.into()) || self.serves_all_protocols && product.updaters().next().is_none()
     }
 
     /// Looks up a product case-insensitively, if it serves the protocol.
-    fn product<'c>(&self, catalog: &'c Catalog, id: &str, protocol: Protocol) -> Option<&'c Product> {
+    fn product<'c>(&self, catalog: &'c Catalog, id: &str, updater: impl Into<Updater>) -> Option<&'c Product> {
         let exact = catalog.products().get(id);
         let found =
             exact.or_else(|| catalog.products().values().find(|product| product.body.id.as_str().eq_ignore_ascii_case(id)));
-        found.map(|product| &product.body).filter(|product| self.serves(product, protocol))
+        found.map(|product| &product.body).filter(|product| self.serves(product, updater))
     }
 }
 

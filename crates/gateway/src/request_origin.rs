@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use http::uri::Authority;
 use http::{HeaderMap, Request};
-use tidegate_check::{CheckResponse, absolute_urls};
+use tidegate_check::{CheckResponse, Download, absolute_urls};
 
 use crate::admission::DeviceToken;
 use crate::public_url::PublicUrl;
@@ -27,8 +27,8 @@ pub(crate) struct RequestOrigin<'r> {
     /// The HTTP/2 `:authority`.
     pub(crate) authority: Option<&'r str>,
     pub(crate) headers: &'r HeaderMap,
-    /// The query of an Omaha request, which may carry the device token; empty on other routes.
-    pub(crate) omaha_query: &'r str,
+    /// The query, on routes where it may carry the device token.
+    pub(crate) token_query: &'r str,
 }
 
 impl<'r> RequestOrigin<'r> {
@@ -37,13 +37,13 @@ impl<'r> RequestOrigin<'r> {
             listener,
             authority: request.uri().authority().map(Authority::as_str),
             headers: request.headers(),
-            omaha_query: "",
+            token_query: "",
         }
     }
 
     /// The device token that the request carries.
     pub(crate) fn device_token(&self) -> DeviceToken {
-        match tidegate_dialects::omaha::device_token(self.omaha_query) {
+        match tidegate_dialects::omaha::device_token(self.token_query) {
             Some(secret) => DeviceToken::new(&format!("Bearer {secret}")),
             None => DeviceToken::from_headers(self.headers),
         }
@@ -70,6 +70,10 @@ impl<'r> RequestOrigin<'r> {
 
     /// Encodes a response in which the URLs of hosted files are absolute.
     pub(crate) fn with_absolute_urls<T>(&self, response: &CheckResponse<'_>, encode: impl FnOnce(&CheckResponse<'_>) -> T) -> T {
+        if let Some(download) = response.download {
+            let download = Download { artifacts: absolute_urls(&download.artifacts, || self.base_url()), ..download.clone() };
+            return encode(&CheckResponse { download: Some(&download), ..response.clone() });
+        }
         match absolute_urls(response.artifacts, || self.base_url()) {
             Cow::Borrowed(_) => encode(response),
             Cow::Owned(artifacts) => encode(&CheckResponse { artifacts: &artifacts, ..response.clone() }),

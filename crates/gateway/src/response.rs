@@ -60,7 +60,7 @@ impl TaggedBody {
         } else {
             of_type(media_type, self.bytes)
         };
-        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
         response.headers_mut().insert(ETAG, self.tag);
         response
     }

@@ -3,7 +3,8 @@
 //! Every HTTP request is dispatched through it, and a test compares [`endpoints`] with the OpenAPI document.
 
 use http::Method;
-use tidegate_dialects::{Endpoint, Route, ddi};
+use tidegate_dialects::{Endpoint, Route, ddi, mender};
+use tidegate_proto::edge::v1::RelayRequest;
 
 use crate::problem::Refusal;
 
@@ -75,7 +76,14 @@ pub(crate) fn require_method(endpoint: Option<&Endpoint>, method: &Method) -> Re
 
 /// The product of a request that an edge relays; `None` for reboot locks, which belong to the cluster.
 #[must_use]
-pub fn relayed_product(target: &str) -> Option<String> {
-    let path = target.split('?').next()?;
+pub fn relayed_product(request: &RelayRequest) -> Option<String> {
+    let path = request.path.split('?').next()?;
+    match mender::resource(path) {
+        Some((_, mender::Resource::Authentication)) => return Some(mender::Authentication::read(&request.body).ok()?.product),
+        // Header names are not case-sensitive, and the node must read the same value.
+        Some(_) if request.headers.keys().filter(|name| name.eq_ignore_ascii_case("authorization")).count() > 1 => return None,
+        Some(_) => return Some(mender::Session::parse(request.headers.get("authorization")?)?.product),
+        None => {}
+    }
     ENROL.strip(path).map(str::to_owned).or_else(|| Some(ddi::address(path)?.product.to_string()))
 }

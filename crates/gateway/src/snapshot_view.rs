@@ -2,9 +2,10 @@
 
 use std::cell::Cell;
 
-use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls};
-use tidegate_eligibility::{Stamp, platform_of};
-use tidegate_model::{Artifact, Catalog, Cohort, Timestamp};
+use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Reason, Verdict, named_urls, path_segment};
+use tidegate_eligibility::{Stamp, hardware_of};
+use tidegate_model::updater::Abilities;
+use tidegate_model::{Artifact, Catalog, Cohort, IdentityMode, Timestamp, hardware};
 use tidegate_platform::BootTime;
 
 use crate::admission::{Rules, Unproven};
@@ -55,15 +56,20 @@ impl<'a> SnapshotView<'a> {
     }
 
     /// Decides a device's update check, and records it.
-    pub(crate) fn check(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
-        let verdict = self.decide(request, query);
+    pub(crate) fn check(&self, request: &CheckRequest, query: Query<'_>, abilities: Abilities) -> Verdict<'_> {
+        let verdict = self.decide(request, query, abilities);
         self.record(request, &verdict);
         verdict
     }
 
     /// Like [`Self::check`], but drops an offer that the protocol cannot describe, so that no gate waits for its outcome.
-    pub(crate) fn check_if(&self, request: &CheckRequest, can_describe: impl FnOnce(&Offer<'_>) -> bool) -> Verdict<'_> {
-        let mut verdict = self.decide(request, Query::Update);
+    pub(crate) fn check_if(
+        &self,
+        request: &CheckRequest,
+        abilities: Abilities,
+        can_describe: impl FnOnce(&Offer<'_>) -> bool,
+    ) -> Verdict<'_> {
+        let mut verdict = self.decide(request, Query::Update, abilities);
         if verdict.offer.take_if(|offer| !can_describe(offer)).is_some() {
             verdict.reason = Reason::NotAvailable;
         }
@@ -74,18 +80,29 @@ impl<'a> SnapshotView<'a> {
     /// The files that fit a device, with their URLs.
     pub(crate) fn files_for(&self, request: &CheckRequest, files: &[Artifact]) -> Vec<Artifact> {
         let request = BorrowedRequest::from(request);
-        let fitting = platform_of(self.guard.snapshot(), &request.as_request()).select(files).into_owned();
+        let fitting = hardware::one_package(hardware_of(self.guard.snapshot(), &request.as_request()).select(files), || false);
         named_urls(&fitting, || self.origin.base_url()).into_owned()
     }
 
     /// Decides without side effects.
-    pub(crate) fn decide(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
+    pub(crate) fn decide(&self, request: &CheckRequest, query: Query<'_>, abilities: Abilities) -> Verdict<'_> {
         let request = BorrowedRequest::from(request);
-        let verdict = tidegate_check::decide_query(&*self.guard, &request.as_request(), query, self.now);
+        let mut verdict = tidegate_check::decide_query(&*self.guard, &request.as_request(), query, abilities, self.now);
         if !self.admits(request.as_request().product, request.as_request().device) {
-            return Verdict { offer: None, reason: Reason::UnknownDevice, queued_in: None, ..verdict };
+            return Verdict { offer: None, download: None, reason: Reason::UnknownDevice, queued_in: None, ..verdict };
+        }
+        if let Some(download) = &mut verdict.download {
+            download.artifacts = named_urls(&download.artifacts, || self.origin.base_url()).into_owned().into();
         }
         Verdict { offer: verdict.offer.map(|offer| offer.with_base_url(|| self.origin.base_url())), ..verdict }
+    }
+
+    /// For clients that send no header with a download: puts their token into the URLs, if the product's files need one.
+    pub(crate) fn with_token<'o>(&self, product: &str, offer: Offer<'o>) -> Offer<'o> {
+        if self.rules().trust.get(product).is_none_or(|trust| trust.identity < IdentityMode::All) {
+            return offer;
+        }
+        offer.with_query(&self.origin.base_url(), &format!("device_token={}", path_segment(self.origin.device_token().secret())))
     }
 
     /// Records the device as seen, and counts the check in the metrics.

@@ -296,8 +296,10 @@ async fn the_examples_succeed_with_the_documented_responses() {
         }
         let response = send_example(&gateway, &document, path, &method, None).await;
         assert_listed(&document, path, &method, &response);
-        // The test catalog has no hosted file, consent hold, enrolment token or TUF repository.
-        let is_absent = ["/payloads/", "confirmationBase/{action}", "/enrol/", "/tuf/"].iter().any(|part| path.contains(part));
+        // The test catalog has no hosted file, consent hold, enrolment token, TUF repository or Mender session.
+        let is_absent = ["/payloads/", "confirmationBase/{action}", "/enrol/", "/tuf/", "/api/devices/"]
+            .iter()
+            .any(|part| path.contains(part));
         assert_eq!(response.status.as_u16() >= 400, is_absent, "{method} {path}: {response:?}");
     }
 }

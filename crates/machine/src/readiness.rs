@@ -26,7 +26,7 @@ pub(crate) fn check(edit: &Edit, subject: &ObjectRef, bundle: &BundleId) -> Resu
         );
     }
     require_signed(edit, subject, bundle)?;
-    match product.body.required_attestations.iter().find(|kind| !is_attested(edit, bundle, kind)) {
+    match product.body.attestations().find(|kind| !is_attested(edit, bundle, kind)) {
         Some(kind) => refuse(Code::NotAttested, format!("bundle {bundle} has no attestation {kind}")),
         None => Ok(()),
     }
@@ -54,7 +54,9 @@ fn require_signed(edit: &Edit, subject: &ObjectRef, id: &BundleId) -> Result<(),
         Some(repository.unsigned_file(&bundle.body)?.name.clone())
     });
     let Some(file) = unsigned else { return Ok(()) };
-    let rule = format!("file {file} of bundle {id} is not signed; repeat the `deploy` or `release` with --sign KEYS, or run `tidegate bundle sign`");
+    let rule = format!(
+        "file {file} of bundle {id} is not signed; repeat the `deploy` or `release` with --sign KEYS, or run `tidegate bundle sign`"
+    );
     Err(Cause::guard(Code::Unsigned, subject.clone(), rule))
 }
 

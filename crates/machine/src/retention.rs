@@ -7,8 +7,7 @@ use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
     Bundle, BundleId, BundleState, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release,
-    ReleaseId, Requirement, RolloutState, Transition, Urgency, Verb, Version, VersionRequirement, VersionScheme, continuous,
-    named_enum, waitlist,
+    ReleaseId, Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, named_enum, waitlist,
 };
 
 use crate::index::Index;
@@ -239,17 +238,22 @@ impl<'a> Pruning<'a> {
     /// Whether a device that nobody knows of could still enter the graph, if it has the release or would have entered there.
     fn has_way_forward(self, release: &Release, later: &[&Release]) -> bool {
         let cohort = self.catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
-        let scheme = self.catalog.products().get(&release.product).map(|product| product.body.version_scheme);
+        let scheme = self.catalog.products().get(&release.product).map(|product| product.body.scheme());
         let accepts_own = |later: &&Release| scheme.and_then(|scheme| self.accepts(scheme, later, release)).unwrap_or(false);
         cohort.is_some_and(|cohort| cohort.body.entry_release.is_some())
             || later.iter().any(accepts_own)
                 && (release.version_requirement.is_none() || later.iter().any(|later| accepts_as_many(later, release)))
     }
 
-    fn accepts(self, scheme: VersionScheme, later: &Release, release: &Release) -> Option<bool> {
+    fn accepts(self, scheme: Scheme, later: &Release, release: &Release) -> Option<bool> {
         let version = release.version.as_ref().or(self.bundle(release)?.version.as_ref())?;
-        let requirement = VersionRequirement::parse(scheme, later.version_requirement.as_deref()?).ok()?;
-        Some(requirement.accepts(&Version::parse(scheme, version.as_str()).ok()?))
+        // Publication order takes the place of a requirement.
+        let is_unordered = |it: &Release| it.version.as_ref().is_some_and(|text| scheme.version(text.as_str()).is_none());
+        if scheme == Scheme::Natural && (is_unordered(release) || is_unordered(later)) {
+            return Some(true);
+        }
+        let requirement = scheme.requirement(later.version_requirement.as_deref()?).ok()?;
+        Some(requirement.accepts(&scheme.version(version.as_str())?))
     }
 
     fn bundle(self, release: &Release) -> Option<&'a Bundle> {

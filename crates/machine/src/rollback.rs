@@ -252,6 +252,6 @@ impl<'c> History<'c> {
 
     fn version(&self, release: &Release) -> Option<Version> {
         let text = release.version.as_ref().or_else(|| self.catalog.bundles().get(&release.bundle)?.body.version.as_ref())?;
-        Version::parse(self.catalog.products().get(&release.product)?.body.version_scheme, text.as_str()).ok()
+        self.catalog.products().get(&release.product)?.body.scheme().version(text.as_str())
     }
 }

@@ -41,6 +41,8 @@ pub const FLEET_STORE: u32 = 8;
 pub const RETENTION: u32 = 8;
 /// The cluster version from which machines join with a token, and a person is one identity across tokens.
 pub const JOINING: u32 = 8;
+/// The cluster version from which products have natural versions and boards, and can change their version scheme.
+pub const OS_IMAGES: u32 = 8;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -214,7 +214,10 @@ impl Artifact {
             errors.text("signature", signature);
         }
         if let Some(platform) = &self.platform {
-            errors.name("platform", platform);
+            let (name, parameters) = platform.split_once(';').unwrap_or((platform, ""));
+            errors.name("platform", if name.is_empty() { platform } else { name });
+            errors.text("platform", parameters);
+            errors.rule(!parameters.contains(char::is_control), "platform", parameters, "must have no control characters");
         }
         errors.into_vec()
     }

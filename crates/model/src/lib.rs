@@ -5,6 +5,8 @@
 
 pub mod attestation;
 pub mod attributes;
+#[doc(hidden)]
+pub mod board;
 pub mod bundle;
 pub mod canonical;
 pub mod catalog;
@@ -23,8 +25,11 @@ pub mod environment;
 pub mod evidence;
 pub mod exclusion;
 pub mod exposure;
+mod feature;
 pub mod fleet_limits;
 pub mod gate;
+#[doc(hidden)]
+pub mod hardware;
 mod held;
 pub mod hold;
 pub mod ids;
@@ -55,6 +60,8 @@ pub mod share;
 pub mod time;
 mod trust;
 pub mod update_slots;
+#[doc(hidden)]
+pub mod updater;
 pub mod validate;
 pub mod version;
 #[doc(hidden)]
@@ -105,6 +112,9 @@ pub use trust::{
     PublicKey, Repository, SignedTargets, TokenGrant, TokenTerms, TrustChange, TrustTable, target_id,
 };
 pub use version::{DottedVersion, Version, VersionRequirement, VersionScheme, VersionText};
+#[doc(hidden)]
+pub use {feature::Feature, updater::Updater, version::Scheme};
+
 // Names in the first release.
 #[doc(hidden)]
 pub use {release::Place, steer::Steer, steer::SteerStep};

@@ -1,7 +1,8 @@
-//! Platforms, and the one rule that decides which files of a bundle suit a device.
+//! The platforms of files and devices.
 //!
 //! A file's platform is written `OS-ARCH-INSTALLER`, and any part may be left out. Parameters for its updater follow as in a media
 //! type: `linux-x86_64-appimage;block_map_size=1024`. Names that are not listed here are compared as text, ignoring case.
+//! Several such names without an operating system are the name of one board, such as `raspberrypi4-64`.
 
 mod names;
 #[cfg(test)]
@@ -12,6 +13,7 @@ use std::fmt;
 
 use self::names::{ARCHITECTURES, INSTALLERS, SYSTEMS, WILDCARDS, canonical};
 use crate::Artifact;
+use crate::hardware::Hardware;
 
 /// The attribute in which the agent reports the platform that it was built for. Explicit attributes take precedence.
 pub const AGENT_ATTRIBUTE: &str = "agent.platform";
@@ -49,10 +51,14 @@ impl<'a> Platform<'a> {
     /// Reads a platform, and resolves aliases. Known names may come in any order; others fill the free parts from the left.
     #[must_use]
     pub fn parse(text: &'a str) -> Self {
-        let words = || names::words(text.split(';').next().unwrap_or_default(), &['-', '/']);
+        let text = text.split(';').next().unwrap_or_default();
+        let words = || names::words(text, &['-', '/']);
         let tables = [SYSTEMS, ARCHITECTURES, INSTALLERS];
         let mut parts = tables.map(|table| words().find_map(|word| canonical(table, word)));
         let mut others = words().filter(|word| tables.iter().all(|table| canonical(table, word).is_none()));
+        if parts[0].is_none() && others.clone().take_while(|word| !is_wildcard(word)).nth(1).is_some() {
+            return Self { os: Some(text.trim()), ..Self::default() };
+        }
         parts.iter_mut().filter(|part| part.is_none()).for_each(|part| *part = others.next());
         let [os, arch, installer] = parts.map(|part| part.filter(|name| !is_wildcard(name)));
         Self { os, arch, installer }
@@ -106,6 +112,11 @@ impl<'a> Platform<'a> {
     pub fn fit(self, device: Platform<'_>) -> Option<u8> {
         // Updaters also report a distribution or a cloud as their platform, which says nothing against `linux`.
         let os = device.os.filter(|_| self.is_custom() || !device.is_custom());
+        // The name of a board can also be an unknown system followed by an unknown architecture.
+        let is_joined = |(own, (os, arch)): (&str, (&str, &str))| {
+            own.split_once('-').is_some_and(|own| own.0.eq_ignore_ascii_case(os) && own.1.eq_ignore_ascii_case(arch))
+        };
+        let os = if self.os.zip(os.zip(device.arch)).is_some_and(is_joined) { self.os } else { os };
         let parts = [(self.os, os), (self.arch, device.arch), (self.installer, device.installer)];
         parts.into_iter().try_fold(0, |score, (own, wanted)| match own.zip(wanted) {
             Some((own, wanted)) => own.eq_ignore_ascii_case(wanted).then_some(2 * score + 1),
@@ -116,20 +127,23 @@ impl<'a> Platform<'a> {
     /// The files that suit a device of this platform, the best first, and otherwise in their order.
     #[must_use]
     pub fn select(self, artifacts: &[Artifact]) -> Cow<'_, [Artifact]> {
-        if self.is_any() || artifacts.iter().all(|artifact| artifact.platform.is_none()) {
-            return Cow::Borrowed(artifacts);
-        }
-        let mut fitting: Vec<_> =
-            artifacts.iter().filter_map(|artifact| Some((artifact.target().fit(self)?, artifact))).collect();
-        fitting.sort_by_key(|(fit, _)| std::cmp::Reverse(*fit));
-        fitting.into_iter().map(|(_, artifact)| artifact.clone()).collect()
+        Hardware(|name: &str| self.attribute(name)).select(artifacts)
     }
 
     /// Whether a device of this platform can use a bundle with these files. One without files suits every device.
     #[must_use]
     pub fn can_install(self, artifacts: &[Artifact]) -> bool {
-        let mut installable = artifacts.iter().filter(|artifact| artifact.is_installable()).peekable();
-        installable.peek().is_none() || installable.any(|artifact| artifact.target().fit(self).is_some())
+        Hardware(|name: &str| self.attribute(name)).can_install(artifacts)
+    }
+
+    /// The inverse of [`Self::of_device`].
+    fn attribute(self, name: &str) -> Option<&'a str> {
+        match name {
+            "platform" => self.os,
+            "arch" => self.arch,
+            "installer" => self.installer,
+            _ => None,
+        }
     }
 
     /// The value of [`Artifact::platform`] for this platform and these parameters. A flag has an empty value.
@@ -165,8 +179,14 @@ impl Artifact {
     /// A [`parameter`] of its platform; empty for a flag.
     #[must_use]
     pub fn parameter(&self, name: &str) -> Option<&str> {
-        let mut pairs = self.platform.as_deref()?.split(';').skip(1).map(|pair| pair.split_once('=').unwrap_or((pair, "")));
-        pairs.find(|(own, _)| own.trim() == name).map(|(_, value)| value.trim())
+        self.parameters().find(|(own, _)| *own == name).map(|(_, value)| value)
+    }
+
+    /// All of them.
+    #[doc(hidden)]
+    pub fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
+        let pairs = self.platform.as_deref().unwrap_or_default().split(';').skip(1);
+        pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).map(|(name, value)| (name.trim(), value.trim()))
     }
 
     /// Its name without directories, which keep files of the same name apart within a bundle.

@@ -201,6 +201,18 @@ impl ReleaseSpec {
         }
     }
 
+    /// Its own version, and those that its urgency and install mode compare with.
+    #[doc(hidden)]
+    pub fn versions(&self) -> impl Iterator<Item = &VersionText> {
+        let critical = if let Urgency::CriticalBelow(version) = &self.urgency { Some(version) } else { None };
+        let (bound, listed) = match &self.install_mode {
+            InstallMode::Auto => (None, None),
+            InstallMode::Ask { auto_from } => (auto_from.as_ref(), None),
+            InstallMode::Info { versions, below } => (below.as_ref(), Some(versions)),
+        };
+        self.version.iter().chain(critical).chain(bound).chain(listed.into_iter().flatten())
+    }
+
     /// The spec that would produce this release. It omits `disabled: false`, so that reapplying it cannot undo a later stop. Only
     /// drafts include their placement.
     #[must_use]

@@ -4,7 +4,9 @@
 //! possible between versions of one scheme.
 
 mod lenient;
+mod natural;
 mod requirement;
+mod scheme;
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,6 +14,8 @@ use std::sync::Arc;
 
 pub use lenient::bare;
 pub use requirement::{Comparator, VersionRequirement};
+#[doc(hidden)]
+pub use scheme::Scheme;
 
 use crate::invalid::Invalid;
 use crate::limits;

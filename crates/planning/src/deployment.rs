@@ -3,6 +3,7 @@
 //! [`plan`] decides the cohort, the policy and the place in the release graph, for every front end. The command carries compare-and-set
 //! conditions, and the state machine still validates it.
 
+mod boards;
 mod bundle;
 mod existing;
 mod intent;
@@ -22,6 +23,7 @@ pub mod wire;
 use tidegate_machine::Code;
 use tidegate_model::{BundleId, Catalog, CohortId, Command, Document, ProductId, Release, ReleaseId, Selector, Spec, Timestamp};
 
+pub use self::boards::{BOARDS_MAX, files_by_board};
 pub use self::intent::{Intent, NewRelease};
 pub use self::notice::{Names, Notice};
 pub use self::preview::{Counter, Preview};
@@ -79,6 +81,8 @@ pub struct Plan {
     pub documents: Vec<Document>,
     /// What the operator should know.
     pub notices: Vec<Notice>,
+    /// If it has several releases: the plan of each, without its command. The fields above then describe one of them.
+    pub boards: Vec<Plan>,
 }
 
 /// What happens to a release.
@@ -96,13 +100,18 @@ pub enum Action {
 
 /// Plans an intent. Equal inputs give an equal command, so a repeated request finds its open proposal.
 pub fn plan(intent: &Intent, cx: &Context<'_>) -> Result<Plan, Refusal> {
-    let request = match intent {
-        Intent::Release(wanted) => Request::resolve(wanted, cx)?,
-        Intent::Transition(wanted) => return transition::plan(wanted, cx),
-    };
+    match intent {
+        Intent::Release(wanted) => boards::plan(wanted, cx),
+        Intent::Transition(wanted) => transition::plan(wanted, cx),
+    }
+}
+
+/// Plans one release.
+fn plan_release(request: &Request<'_>) -> Result<Plan, Refusal> {
+    let cx = request.cx;
     let mut plan = match cx.catalog.releases().get(&request.release) {
-        Some(stored) => existing::plan(&request, stored)?,
-        None => new::plan(&request)?,
+        Some(stored) => existing::plan(request, stored)?,
+        None => new::plan(request)?,
     };
     if plan.action != Action::Keep && request.names_targets() {
         plan.notices.extend(request.caveats());
@@ -130,6 +139,7 @@ impl Plan {
             superseded: None,
             documents: Vec::new(),
             notices: Vec::new(),
+            boards: Vec::new(),
         }
     }
 

@@ -8,8 +8,7 @@ use tidegate_machine::rollback::last_healthy;
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::{
-    Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Timestamp, Version,
-    VersionScheme, VersionText,
+    Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Timestamp, VersionText,
 };
 
 use crate::release::Target;
@@ -26,8 +25,8 @@ pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
 }
 
 /// Whether a release has a higher version, so that its devices do not take `version`.
-pub fn is_above(catalog: &Catalog, scheme: VersionScheme, release: &Release, version: &VersionText) -> bool {
-    let parse = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
+pub fn is_above(catalog: &Catalog, scheme: Scheme, release: &Release, version: &VersionText) -> bool {
+    let parse = |text: &VersionText| scheme.version(text.as_str());
     parse(version).zip(version_of(catalog, release).and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
 }
 
@@ -80,7 +79,10 @@ pub fn higher<'c>(
             && superseded.is_none_or(|other| other.id != release.id)
     };
     let above = |release, version| is_above(catalog, target.scheme, release, version);
-    let higher = published(catalog, target).into_iter().filter(is_live).filter(|release| above(*release, version));
+    // After a version without an order, numbers start again: some commit hashes have only digits.
+    let is_unordered = |it: &Release| it.version.as_ref().is_some_and(|text| target.scheme.version(text.as_str()).is_none());
+    let is_current = |release: &&Release| !tidegate_model::continuous::successors(catalog, release).any(is_unordered);
+    let higher = published(catalog, target).into_iter().filter(is_live).filter(|it| above(*it, version)).filter(is_current);
     higher.reduce(|lowest, other| if version_of(catalog, other).is_some_and(|own| above(lowest, own)) { other } else { lowest })
 }
 
@@ -174,7 +176,7 @@ mod tests {
     fn a_release_without_a_version_is_compared_by_its_bundle() {
         let cluster = Cluster::with_versions(&["2.0.0"]);
         let release = Release { version: None, ..published(cluster.catalog(), &cluster.target())[0].clone() };
-        let above = |text| is_above(cluster.catalog(), VersionScheme::SemVer, &release, &version(text));
+        let above = |text| is_above(cluster.catalog(), Scheme::SemVer, &release, &version(text));
         assert_eq!(["1.0.1", "2.0.0", "2.0.1"].map(above), [true, false, false]);
     }
 

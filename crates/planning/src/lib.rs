@@ -18,6 +18,7 @@ pub mod graph;
 mod inventory;
 pub mod machines;
 mod plural;
+pub mod protocol_gaps;
 pub mod prune;
 pub mod publication;
 pub mod reach;

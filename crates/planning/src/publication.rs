@@ -9,11 +9,12 @@ use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
     BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, ProductId, Release,
-    ReleaseId, RolloutState, Spec, StageState, Trigger, Urgency, Verb, pacing,
+    ReleaseId, RolloutState, Spec, StageState, Trigger, Updater, Urgency, Verb, pacing,
 };
 use tidegate_proto::types::v1 as types;
 
 use crate::graph;
+use crate::protocol_gaps::{self, Gap};
 use crate::release::Target;
 use crate::stranding::stranded_version;
 
@@ -38,6 +39,8 @@ enum Subject {
     Triggered(ReleaseId),
     Follower(ProductId, CohortId),
     Recalled(BundleId),
+    /// Its notes or install mode may have changed.
+    Described(ReleaseId),
 }
 
 /// A way in which a release bypasses stages, or a revert or a recall strands devices.
@@ -88,6 +91,8 @@ pub enum Warning {
     StepRecalled(ReleaseId, String),
     #[error("{0} cannot be rolled back to {1} after this recall; see `tidegate rollback --dry-run` for another target")]
     RollbackTargetRecalled(ReleaseId, ReleaseId),
+    #[error("{} clients {}", .1.as_str(), .2)]
+    NotExpressible(ReleaseId, Updater, Gap),
 }
 
 impl Publications {
@@ -95,6 +100,7 @@ impl Publications {
     pub fn of(command: &Command, before: &Catalog) -> Self {
         let subject = |spec: &Spec| match spec {
             Spec::Release(release) if release.adopt => Some(Subject::Adopted(release.id.clone())),
+            Spec::Release(release) => Some(Subject::Described(release.id.clone())),
             Spec::Policy(policy) if matches!(policy.trigger, Trigger::After(_)) => {
                 Some(Subject::Triggered(policy.release.clone()))
             }
@@ -190,6 +196,9 @@ impl Publications {
                     .map(|(release, cohort)| Warning::CopyNotReverted(release, cohort))
                     .collect(),
             ),
+            Subject::Described(id) => {
+                Some(offer_gaps(after, find(id).filter(|it| it.linked && changed.contains(&ObjectRef::Release(it.id.clone())))?))
+            }
             Subject::Warned(warning) => Some(vec![warning.clone()]),
             Subject::Skipped(_) | Subject::Widened(_) => None,
             Subject::SkippedLast(id) => {
@@ -236,6 +245,7 @@ impl From<&Warning> for types::Warning {
             Warning::RequiredRecalled(id, _) => ("REQUIRED_RELEASE_RECALLED", ObjectRef::Release(id)),
             Warning::StepRecalled(id, _) => ("UPGRADE_PATH_RECALLED", ObjectRef::Release(id)),
             Warning::RollbackTargetRecalled(id, _) => ("ROLLBACK_TARGET_RECALLED", ObjectRef::Release(id)),
+            Warning::NotExpressible(id, ..) => ("NOT_EXPRESSIBLE", ObjectRef::Release(id)),
             Warning::Pinned(id, _) => ("NOT_GATED", ObjectRef::Override(id)),
         };
         Self { code: code.to_owned(), object: Some((&object).into()), message: warning.to_string() }
@@ -248,6 +258,7 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let mut warnings =
         if is_gated(catalog, release) { ungated_followers(catalog, release) } else { vec![Warning::NotGated(id.clone())] };
     warnings.extend((release.urgency != Urgency::Normal && is_gated(catalog, release)).then(|| Warning::SkipsStages(id.clone())));
+    warnings.extend(offer_gaps(catalog, release));
     let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
@@ -255,6 +266,10 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
     let mut others = catalog.releases().values().map(|it| &it.body).filter(|it| it.bundle == release.bundle && it.id != *id);
     warnings.extend(others.find(is_stopped).map(|other| Warning::StoppedElsewhere(id.clone(), other.id.clone())));
     Some(warnings)
+}
+
+fn offer_gaps(catalog: &Catalog, release: &Release) -> Vec<Warning> {
+    protocol_gaps::of(catalog, release).map(|(updater, gap)| Warning::NotExpressible(release.id.clone(), updater, gap)).collect()
 }
 
 /// The warning about the devices that cannot get past a recalled release.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{
     Artifact, Bundle, BundleId, Cohort, CohortId, Command, DefaultPolicy, Document, Invalid, Product, ProductId, Protocol,
-    ReleaseId, ReleaseSpec, Spec, Version, VersionScheme, VersionText, environment,
+    ReleaseId, ReleaseSpec, Scheme, Spec, Version, VersionScheme, VersionText, board,
 };
 
 /// The default cohort of a new product.
@@ -16,9 +16,11 @@ pub struct Target {
     /// Product ID.
     pub product: ProductId,
     /// The product's version scheme.
-    pub scheme: VersionScheme,
+    pub scheme: Scheme,
     /// Cohort ID.
     pub cohort: CohortId,
+    /// If that is the cohort of a board: its parent, and the board as a part of IDs.
+    pub board: Option<(CohortId, String)>,
     /// Release IDs omit the name of the default cohort.
     pub is_default_cohort: bool,
     /// Whether the product and cohort must be created.
@@ -30,19 +32,38 @@ pub struct Target {
 impl Target {
     /// The ID that the release of a version gets by default.
     pub fn release_id(&self, version: &VersionText) -> Result<ReleaseId, Error> {
-        let Self { product, cohort, .. } = self;
-        let id = if self.is_default_cohort {
-            ReleaseId::new(&format!("{product}-{version}"))
-        } else {
-            environment::release_id(product, cohort, version)
-        };
-        id.map_err(Error::DerivedId)
+        let cohort = self.board.as_ref().map_or(&self.cohort, |(parent, _)| parent);
+        let cohort = if self.is_default_cohort { String::new() } else { format!("{cohort}-") };
+        ReleaseId::new(&format!("{}-{cohort}{}", self.product, self.id_end(version))).map_err(Error::DerivedId)
+    }
+
+    /// The default ID of a version's bundle.
+    pub fn bundle_id(&self, version: &VersionText) -> Result<BundleId, Error> {
+        BundleId::new(&format!("{}-{}", self.product, self.id_end(version))).map_err(Error::DerivedId)
+    }
+
+    fn id_end(&self, version: &VersionText) -> String {
+        self.board.iter().fold(self.scheme.id_part(version), |version, (_, board)| format!("{version}:{board}"))
+    }
+
+    /// The cohort of a board below this one.
+    pub fn of_board(&self, name: &str) -> Result<Self, Invalid> {
+        let cohort = board::cohort(&self.cohort, name).map_err(|invalid| invalid.at("artifacts"))?;
+        Ok(Self { cohort, board: Some((self.cohort.clone(), board::id_part(name))), ..self.clone() })
     }
 
     /// A product to create, with semantic versions and `cohort` (or [`FIRST_COHORT`]) as its default cohort.
     pub fn new_product(product: ProductId, cohort: Option<CohortId>) -> Self {
         let cohort = cohort.unwrap_or_else(|| CohortId::new(FIRST_COHORT).expect("a valid ID"));
-        Self { product, scheme: VersionScheme::SemVer, cohort, is_default_cohort: true, is_new: true, protocols: BTreeSet::new() }
+        Self {
+            product,
+            scheme: Scheme::SemVer,
+            cohort,
+            board: None,
+            is_default_cohort: true,
+            is_new: true,
+            protocols: BTreeSet::new(),
+        }
     }
 
     /// Gives a new Sparkle product dotted versions if its first is not semantic. Sparkle compares build numbers, such as 44, as they
@@ -50,7 +71,7 @@ impl Target {
     pub fn choose_scheme(&mut self, number: &str) {
         let fits = |scheme| Version::parse(scheme, number).is_ok();
         if self.is_new && !fits(VersionScheme::SemVer) && fits(VersionScheme::Dotted) {
-            self.scheme = VersionScheme::Dotted;
+            self.scheme = Scheme::Dotted;
         }
     }
 
@@ -59,7 +80,8 @@ impl Target {
         let cohort = cohort.or_else(|| product.default_cohort.clone())?;
         Some(Self {
             product: product.id.clone(),
-            scheme: product.version_scheme,
+            scheme: product.scheme(),
+            board: None,
             is_default_cohort: product.default_cohort.as_ref() == Some(&cohort),
             cohort,
             is_new: false,
@@ -138,45 +160,44 @@ pub fn containers(target: &Target) -> Vec<Spec> {
     if target.is_new { vec![Spec::Product(new_product(target)), Spec::Cohort(new_cohort(target))] } else { Vec::new() }
 }
 
-/// The default ID of a version's bundle.
-pub(crate) fn bundle_id(product: &ProductId, version: &VersionText) -> Result<BundleId, Error> {
-    BundleId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)
-}
-
 /// Builds the bundle of version `number`. Its ID defaults to `PRODUCT-VERSION`.
 pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Option<BundleId>) -> Result<Bundle, Error> {
     let (product, version) = (&target.product, version(target.scheme, number)?);
-    let id = id.map_or_else(|| bundle_id(product, &version), Ok)?;
+    let id = id.map_or_else(|| target.bundle_id(&version), Ok)?;
     let bundle = Bundle { version: Some(version), artifacts, ..Bundle::new(id, product.clone()) };
     bundle.validate().into_iter().next().map_or(Ok(bundle), |error| Err(Error::Object(error)))
 }
 
 /// Parses and normalizes a version.
-pub fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
+pub fn version(scheme: Scheme, number: &str) -> Result<VersionText, Error> {
     let text = VersionText::new(number.trim()).map_err(Error::Version)?;
-    text.normalized(scheme).ok_or_else(|| {
-        let rule = Version::parse(scheme, text.as_str()).err();
+    scheme.normalize(&text).ok_or_else(|| {
+        let rule = Version::parse(scheme.released(), text.as_str()).err();
         Error::Version(rule.unwrap_or_else(|| Invalid::new("version", text.as_str(), "is not a valid version")))
     })
 }
 
-/// The version requirement admits devices on any older version, even one that was never released here.
+/// The version requirement admits devices on any older version, even one that was never released here. Builds that differ only
+/// in a commit hash are equal to it, so it admits those too. A version without any order has none.
 pub(crate) fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, version: &VersionText) -> ReleaseSpec {
+    let version_requirement = match target.scheme.version(version.as_str()) {
+        None if target.scheme == Scheme::Natural => None,
+        Some(Version::SemVer(order)) if !target.scheme.is_exact(version.as_str()) => Some(format!("<={order}")),
+        _ => Some(format!("<{version}")),
+    };
     ReleaseSpec {
         version: Some(version.clone()),
-        version_requirement: Some(format!("<{version}")),
+        version_requirement,
         ..ReleaseSpec::new(id, target.product.clone(), target.cohort.clone(), bundle)
     }
 }
 
 /// The product that is created for a first release.
 pub fn new_product(target: &Target) -> Product {
-    Product {
-        version_scheme: target.scheme,
-        allow_unregistered: true,
-        default_cohort: Some(target.cohort.clone()),
-        ..Product::new(target.product.clone())
-    }
+    let (id, default_cohort) = (target.product.clone(), Some(target.cohort.clone()));
+    let mut product = Product { allow_unregistered: true, default_cohort, ..Product::new(id) };
+    product.set_scheme(target.scheme);
+    product
 }
 
 fn new_cohort(target: &Target) -> Cohort {
@@ -195,7 +216,15 @@ mod tests {
 
     fn target(is_new: bool) -> Target {
         let (product, cohort) = (ProductId::new("thermo").unwrap(), CohortId::new("stable").unwrap());
-        Target { product, scheme: VersionScheme::SemVer, cohort, is_default_cohort: true, is_new, protocols: BTreeSet::new() }
+        Target {
+            product,
+            scheme: Scheme::SemVer,
+            cohort,
+            board: None,
+            is_default_cohort: true,
+            is_new,
+            protocols: BTreeSet::new(),
+        }
     }
 
     fn artifact(url: &str) -> Artifact {

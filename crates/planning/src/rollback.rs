@@ -1,5 +1,7 @@
 //! Finds the release that an operator means by a product, and plans its rollback for the cluster's version.
 
+mod boards;
+
 use std::collections::BTreeSet;
 
 use tidegate_machine::ReasonCode;
@@ -7,8 +9,8 @@ use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
-    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Protocol, Release, ReleaseId, Rollback, RolloutState, Stage, Transition,
-    Verb, Version, environment,
+    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage, Transition, Updater,
+    Verb, environment,
 };
 
 use crate::graph;
@@ -179,8 +181,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         notices.extend(newer.map(|Release { id, .. }| {
             format!("{id} keeps rolling out, also to these devices; if it has the same fault: tidegate rollback {product} --version {id}")
         }));
-        let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| &product.body.protocols);
-        let forward_only = protocols.filter(|it| !matches!(it, Protocol::Ddi | Protocol::Omaha | Protocol::Openfeature));
+        let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());
+        let forward_only =
+            protocols.filter(|it| !matches!(it, Updater::Ddi | Updater::Mender | Updater::Omaha | Updater::Openfeature));
         notices.extend(forward_only.map(|it| format!("{} clients may refuse a lower version; those need a fix", it.as_str())));
         notices.extend((!is_current).then(|| {
             format!("below cluster version {EXPOSURE_RULES}, a freeze blocks the rollback, and failures do not halt it")
@@ -191,7 +194,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
     let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
-    let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone()));
+    let parent =
+        tidegate_model::board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let cohort = catalog.cohorts().get(&(release.product.clone(), parent.clone()));
     cohort.is_some_and(|cohort| cohort.body.rules == [rule.clone()])
         || !release.rollout.was_completed && policy.stages.iter().all(|stage| rule.covers(&stage.selector))
 }
@@ -212,9 +217,8 @@ fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<Rele
 }
 
 fn is_named(catalog: &Catalog, release: &Release, text: &str) -> bool {
-    let read = |text| Version::read(catalog.products().get(&release.product)?.body.version_scheme, text);
-    let own = graph::version_of(catalog, release).map(|version| version.as_str());
-    release.id.as_str() == text || own.is_some_and(|own| own == text || read(text).is_some_and(|named| Some(named) == read(own)))
+    let scheme = catalog.products().get(&release.product).map(|product| product.body.scheme()).unwrap_or_default();
+    release.id.as_str() == text || graph::version_of(catalog, release).is_some_and(|own| scheme.is_same(own.as_str(), text))
 }
 
 fn is_follower(catalog: &Catalog, release: &Release) -> bool {

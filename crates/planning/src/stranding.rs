@@ -5,7 +5,7 @@ use std::iter::once;
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::continuous::successors;
-use tidegate_model::{Catalog, Release, RolloutState, Version, VersionRequirement, VersionScheme, VersionText};
+use tidegate_model::{Catalog, Release, RolloutState, Scheme, Version, VersionText};
 
 use crate::graph;
 
@@ -16,7 +16,7 @@ const LOWEST_VERSIONS: [&str; 2] = ["0.0.0", "0"];
 
 /// One such version, if there is any.
 pub(crate) fn stranded_version(catalog: &Catalog, recalled: &Release) -> Option<VersionText> {
-    let scheme = catalog.products().get(&recalled.product)?.body.version_scheme;
+    let scheme = catalog.products().get(&recalled.product)?.body.scheme();
     let paths = Paths { catalog, scheme, recalled };
     let later = Vec::from_iter(successors(catalog, recalled).filter(|it| can_revert_to(catalog, it)));
     if later.is_empty() || recalled.rollout.state == RolloutState::RolledBack {
@@ -49,7 +49,7 @@ pub(crate) fn stranded_version(catalog: &Catalog, recalled: &Release) -> Option<
 
 struct Paths<'a> {
     catalog: &'a Catalog,
-    scheme: VersionScheme,
+    scheme: Scheme,
     recalled: &'a Release,
 }
 
@@ -70,7 +70,7 @@ impl Paths<'_> {
     }
 
     fn accepts(&self, release: &Release, version: &Version) -> bool {
-        let accepts = |text| VersionRequirement::parse(self.scheme, text).is_ok_and(|requirement| requirement.accepts(version));
+        let accepts = |text| self.scheme.requirement(text).is_ok_and(|requirement| requirement.accepts(version));
         release.version_requirement.as_deref().is_none_or(accepts)
     }
 
@@ -79,7 +79,7 @@ impl Paths<'_> {
     }
 
     fn parse(&self, text: &str) -> Option<Version> {
-        Version::parse(self.scheme, text).ok()
+        self.scheme.version(text)
     }
 }
 

@@ -6,8 +6,8 @@
 use tidegate_machine::copy_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
-    Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, HoldScope, Policy, Ppm, Release, ReleaseId, ReleaseSpec,
-    RolloutState, Selector, Spec, Stage, Timestamp, Version, VersionText, continuous, environment,
+    Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Release,
+    ReleaseId, ReleaseSpec, RolloutState, Scheme, Selector, Spec, Stage, Timestamp, VersionText, board, continuous, environment,
 };
 
 use crate::graph;
@@ -58,12 +58,60 @@ pub fn environment(
         return None;
     }
     let target = target(&name);
-    let copies = copy_path(&offered_to(catalog, default, latest, &rule), &target, version)?;
-    let entry_release = copies.first().filter(|_| source.entry_release.is_some()).map(|oldest| oldest.id.clone());
-    let cohort = Cohort { id: name, rules: vec![rule], entry_release, ..source.clone() };
-    let new_objects =
-        [Spec::Cohort(cohort)].into_iter().chain(copies.into_iter().map(|copy| Spec::Release(Box::new(copy)))).collect();
-    Some(Environment { target, selector, new_objects })
+    let copies = copy_path(&offered_to(catalog, default, Some(latest), &rule, |_| true), &target, version)?;
+    Some(Environment {
+        target,
+        selector,
+        new_objects: split_off(Cohort { id: name, rules: vec![rule], ..source.clone() }, copies),
+    })
+}
+
+/// The cohort of a board below that of `parent`. A new one starts with copies of the parent's releases that have a file for the board.
+pub(crate) fn of_board(
+    catalog: &Catalog,
+    parent: Environment,
+    name: &str,
+    version: &VersionText,
+    now: Timestamp,
+) -> Result<Environment, Invalid> {
+    let (target, cohort) =
+        (parent.target.of_board(name)?, |of: &Target| catalog.cohorts().get(&(of.product.clone(), of.cohort.clone())));
+    if cohort(&target).is_some() {
+        return Ok(Environment { target, ..parent });
+    }
+    let refuse = |rule: &str| Invalid::new("cohort", parent.target.cohort.as_str(), rule);
+    let source = &cohort(&parent.target).ok_or_else(|| refuse("must be a cohort of the product"))?.body;
+    let fits = |release: &Release| {
+        catalog
+            .bundles()
+            .get(&release.bundle)
+            .is_some_and(|it| it.body.artifacts.is_empty() || has_file_for(&it.body.artifacts, name))
+    };
+    let offered =
+        offered_to(catalog, &parent.target, graph::constrained_latest(catalog, &parent.target, now), &Selector::default(), fits);
+    let copies = copy_path(&offered, &target, version)
+        .ok_or_else(|| refuse(&format!("has a version for {name} that is not below {version}")))?;
+    let is_left_behind =
+        |it: &&Release| (it.required || it.dead_end) && fits(it) && copies.iter().all(|copy| copy.bundle != it.bundle);
+    if source.follows.is_some() || graph::published(catalog, &parent.target).iter().any(is_left_behind) {
+        let rule =
+            "follows another cohort or has an old required or dead-end release, which the board's own cohort would lack; create";
+        return Err(refuse(&format!("{rule} cohort {} with a manifest", target.cohort)));
+    }
+    let new_objects = split_off(Cohort { id: target.cohort.clone(), rules: Vec::new(), ..source.clone() }, copies);
+    Ok(Environment { target, new_objects, ..parent })
+}
+
+/// Whether a file is for this board, or for all.
+pub(crate) fn has_file_for(files: &[Artifact], name: &str) -> bool {
+    files
+        .iter()
+        .any(|file| file.boards().next().is_none() || file.boards().any(|own| board::id_part(own) == board::id_part(name)))
+}
+
+fn split_off(mut cohort: Cohort, copies: Vec<ReleaseSpec>) -> Vec<Spec> {
+    cohort.entry_release = cohort.entry_release.and(copies.first()).map(|oldest| oldest.id.clone());
+    [Spec::Cohort(cohort)].into_iter().chain(copies.into_iter().map(|copy| Spec::Release(Box::new(copy)))).collect()
 }
 
 /// The ID of a version's release: that of a copy which an environment's cohort started with, or else the default one. If that does not
@@ -79,7 +127,7 @@ pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionTe
     if let Some(first) = first {
         return Ok(first.body.id.clone());
     }
-    let (usual, bundle) = (target.release_id(version)?, release::bundle_id(&target.product, version).ok());
+    let (usual, bundle) = (target.release_id(version)?, target.bundle_id(version).ok());
     let is_same = |it: &Release| {
         (&it.cohort, Some(&it.bundle)) == (&target.cohort, bundle.as_ref()) && it.version.as_ref() == Some(version)
     };
@@ -92,22 +140,29 @@ pub(crate) fn release_id(catalog: &Catalog, target: &Target, version: &VersionTe
 fn can_leave(catalog: &Catalog, target: &Target, cohort: &Cohort) -> bool {
     let scope = HoldScope::Cohort(cohort.id.clone());
     cohort.rules.is_empty()
+        && catalog.products().get(&target.product).is_none_or(|product| !product.body.has(Feature::Boards))
         && cohort.follows.is_none()
         && catalog.holds().values().all(|hold| hold.body.product != target.product || hold.body.scope != scope)
         && graph::published(catalog, target).iter().all(|release| !release.required && !release.dead_end)
 }
 
-/// The last releases that are offered to all devices that match `rule`, newest first.
-fn offered_to(catalog: &Catalog, target: &Target, latest: &Release, rule: &Selector) -> Vec<Release> {
+/// The last releases that fit, and are offered to all devices that match `rule`, newest first.
+fn offered_to(
+    catalog: &Catalog,
+    target: &Target,
+    constrained: Option<&Release>,
+    rule: &Selector,
+    fits: impl Fn(&Release) -> bool,
+) -> Vec<Release> {
     let is_limited = |release: &Release| {
         let policy = graph::policy(catalog, &release.id);
         let mut passed = release.rollout.passed.iter().zip(&policy.stages);
-        (release.id == latest.id || continuous::is_overtaken(release, &policy))
+        (constrained.is_some_and(|latest| release.id == latest.id) || continuous::is_overtaken(release, &policy))
             && !passed
                 .any(|(passed, stage)| stage.selector.covers(rule) && passed.exposure.is_everybody(None, Timestamp::default()))
     };
     let candidate = |release: &Release| Release {
-        disabled: release.disabled || graph::is_recalled(catalog, release) || is_limited(release),
+        disabled: release.disabled || graph::is_recalled(catalog, release) || is_limited(release) || !fits(release),
         ..release.clone()
     };
     let releases: Vec<Release> = graph::published(catalog, target).into_iter().map(candidate).collect();
@@ -130,10 +185,10 @@ fn copy_path(newest_first: &[Release], target: &Target, next: &VersionText) -> O
 /// A completed copy of a release; `None` unless its version is below `next`. Like a follower's copy, it stops with its origin.
 fn copy(release: &Release, target: &Target, next: &VersionText) -> Option<ReleaseSpec> {
     let version = release.version.as_ref()?;
-    let [own, next] = [version, next].map(|text| Version::parse(target.scheme, text.as_str()).ok());
-    let id = ReleaseId::new(&copy_name(&release.id, &target.cohort))
-        .ok()
-        .filter(|_| own.zip(next).is_some_and(|(own, next)| own.is_below(&next)))?;
+    let (scheme, own, next) = (target.scheme, version.as_str(), next.as_str());
+    let is_below =
+        scheme.is_above(next, own) || scheme == Scheme::Natural && !scheme.is_above(own, next) && !scheme.is_same(own, next);
+    let id = ReleaseId::new(&copy_name(&release.id, &target.cohort)).ok().filter(|_| is_below)?;
     Some(ReleaseSpec { id, cohort: target.cohort.clone(), adopt: true, ..ReleaseSpec::of(release) })
 }
 

@@ -221,6 +221,15 @@ fn the_gate_fields_of_cluster_version_8_are_read() {
 }
 
 #[test]
+fn the_features_of_a_product_are_read() {
+    use tidegate_model::Feature::{Boards, Lineageos, Mender, NaturalVersions};
+    let mut product = Product::new(ProductId::new("os").unwrap());
+    [NaturalVersions, Boards, Lineageos, Mender].into_iter().for_each(|feature| product.set(feature, true));
+    let messages = frozen("product-features-v8", || vec![wire::Product::from(&product).encode_to_vec()]);
+    assert_eq!(Product::try_from(wire::Product::decode(messages[0].as_slice()).unwrap()), Ok(product));
+}
+
+#[test]
 fn the_limits_of_a_gate_are_read() {
     use tidegate_model::{MaxUnavailable, MetricLimit};
     let metrics = MetricLimit::parse_all(&["a=+20%", "b=-10%", "c=ignore"].map(str::to_owned)).unwrap();

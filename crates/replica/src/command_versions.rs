@@ -6,9 +6,11 @@
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
     ADAPTIVE_GATES, BACKUP_TOKENS, CASCADE_DELETE, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, FLEET_LIMITS, IDENTIFYING_VERSIONS,
-    PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE, TRUST,
+    OS_IMAGES, PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE, TRUST,
 };
-use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Gate, Role, Spec, Stage, StepAction, TokenChange};
+use tidegate_model::{
+    Artifact, Command, ControllerStep, Document, Exposure, Feature, Gate, Role, Spec, Stage, StepAction, TokenChange,
+};
 
 use crate::error::{RequestError, Result};
 use crate::published::Published;
@@ -115,6 +117,8 @@ fn version_needed(command: &Command) -> u32 {
 
 fn document_version(document: &Document) -> u32 {
     match &document.spec {
+        Spec::Product(product) if Feature::ALL.into_iter().any(|feature| product.has(feature)) => OS_IMAGES,
+        Spec::Bundle(bundle) if bundle.artifacts.iter().any(describes_image) => OS_IMAGES,
         Spec::Product(product) if !product.protocols.is_empty() || product.gateway_token_sha256.is_some() => PROTOCOLS,
         Spec::Product(product) if product.version_identifies_release.is_some() => IDENTIFYING_VERSIONS,
         Spec::Device(device) if device.token_sha256.is_some() => PROTOCOLS,
@@ -125,6 +129,14 @@ fn document_version(document: &Document) -> u32 {
         Spec::Policy(policy) => stages_version(&policy.stages),
         _ => 1, // It has only fields of the first version.
     }
+}
+
+/// Older builds would offer such a file to every device, or reject its platform.
+fn describes_image(file: &Artifact) -> bool {
+    use tidegate_model::hardware::parameter::{BOARD, BUILD, REVISION};
+    file.is_incremental()
+        || [BOARD, REVISION, BUILD].iter().any(|name| file.parameter(name).is_some())
+        || file.platform.as_ref().is_some_and(|platform| platform.len() > tidegate_model::limits::ATTRIBUTE_BYTES_MAX)
 }
 
 fn stages_version(stages: &[Stage]) -> u32 {

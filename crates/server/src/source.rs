@@ -73,6 +73,12 @@ impl SnapshotGuard for HeldState<'_> {
     fn monitoring_age(&self) -> Option<Duration> {
         self.events.monitoring_age()
     }
+
+    fn has_failed(&self, device: &str, target: &tidegate_check::Target<'_>) -> bool {
+        let has_failed =
+            |key| self.events.records.with_replicated(|it| it.has_failed(&target.bundle.product, &key, &target.bundle.id));
+        DeviceKey::new(device).is_ok_and(has_failed)
+    }
 }
 
 impl SnapshotSource for Source {

@@ -23,7 +23,8 @@ const FLAGS: [(&str, &str); 13] = [
     ("keep_version", "--keep-version"),
 ];
 /// Fields of a new release, each with its nested fields, and their flags.
-const RELEASE_FLAGS: [(&str, &str); 11] = [
+const RELEASE_FLAGS: [(&str, &str); 12] = [
+    ("replaces", "--replaces"),
     ("max_unavailable", "--max-unavailable"),
     ("metrics", "--metric"),
     ("version", "VERSION"),

@@ -1,11 +1,12 @@
 //! `targets.json`: the signed files.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use sigstore_tuf::Metadata;
-use tidegate_model::{SignedTargets, Span, Timestamp, Version, VersionScheme, target_id};
+use tidegate_model::{Scheme, SignedTargets, Span, Timestamp, target_id};
 
 use crate::envelope::{Unsigned, next_version};
 use crate::error::Error;
@@ -18,9 +19,6 @@ const FILES_MAX: usize = 1_000;
 const FILES_AFTER_CLEANUP: usize = 800;
 /// The earlier versions to which a new one may be reverted by default.
 const REVERTS_DEFAULT: usize = 3;
-const SCHEMES: [(&str, VersionScheme); 3] =
-    [("semver", VersionScheme::SemVer), ("dotted", VersionScheme::Dotted), ("integer", VersionScheme::Integer)];
-
 /// What the signer states about a version. It is the `custom` field of each of its files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statement {
@@ -30,6 +28,9 @@ pub struct Statement {
     pub version: String,
     /// How versions compare: `semver`, `dotted` or `integer`.
     pub scheme: String,
+    /// Only for natural versions: their publication order. Agents that predate it compare by `scheme`, and refuse what they cannot read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<u64>,
     /// A device never installs a lower one.
     pub security_epoch: u64,
     /// The lower versions that a device may go back to.
@@ -39,15 +40,31 @@ pub struct Statement {
 impl Statement {
     /// A statement that allows no revert.
     #[must_use]
-    pub fn new(product: &str, version: &str, scheme: VersionScheme, security_epoch: u64) -> Self {
-        let scheme = SCHEMES.iter().find(|known| known.1 == scheme).map_or("", |known| known.0).to_owned();
-        Self { product: product.to_owned(), version: version.to_owned(), scheme, security_epoch, revert_to: BTreeSet::new() }
+    pub fn new(product: &str, version: &str, scheme: impl Into<Scheme>, security_epoch: u64) -> Self {
+        let (product, version, scheme) = (product.to_owned(), version.to_owned(), scheme.into());
+        let (sequence, scheme) = ((scheme == Scheme::Natural).then_some(0), scheme.released().as_str().to_owned());
+        Self { product, version, scheme, sequence, security_epoch, revert_to: BTreeSet::new() }
     }
 
-    /// Whether its version is lower than another; `None` if they cannot be compared.
-    pub(crate) fn is_below(&self, other: &str) -> Option<bool> {
-        let scheme = SCHEMES.iter().find(|known| known.0 == self.scheme)?.1;
-        Some(Version::read(scheme, &self.version)?.is_below(&Version::read(scheme, other)?))
+    /// Whether its version is lower than another, which has this `sequence` if it was signed. `None` if they cannot be compared.
+    pub(crate) fn is_below(&self, other: &str, sequence: Option<u64>) -> Option<bool> {
+        let is_natural = self.sequence.or(sequence.filter(|sequence| *sequence > 0)).is_some();
+        let scheme = if is_natural { Scheme::Natural } else { Scheme::parse(&self.scheme)? };
+        let order = scheme.read(&self.version).zip(scheme.read(other)).and_then(|(own, other)| own.precedence(&other));
+        match sequence.filter(|_| is_natural && order.is_none_or(Ordering::is_eq)) {
+            Some(sequence) => Some(self.position() < sequence),
+            None => order.map(Ordering::is_lt),
+        }
+    }
+
+    /// Whether its version is known to be lower than another signed one.
+    pub(crate) fn precedes(&self, other: &Self) -> bool {
+        self.is_below(&other.version, Some(other.position())) == Some(true)
+    }
+
+    /// Versions that were signed before the product got natural versions come first.
+    pub(crate) fn position(&self) -> u64 {
+        self.sequence.unwrap_or(0)
     }
 }
 
@@ -147,6 +164,13 @@ impl Targets {
         self.files.values().map(|file| &file.statement).find(|statement| statement.version == version)
     }
 
+    /// The `sequence` of a version: as before, or else above all others. The time keeps it growing if those are removed.
+    #[must_use]
+    pub fn sequence(&self, version: &str, now: Timestamp) -> u64 {
+        let highest = || self.files.values().map(|file| file.statement.position()).max().unwrap_or(0);
+        self.statement(version).map_or_else(|| next_version(highest(), now), Statement::position)
+    }
+
     /// The versions to which one may be reverted unless its signer says otherwise: as before, or else the highest few below it.
     ///
     /// Of the versions that those list, the `stable` ones are kept, so that a row of withdrawn releases leaves a way back. Recalled ones
@@ -164,8 +188,10 @@ impl Targets {
         let (mut chosen, mut kept) = (BTreeSet::new(), BTreeSet::new());
         for _ in 0..REVERTS_DEFAULT {
             let lower = self.files.values().map(|file| &file.statement);
-            let lower = lower.filter(|other| other.is_below(version) == Some(true) && !chosen.contains(&other.version));
-            let highest = lower.reduce(|one, other| if one.is_below(&other.version) == Some(true) { other } else { one });
+            let lower = lower.filter(|other| {
+                other.is_below(version, other.sequence.map(|_| u64::MAX)) == Some(true) && !chosen.contains(&other.version)
+            });
+            let highest = lower.reduce(|one, other| if one.precedes(other) { other } else { one });
             kept.extend(highest.into_iter().flat_map(|statement| statement.revert_to.intersection(stable)).cloned());
             chosen.extend(highest.map(|statement| statement.version.clone()));
         }
@@ -187,8 +213,7 @@ impl Targets {
         let statements = self.files.values().map(|file| &file.statement).filter(|statement| is_obsolete(&statement.version));
         let mut obsolete = Vec::from_iter(statements.cloned());
         while self.files.len() > FILES_AFTER_CLEANUP
-            && let Some(lowest) =
-                obsolete.iter().reduce(|one, other| if other.is_below(&one.version) == Some(true) { other } else { one })
+            && let Some(lowest) = obsolete.iter().reduce(|one, other| if other.precedes(one) { other } else { one })
         {
             let version = lowest.version.clone();
             self.files.retain(|(own, _), _| *own != version);

@@ -131,6 +131,26 @@ fn reverts_cannot_be_chained_and_never_lower_the_security_epoch() {
 }
 
 #[test]
+fn the_signer_and_not_the_server_orders_code_names() {
+    let (mut targets, names) = (Targets::default(), ["zeus", "dunfell", "1.0.0-r9", "kirkstone"]);
+    for name in names {
+        let sequence = Some(targets.sequence(name, NOW));
+        let statement = Statement { sequence, ..Statement::new("app", name, tidegate_model::Scheme::Natural, 0) };
+        targets
+            .files
+            .insert((name.to_owned(), "app".to_owned()), Target { size: 1, sha256: "0".repeat(64), platform: None, statement });
+    }
+    for (index, running) in names.into_iter().enumerate() {
+        let mut history = History::default();
+        history.record(Some(running), &targets);
+        let allowed = names.into_iter().filter(|name| history.allow(targets.statement(name).unwrap()).is_ok());
+        assert_eq!(Vec::from_iter(allowed), names[index..]);
+    }
+    let frozen: Statement = serde_json::from_str(include_str!("../../../tests/compat/tuf-statement-2.json")).unwrap();
+    assert_eq!(Some(&frozen), targets.statement("dunfell"));
+}
+
+#[test]
 fn a_stable_version_stays_a_revert_target_but_an_unlisted_one_does_not_become_one() {
     let stable = BTreeSet::from(["1.0.0".to_owned()]);
     let listed = |targets: Targets| Vec::from_iter(targets.default_reverts("9.0.0", &stable, |_| false)).join(" ");

@@ -181,7 +181,7 @@ impl Workload for Pauses {
                     // The release before the newest one was withdrawn.
                     let flag = rng.random_range(newest.max(2) - 1..=newest);
                     // A returning hawkBit device would report a cancellation, and the `events` workload counts every event.
-                    let devices = if matches!(updater, Updater::Ddi | Updater::DdiNoVersion) { u64::MAX } else { 100 };
+                    let devices = if updater.is_stateful() { u64::MAX } else { 100 };
                     let key = format!("{updater:?}-{}", rng.random_range(0..devices));
                     check(&mut caller, &mut device, &place, updater, (product, flag), &key).await;
                 }

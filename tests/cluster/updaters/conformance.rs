@@ -143,7 +143,7 @@ impl Suite {
     /// Clients that name no platform get it from their records. Sparkle chooses among the items itself.
     async fn platform(&mut self) {
         for (platform, expected) in [("linux-amd64", Some(NEW)), ("linux-arm64", None), ("windows-x64", None)] {
-            let for_platform = |manifest: String| manifest.replace("size: 3,", &format!("size: 3, platform: {platform},"));
+            let for_platform = |manifest: String| manifest.replace("any;", &format!("{platform};"));
             let case = self.create_with(&format!("file-for-{platform}"), "", for_platform).await;
             let record = |(place, updater)| {
                 let (key, product) = (key("pc", place, updater), &case.product);

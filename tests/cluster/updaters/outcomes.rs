@@ -120,7 +120,7 @@ async fn a_version_means_the_release_of_the_own_cohort_however_it_is_spelled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn devices_without_a_fitting_file_take_no_slot() {
     let cluster = Cluster::start(1).await;
-    let release = updaters::release("pump", "r2", "2.0.0", "").replace("size: 3,", "size: 3, platform: arm64,");
+    let release = updaters::release("pump", "r2", "2.0.0", "").replace("any;", "arm64;");
     let device = |number| {
         format!(
             "{{kind: device, id: d{number}, product: pump, attributes: {{arch: {}}}}}\n---\n",

@@ -106,7 +106,10 @@ impl Agent {
         Box::pin(async move {
             let (result, now) = (check.await, clock.wall_ms());
             let verdict = match (verifier, &result) {
-                (Some(verifier), Ok((response, upstream))) if response.target().is_some() || due_ms <= now => {
+                (Some(verifier), Ok((response, upstream)))
+                    if response.target().is_some() || response.download.is_some() || due_ms <= now =>
+                {
+                    let response = &response.early().unwrap_or_else(|| response.clone());
                     Some(Box::pin(verifier.verify(response, running.as_deref(), *upstream, now)).await)
                 }
                 _ => None,

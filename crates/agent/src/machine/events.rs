@@ -105,7 +105,10 @@ impl Machine {
     /// Queues an event about the current update, at most once per code or kind.
     pub(super) fn report_once(&mut self, kind: Kind, code: &str, message: &str, now: i64) {
         let what = if code.is_empty() { format!("{kind:?}") } else { code.to_owned() };
-        let Some(update) = self.state.update.as_mut().filter(|update| !update.reported.contains(&what)) else { return };
+        let Some(update) = self.state.update.as_mut().filter(|update| !update.is_early && !update.reported.contains(&what))
+        else {
+            return;
+        };
         update.reported.push(what);
         let target = update.target.clone();
         self.report(kind, &target, code, message, now);

@@ -174,6 +174,8 @@ impl Machine {
         if self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
             return;
         }
+        let early = response.early();
+        let response = early.as_ref().unwrap_or(response);
         match response.target() {
             Some(target) if response.install_mode.as_deref() == Some("info") => {
                 self.not_offered();
@@ -199,9 +201,10 @@ impl Machine {
     }
 
     fn offered(&mut self, context: &CheckContext, response: &CheckResponse, target: Target, now: i64) {
-        let instruction = Instruction::of(response);
+        let (instruction, is_early) = (Instruction::of(response), response.download.is_some());
         let artifact = match choose(&response.artifacts, self.rules.artifact.as_deref(), Platform::parse(&self.rules.platform)) {
             Ok(artifact) => artifact.clone(),
+            Err(_) if is_early => return self.not_offered(),
             Err((code, message)) => {
                 self.state.update = None;
                 self.report(Kind::Failed, &target, code, &message, now);
@@ -218,6 +221,7 @@ impl Machine {
             delta: self.delta(&response.artifacts, &artifact),
             artifact,
             is_offered: true,
+            is_early,
             needs_approval: !response.eligible || response.install_mode.as_deref() == Some("ask"),
             offered_ms: now,
             phase: Phase::Fetching,
@@ -227,6 +231,7 @@ impl Machine {
         };
         self.state.update = Some(match known {
             None => fresh,
+            Some(known) if known.is_early && !is_early => Update { phase: known.phase, ..fresh },
             Some(Update { phase, fetch_failures, fetch_due_ms, reported, .. }) => {
                 Update { phase, fetch_failures, fetch_due_ms, reported, ..fresh }
             }
@@ -306,6 +311,11 @@ impl Machine {
         let Some(update) = self.state.update.as_mut().filter(|update| update.phase == Phase::Fetching) else { return };
         update.fetch_failures = if *has_progressed { 1 } else { update.fetch_failures.saturating_add(1) };
         update.fetch_due_ms = now + backoff_ms(first, longest, update.fetch_failures, random);
+        // Only a download under an offer is reported, and decides whether the file is bad.
+        if update.is_early {
+            update.fetch_due_ms = if *kind == FailureKind::Permanent { now + CHECK_INTERVAL_MS_MAX } else { update.fetch_due_ms };
+            return self.record_error(code, message, now);
+        }
         let is_reported = *kind != FailureKind::Transient || update.fetch_failures >= FETCH_FAILURES_QUIET_MAX;
         let (target, instruction) = (update.target.clone(), update.instruction);
         self.record_error(code, message, now);
@@ -350,10 +360,12 @@ fn choose<'a>(
     let names = || full.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");
     let chosen = match (name, full.as_slice()) {
         (_, []) => return Err(("NO_ARTIFACT", "the release has no file to install".to_owned())),
-        (Some(name), _) => match full.iter().find(|artifact| artifact.name == name) {
-            Some(artifact) => *artifact,
-            None => return Err(("NO_ARTIFACT", format!("the release has no file {name}, only {}", names()))),
-        },
+        (Some(name), _) => {
+            match full.iter().find(|artifact| artifact.name == name || artifact.name.rsplit('/').next() == Some(name)) {
+                Some(artifact) => *artifact,
+                None => return Err(("NO_ARTIFACT", format!("the release has no file {name}, only {}", names()))),
+            }
+        }
         (None, [only]) => *only,
         (None, _) => {
             return Err(("SEVERAL_ARTIFACTS", format!("the release has several files, choose one with --artifact: {}", names())));

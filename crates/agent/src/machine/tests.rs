@@ -361,6 +361,18 @@ fn beside_means_that_both_run_until_the_new_one_is_healthy() {
 }
 
 #[test]
+fn a_download_before_the_window_is_neither_installed_nor_reported_without_an_offer() {
+    let download = serde_json::from_value(serde_json::json!({"release": "r1", "files": [artifact("app", "r1")]})).ok();
+    let (early, mut device) = (CheckResponse { download, ..nothing("HOLD_WINDOW") }, Device::new(SERVICE));
+    device.receives(&early).fetches().choices(|choices| choices.approved_at_ms = Some(1)).receives(&early);
+    assert!(device.machine.wanted().is_empty() && device.events().is_empty());
+    let mut device = device.restarted(None);
+    device.receives(&offer("r1"));
+    assert!(device.machine.download().is_none(), "the file is there");
+    assert_eq!(device.starts(), "r1");
+}
+
+#[test]
 fn user_choices_control_installation() {
     let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);

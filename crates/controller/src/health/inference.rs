@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, Version, waitlist};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, Span, Timestamp, waitlist};
 
 use super::facts::VERSION_ATTRIBUTE;
 use super::trial::Trial;
@@ -108,7 +108,7 @@ impl Health {
     fn above_unreleased(&self, Check { catalog, sighting, checked_at, .. }: &Check<'_>) -> Option<ReleaseId> {
         let recorded = || {
             let product = &catalog.products().get(&sighting.product)?.body;
-            let named = Version::read(product.version_scheme, sighting.attributes.get(VERSION_ATTRIBUTE)?)?;
+            let named = product.scheme().read(sighting.attributes.get(VERSION_ATTRIBUTE)?)?;
             let runs = self.running_release(&sighting.product, &sighting.device)?;
             named.is_below(&version_of(catalog, product, &catalog.releases().get(&runs)?.body)?).then_some(runs)
         };

@@ -10,6 +10,9 @@ const MESSAGES_MAX: usize = 10;
 /// Longer messages are truncated.
 const MESSAGE_BYTES_MAX: usize = 512;
 
+/// The first message of an action whose file is an incremental package. It is never dropped.
+const INCREMENTAL: &str = "incremental package";
+
 /// The current offer to a device, with what decides whether it becomes an action.
 #[derive(Clone, Copy, Debug)]
 pub struct CurrentOffer<'a> {
@@ -68,7 +71,7 @@ pub fn is_cancelable(action: &DdiAction) -> bool {
 }
 
 /// Whether an action installs what is offered.
-pub(super) fn is_for(action: &DdiAction, offer: &Offer<'_>) -> bool {
+pub(crate) fn is_for(action: &DdiAction, offer: &Offer<'_>) -> bool {
     action.release == offer.release().unwrap_or_default() && action.bundle == offer.bundle()
 }
 
@@ -92,16 +95,31 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
         }
     }
     let Some(wanted) = wanted else { return };
-    if failed(device).is_some_and(is_wanted) && wanted.has_failed && !wanted.is_retried {
+    let is_incremental = wanted.offer.artifacts().first().is_some_and(|file| file.is_incremental());
+    // The full package is no retry of the incremental one.
+    let is_retry = |failed: &DdiAction| is_wanted(failed) && (is_incremental || !was_incremental(failed));
+    if failed(device).is_some_and(is_retry) && wanted.has_failed && !wanted.is_retried {
         return;
     }
     let state = if needs_confirmation { State::Unconfirmed } else { State::Offered };
-    // Clients read it into an `int`.
-    let id = device.action.as_ref().map_or(0, |last| last.id) % 0x7fff_ffff + 1;
+    let id = next_id(device);
     let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
-    device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
+    let messages = Vec::from_iter(is_incremental.then(|| INCREMENTAL.to_owned()));
+    device.action = Some(DdiAction { id, release, bundle, state: state.into(), messages, ..DdiAction::default() });
     // Clients send `configData` only on request, and the device may have been reflashed. The fetch is decided with the reply.
     device.has_told = false;
+}
+
+/// The ID of the device's next action. Clients read it into an `int`.
+#[must_use]
+pub fn next_id(device: &DdiDevice) -> u32 {
+    device.action.as_ref().map_or(0, |last| last.id) % 0x7fff_ffff + 1
+}
+
+/// Whether this is the ID of an action that only downloads. Such an action is not stored, so no feedback on it reaches a gate.
+#[must_use]
+pub fn is_download_only(device: &DdiDevice, id: u32) -> bool {
+    open(device).is_none() && id == next_id(device)
 }
 
 /// The device has fetched `deploymentBase`.
@@ -197,7 +215,12 @@ fn append_messages(action: &mut DdiAction, details: &[String]) {
         |text: &String| text.char_indices().take_while(|(at, _)| *at < MESSAGE_BYTES_MAX).map(|(_, letter)| letter).collect();
     action.messages.extend(details.iter().map(short));
     let surplus = action.messages.len().saturating_sub(MESSAGES_MAX);
-    action.messages.drain(..surplus);
+    let first = usize::from(was_incremental(action));
+    action.messages.drain(first..first + surplus);
+}
+
+fn was_incremental(action: &DdiAction) -> bool {
+    action.messages.first().is_some_and(|message| message == INCREMENTAL)
 }
 
 #[cfg(test)]

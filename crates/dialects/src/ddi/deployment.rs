@@ -1,6 +1,7 @@
-//! The software of an action. A device can read it for two reasons only: it is offered now, or its installation has started.
+//! The software of an action. A device can read it for three reasons only: it is offered now, its installation has started, or it may be
+//! downloaded ahead of a maintenance window.
 
-use tidegate_check::Offer;
+use tidegate_check::{Download, Offer};
 use tidegate_model::{Artifact, BundleState, Catalog, RolloutState};
 
 use super::{DdiAction, DdiDevice, action};
@@ -11,6 +12,7 @@ pub struct Deployment {
     pub(super) action: DdiAction,
     pub(super) version: String,
     artifacts: Vec<Artifact>,
+    pub(super) may_install: bool,
 }
 
 impl Deployment {
@@ -21,7 +23,28 @@ impl Deployment {
             action: action.clone(),
             version: offer.version().to_owned(),
             artifacts: offer.artifacts().to_vec(),
+            may_install: true,
         })
+    }
+
+    /// The device's next action, which it may only download so far. `None` while it has another, or has failed to install this one.
+    #[must_use]
+    pub fn ahead(device: &DdiDevice, download: &Download<'_>) -> Option<Self> {
+        let (release, bundle) = (download.release.unwrap_or_default().to_owned(), download.bundle.to_owned());
+        let is_due = action::open(device).is_none() && action::failed(device).is_none_or(|failed| failed.bundle != bundle);
+        let (id, state) = (action::next_id(device), super::DdiActionState::Offered.into());
+        is_due.then(|| Self {
+            action: DdiAction { id, release, bundle, state, ..DdiAction::default() },
+            version: download.version.unwrap_or_default().to_owned(),
+            artifacts: download.artifacts.to_vec(),
+            may_install: false,
+        })
+    }
+
+    /// Its action.
+    #[must_use]
+    pub fn into_action(self) -> DdiAction {
+        self.action
     }
 
     /// An action that the device is installing or has installed, whatever has become of the release. Clients read it again after
@@ -42,7 +65,7 @@ impl Deployment {
             .filter(|bundle| bundle.state != BundleState::Recalled && !is_withdrawn)
             .map_or(&[][..], |bundle| &bundle.artifacts);
         let version = crate::version_of(catalog, &action.release, &action.bundle).unwrap_or_default().to_owned();
-        Some(Self { action: action.clone(), version, artifacts: select(files) })
+        Some(Self { action: action.clone(), version, artifacts: select(files), may_install: true })
     }
 
     /// Whether the action waits for a user's confirmation.

@@ -3,24 +3,23 @@
 //! A low `version` attribute alone means nothing: many devices report a constant, and others report success before they reboot. It
 //! counts when it has decreased, or when the attribute `boot_id` shows a reboot.
 
-use tidegate_check::is_newer;
-use tidegate_model::VersionScheme;
+use tidegate_model::Scheme;
 
 use super::{DdiAction, DdiDevice, Fact};
 
 /// The value of an attribute.
-pub(super) fn attribute<'a>(attributes: &'a [Fact], name: &str) -> Option<&'a str> {
+pub(crate) fn attribute<'a>(attributes: &'a [Fact], name: &str) -> Option<&'a str> {
     attributes.iter().find(|fact| fact.name == name).map(|fact| fact.value.as_str())
 }
 
 /// Compares the device's new attributes with those `before`. If it has gone back from the `installed` version, its reported version
 /// counts from now on, and the action that it has lost is returned.
-pub fn detect(device: &mut DdiDevice, before: &[Fact], installed: Option<&str>, scheme: VersionScheme) -> Option<DdiAction> {
+pub fn detect(device: &mut DdiDevice, before: &[Fact], installed: Option<&str>, scheme: Scheme) -> Option<DdiAction> {
     let pair = |name| attribute(before, name).zip(attribute(&device.attributes, name));
     let (previous, reported) = pair("version")?;
     let has_rebooted = pair("boot_id").is_some_and(|(old, new)| old != new);
-    let is_credible = is_newer(scheme, previous, reported) || (has_rebooted && previous == reported);
-    if !is_credible || !is_newer(scheme, installed.unwrap_or(previous), reported) {
+    let is_credible = scheme.is_above(previous, reported) || (has_rebooted && previous == reported);
+    if !is_credible || !scheme.is_above(installed.unwrap_or(previous), reported) {
         return None;
     }
     device.installed.replace(DdiAction::default()).filter(|action| !action.release.is_empty())
@@ -50,7 +49,7 @@ mod tests {
         ] {
             let installed = Some(DdiAction { release: "r2".to_owned(), ..DdiAction::default() });
             let mut device = DdiDevice { installed, attributes: facts(after), ..DdiDevice::default() };
-            let lost = detect(&mut device, &facts(before), Some("2.0.0"), VersionScheme::SemVer);
+            let lost = detect(&mut device, &facts(before), Some("2.0.0"), Scheme::SemVer);
             assert_eq!(lost.is_some(), has_fallen_back, "{before} -> {after}");
         }
     }

@@ -1,6 +1,7 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
-use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
+use tidegate_check::{BadRequest, CheckRequest, Reason};
+use tidegate_model::version::bare;
 use tidegate_model::{Catalog, Product, ReleaseId, waitlist};
 
 use super::fallback::attribute;
@@ -22,7 +23,8 @@ pub fn is_version_awaited(catalog: &Catalog, attributes: &[Fact], device: &DdiDe
     let installed = device.installed.as_ref().and_then(|action| catalog.releases().get(action.release.as_str()));
     installed.map(|stored| &stored.body).is_some_and(|release| {
         let version = release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());
-        waitlist::is_watched(catalog, release) || version.is_some_and(|it| Some(it.as_str()) != attribute(attributes, "version"))
+        waitlist::is_watched(catalog, release)
+            || version.is_some_and(|it| Some(bare(it.as_str())) != attribute(attributes, "version").map(bare))
     })
 }
 
@@ -70,14 +72,14 @@ pub fn check_request(
     // What another server had installed, according to an import.
     let record = || catalog.records().get(&product.id, key)?.attribute("installed_version");
     let reported = match (attribute(attributes, "version"), installed.is_none().then(record).flatten()) {
-        (Some(own), Some(imported)) if is_newer(product.version_scheme, own, imported) => Some(own),
+        (Some(own), Some(imported)) if product.scheme().is_above(own, imported) => Some(own),
         (own, imported) => imported.or(own),
     };
     // Many devices report a constant from their configuration file, so a lower version means nothing. A higher one means that
     // the device was updated in another way, unless it dates from before a rollback.
     let is_outdated = !device.has_told && device.action.as_ref().is_some_and(|last| last.state() == DdiActionState::Finished);
     let versions = reported.filter(|_| !is_outdated).zip(version_of(catalog, release, bundle));
-    let is_ahead = versions.is_some_and(|(reported, installed)| is_newer(product.version_scheme, reported, installed));
+    let is_ahead = versions.is_some_and(|(reported, installed)| product.scheme().is_above(reported, installed));
     let mut request = CheckRequest {
         product: product.id.to_string(),
         device: Some(key.to_owned()),

@@ -107,7 +107,11 @@ pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
 #[must_use]
 pub fn action_body(deployment: &Deployment, links: Links<'_>, messages: usize) -> String {
     let action = &deployment.action;
-    let deployment = json!({"download": "forced", "update": "forced", "chunks": chunks(deployment, links)});
+    let chunks = chunks(deployment, links);
+    let deployment = match deployment.may_install {
+        true => json!({"download": "forced", "update": "forced", "chunks": chunks}),
+        false => json!({"download": "forced", "update": "skip", "maintenanceWindow": "unavailable", "chunks": chunks}),
+    };
     let kind = if action.state() == State::Unconfirmed { "confirmation" } else { "deployment" };
     let mut body = json!({"id": action.id.to_string(), kind: deployment});
     if messages > 0 {
@@ -141,7 +145,7 @@ fn chunks(deployment: &Deployment, links: Links<'_>) -> Value {
     let mut modules: Vec<([&str; 3], Vec<Value>)> = Vec::new();
     for file in usable(deployment.artifacts(), Protocol::Ddi) {
         let own = [parameter::PART, parameter::MODULE, parameter::MODULE_VERSION].map(|name| file.parameter(name));
-        let (module, file) = (std::array::from_fn(|at| own[at].unwrap_or(default[at])), artifact_json(file, links, action.id));
+        let (module, file) = (std::array::from_fn(|at| own[at].unwrap_or(default[at])), artifact_json(file, links, deployment));
         match modules.iter_mut().find(|(other, _)| *other == module) {
             Some((_, files)) => files.push(file),
             None => modules.push((module, vec![file])),
@@ -159,12 +163,14 @@ fn chunks(deployment: &Deployment, links: Links<'_>) -> Value {
 /// The files that DDI clients can install, which excludes deltas.
 #[must_use]
 pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
-    usable(deployment.artifacts(), Protocol::Ddi).map(|artifact| artifact_json(artifact, links, deployment.action.id)).collect()
+    usable(deployment.artifacts(), Protocol::Ddi).map(|artifact| artifact_json(artifact, links, deployment)).collect()
 }
 
-fn artifact_json(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
+fn artifact_json(artifact: &Artifact, links: Links<'_>, deployment: &Deployment) -> Value {
+    let action = deployment.action.id;
     let mut hrefs = json!({"download": {"href": links.download(artifact)}});
-    if let Some(url) = links.download_http(artifact) {
+    // Zephyr's client ignores `update: skip`, and cannot install without this link.
+    if let Some(url) = links.download_http(artifact).filter(|_| deployment.may_install) {
         hrefs["download-http"] = json!({"href": url});
     }
     hrefs["md5sum"] = links.to(&format!("softwaremodules/{action}/artifacts/{}.MD5SUM", path_segment(&artifact.name)));

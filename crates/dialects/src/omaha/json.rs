@@ -39,6 +39,7 @@ pub(super) fn read(body: &[u8]) -> Result<OmahaRequest, String> {
         app.add_attribute("arch", &field(&request["os"], "arch"));
         app.add_attribute("platform", &platform);
         app.has_updatecheck = !fields["updatecheck"].is_null();
+        app.is_on_demand = [request, fields].iter().any(|object| field(object, "installsource").starts_with("ondemand"));
         app.has_ping = !fields["ping"].is_null();
         app.events = list(&fields["event"]).iter().map(raw_event).collect();
         app
@@ -93,7 +94,7 @@ fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
     out.push_str(",\"updatecheck\":{\"status\":\"ok\",\"urls\":{\"url\":[{\"codebase\":");
     text(out, codebase);
     out.push_str("}]},\"manifest\":{\"version\":");
-    text(out, offer.version());
+    text(out, &offer.semantic_version());
     out.push_str(",\"actions\":{\"action\":[{\"event\":\"install\",\"run\":");
     text(out, name);
     out.push_str("}]},\"packages\":{\"package\":[{\"name\":");
@@ -107,7 +108,7 @@ fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
         &sha1,
         "\",\"fp\":",
     ]);
-    text(out, offer.version());
+    text(out, &offer.semantic_version());
     out.push_str("}]}}");
     if offer.is_critical() {
         out.push_str(",\"_urgent_update\":true");

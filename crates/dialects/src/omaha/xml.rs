@@ -25,7 +25,7 @@ pub(super) fn read(text: &str) -> OmahaRequest {
     reader.config_mut().check_end_names = false;
     reader.config_mut().allow_unmatched_ends = true;
     let (mut apps, mut session, mut platform) = (Vec::<App>::new(), String::new(), String::new());
-    let mut arch = String::new();
+    let (mut arch, mut source) = (String::new(), String::new());
     loop {
         let tag = match reader.read_event() {
             Ok(Event::Start(tag) | Event::Empty(tag)) => tag,
@@ -35,13 +35,14 @@ pub(super) fn read(text: &str) -> OmahaRequest {
         let attributes = attributes(&tag);
         let of = |name: &str| attributes.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value.as_str());
         match (tag.name().as_ref(), apps.last_mut()) {
-            (b"request", _) => session = of("sessionid").to_owned(),
+            (b"request", _) => (session, source) = (of("sessionid").to_owned(), of("installsource").to_owned()),
             (b"os", _) => (platform, arch) = (of("platform").to_owned(), of("arch").to_owned()),
             (b"app", _) => {
                 let mut app = App { appid: of("appid").to_owned(), version: of("version").to_owned(), ..App::default() };
                 let own = [of("machineid"), of("userid"), of("iid")];
                 app.device = own.into_iter().find(|id| !id.is_empty()).unwrap_or_default().to_owned();
                 app.session = if of("bootid").is_empty() { session.clone() } else { of("bootid").to_owned() };
+                app.is_on_demand = [&source, of("installsource")].iter().any(|source| source.starts_with("ondemand"));
                 app.add_attribute("cohort", of("track"));
                 app.add_attribute(tidegate_model::identity::BOOT_ATTRIBUTE, of("bootid"));
                 // Flatcar reports its architecture only in the board name: amd64-usr.
@@ -111,7 +112,7 @@ fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
          <actions><action event=\"postinstall\" sha256=\"{}\" DisablePayloadBackoff=\"true\" needsadmin=\"false\"{deadline}/></actions>\
          </manifest></updatecheck>",
         escape(codebase),
-        escape(offer.version()),
+        escape(&*offer.semantic_version()),
         escape(name),
         artifact.size,
         artifact.sha256,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, HoldId, HoldScope, OverrideId, Policy, Principal, Product,
-    ProductId, Release, ReleaseId, Stored, environment, update_slots,
+    Attestation, AttestationKind, BundleId, Catalog, Cohort, CohortId, Created, Feature, HoldId, HoldKind, HoldScope, OverrideId,
+    Policy, Principal, Product, ProductId, Release, ReleaseId, Stored, environment, update_slots,
 };
 
 use crate::compile::copies::{self, Paused};
@@ -35,7 +35,9 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
     for cohort in &touched.cohorts {
         update_cohort(view, product, cohort, catalog);
     }
-    let all = if touched.product { view.names.cohorts.clone() } else { OrdSet::new() };
+    // The cohort of a board also depends on whether its parent exists.
+    let is_parent = |cohort: &CohortId| view.has_boards && tidegate_model::board::split(catalog, product, cohort).is_none();
+    let all = if touched.product || touched.cohorts.iter().any(is_parent) { view.names.cohorts.clone() } else { OrdSet::new() };
     for cohort in BTreeSet::from_iter(all.iter().chain(&touched.cohorts).chain(graphs.keys())) {
         update_parent(view, cohort, environment::parent(catalog, product, cohort), &mut touched.holds);
     }
@@ -52,9 +54,11 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
 /// Invalidates all bundles and releases only if a field that they depend on has changed.
 fn update_product(view: &mut ProductView, id: &ProductId, touched: &mut Touched, catalog: &Catalog) {
     let judged_by =
-        |product: &Product| (product.version_scheme, product.trusted_keys.clone(), product.required_attestations.clone());
+        |product: &Product| (product.scheme(), product.trusted_keys.clone(), Vec::from_iter(product.attestations().cloned()));
     let old = view.stored.as_ref().map(|stored| judged_by(&stored.body));
     view.stored = catalog.products().get(id).cloned();
+    view.scheme = view.stored.as_ref().map(|stored| stored.body.scheme()).unwrap_or_default();
+    view.has_boards = view.stored.as_ref().is_some_and(|stored| stored.body.has(Feature::Boards));
     if view.stored.as_ref().map(|stored| judged_by(&stored.body)) != old {
         touched.bundles.extend(view.names.bundles.iter().cloned());
         touched.releases.extend(view.names.of_cohort.values().flatten().cloned());
@@ -75,9 +79,11 @@ fn update_bundle(view: &mut ProductView, product: &ProductId, id: &BundleId, cat
         Some(_) => drop(view.names.bundles.insert(id.clone())),
         None => drop(view.names.bundles.remove(id)),
     }
+    view.bundles.get(id.as_str()).iter().for_each(|old| view.versions.set_bundle(old, false));
     match (stored, &view.stored) {
         (Some(stored), Some(product)) => {
             let compiled = BundleView::compile(&tidy(stored), &product.body, &attested(catalog, id));
+            view.versions.set_bundle(&compiled, true);
             view.bundles.insert(id.as_str(), Arc::new(compiled));
         }
         _ => view.bundles.remove(id.as_str()),
@@ -95,12 +101,12 @@ impl Reason {
     }
 }
 
-/// Kinds of attestations of a bundle.
-fn attested(catalog: &Catalog, bundle: &BundleId) -> BTreeSet<AttestationKind> {
+/// The attestations of a bundle.
+fn attested<'c>(catalog: &'c Catalog, bundle: &BundleId) -> Vec<&'c Attestation> {
     let kind = AttestationKind::new("0").expect("a digit is an id, and none comes before this one");
     let by = Principal::new("0").expect("a digit is an id, and none comes before this one");
     let of_bundle = catalog.attestations().range((bundle.clone(), kind, by)..).take_while(|((id, ..), _)| id == bundle);
-    of_bundle.map(|((_, kind, _), _)| kind.clone()).collect()
+    of_bundle.map(|(_, stored)| &stored.body).collect()
 }
 
 /// Compiles the touched releases and the copies that pause or resume with them. Returns them by cohort.
@@ -154,12 +160,14 @@ fn reindex_release(
 }
 
 fn update_release(view: &mut ProductView, product: &ProductId, id: &ReleaseId, catalog: &Catalog, paused: &mut Paused<'_>) {
+    view.releases.get(id.as_str()).iter().for_each(|old| view.versions.set_release(old, false));
     match (release_of(catalog, product, id), &view.stored) {
         (Some(stored), Some(product)) => {
             let policy = catalog.policies().get(id).map_or_else(|| implicit_policy(id), tidy);
             let bundle = view.bundles.get(stored.body.bundle.as_str()).cloned();
             let origin = if paused.stops(view, &stored.body) { Origin::Paused } else { Origin::Free };
             let compiled = ReleaseView::compile(&tidy(stored), policy, bundle, &product.body, origin);
+            view.versions.set_release(&compiled, true);
             view.releases.insert(id.as_str(), Arc::new(compiled));
         }
         _ => view.releases.remove(id.as_str()),
@@ -232,6 +240,7 @@ fn update_parent(view: &mut ProductView, cohort: &CohortId, parent: Option<&Coho
 fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<HoldId>, catalog: &Catalog) {
     let (mut gone, mut new) = (Vec::new(), Vec::new());
     for id in ids {
+        view.names.windows.remove(id);
         if let Some(old) = view.names.holds.remove(id) {
             old.hold().release.iter().for_each(|release| edit_set(&mut view.names.holds_on, release, id, false));
             gone.push(old);
@@ -240,8 +249,14 @@ fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<Hold
             let release = stored.body.release.as_ref();
             let named =
                 release.and_then(|release| catalog.releases().get(release)).filter(|named| named.body.product == *product);
-            let held = view.names.parents.iter().filter(|(_, parent)| stored.body.scope == HoldScope::Cohort((*parent).clone()));
-            let environments = held.map(|(cohort, _)| cohort.clone()).collect();
+            let environments = match &stored.body.scope {
+                HoldScope::Cohort(held) => {
+                    let above = |cohort| std::iter::successors(view.names.parents.get(cohort), |it| view.names.parents.get(*it));
+                    view.names.parents.keys().filter(|cohort| above(*cohort).any(|parent| parent == held)).cloned().collect()
+                }
+                HoldScope::Device(_) | HoldScope::Selector(_) | HoldScope::Product => Vec::new(),
+            };
+            view.names.windows.extend((stored.body.kind == HoldKind::Window).then(|| id.clone()));
             let hold = Arc::new(HoldView::compile(&tidy(stored), named.map(|named| named.body.bundle.clone()), environments));
             release.into_iter().for_each(|release| edit_set(&mut view.names.holds_on, release, id, true));
             view.names.holds.insert(id.clone(), hold.clone());

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use tidegate_model::{BundleId, Cohort, CohortId, DeviceRecord, HoldId, OverrideId, Product, ReleaseId, Stored};
+use tidegate_model::{BundleId, Cohort, CohortId, DeviceRecord, HoldId, OverrideId, Product, ReleaseId, Scheme, Stored};
 
-use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, OverrideView, ReleaseView, RuleView};
+use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, OverrideView, ReleaseView, RuleView, VersionNames};
 use crate::scope::ScopeIndex;
 use crate::table::{KeyHash, Table};
 
@@ -23,6 +23,10 @@ pub(crate) struct CohortView {
 pub(crate) struct ProductView {
     /// Absent if only other objects refer to the product; devices then get `UNKNOWN_PRODUCT`.
     pub(crate) stored: Option<Arc<Stored<Product>>>,
+    pub(crate) scheme: Scheme,
+    /// Whether boards can have cohorts.
+    pub(crate) has_boards: bool,
+    pub(crate) versions: VersionNames,
     pub(crate) cohorts: Table<Arc<CohortView>>,
     pub(crate) rules: ScopeIndex<RuleView>,
     pub(crate) bundles: Table<Arc<BundleView>>,
@@ -47,6 +51,8 @@ pub(crate) struct Names {
     /// Holds by the release that they name, whether it exists or not.
     pub(crate) holds_on: OrdMap<ReleaseId, OrdSet<HoldId>>,
     pub(crate) holds: OrdMap<HoldId, Arc<HoldView>>,
+    /// Those that are maintenance windows.
+    pub(crate) windows: OrdSet<HoldId>,
     pub(crate) overrides: OrdMap<OverrideId, Arc<OverrideView>>,
     /// The releases that limit how many devices update at a time, each with its cohort and the hold that has the slots.
     pub(crate) limits: OrdMap<ReleaseId, (CohortId, HoldId)>,

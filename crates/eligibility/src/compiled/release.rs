@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidegate_model::{
-    InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Stored, Trigger, Urgency, Version,
+    InstallMode, Policy, Product, Release, ReleaseId, Requirement, RolloutState, Scheme, Stored, Trigger, Urgency, Version,
     VersionRequirement, VersionText, continuous, pacing, waitlist,
 };
 
@@ -21,6 +21,7 @@ pub(crate) struct ReleaseView {
     pub(crate) policy: Arc<Stored<Policy>>,
     /// Absent if there is no such bundle in the product: then it is never offered.
     pub(crate) bundle: Option<Arc<BundleView>>,
+    pub(crate) scheme: Scheme,
     /// The release's own version; entry by version and the choice among releases of one bundle go by it.
     pub(crate) own_version: Option<Version>,
     pub(crate) from_version: FromVersion,
@@ -115,17 +116,16 @@ impl ReleaseView {
         product: &Product,
         origin: Origin,
     ) -> Self {
-        let release = &stored.body;
-        let read = |text: &VersionText| Version::parse(product.version_scheme, text.as_str()).ok();
+        let (release, scheme) = (&stored.body, product.scheme());
+        let read = |text: &VersionText| scheme.version(text.as_str());
         let bundle_failure = bundle.as_ref().map_or(Some(Reason::NotAvailable), |bundle| bundle.failure);
         let rollout = &release.rollout;
         let from_version = match release.version_requirement.as_deref() {
             None => FromVersion::Any,
-            Some(text) => {
-                VersionRequirement::parse(product.version_scheme, text).map_or(FromVersion::Unreadable, FromVersion::Only)
-            }
+            Some(text) => scheme.requirement(text).map_or(FromVersion::Unreadable, FromVersion::Only),
         };
         Self {
+            scheme,
             own_version: release.version.as_ref().and_then(read),
             from_version,
             urgency: match &release.urgency {

@@ -6,7 +6,7 @@
 use std::cell::OnceCell;
 use std::cmp::Ordering;
 
-use tidegate_model::{Basis, Bundle, Exposure, RolloutState, VersionScheme};
+use tidegate_model::{Basis, Bundle, Exposure, RolloutState};
 
 use crate::compiled::{FromVersion, Node};
 use crate::decide::context::Context;
@@ -33,8 +33,8 @@ pub(super) fn decide<'s>(
     required: RequiredReleases,
     can_install: &dyn Fn(&Bundle) -> bool,
 ) -> Answer<'s> {
-    let (scheme, dotted) = (context.product.version_scheme, OnceCell::new());
-    let lowest = VersionRef::read(scheme, if scheme == VersionScheme::SemVer { "0.0.0" } else { "0" }, &dotted);
+    let owned = OnceCell::new();
+    let lowest = VersionRef::read(context.view.scheme, "0", &owned);
     let entry = lowest.and_then(|lowest| context.graph().by_version(&lowest)).or(context.place.entry);
     let Some(start) = entry.or_else(|| context.graph().first_release()) else { return Reason::NotReady.into() };
     // A device that installs step by step honors version requirements as the oldest device would.

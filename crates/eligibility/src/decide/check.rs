@@ -9,7 +9,7 @@ use crate::decide::holds::{Active, Blocked, HoldVerdict, windows_open_from};
 use crate::decide::phase;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
-use crate::monitoring::{Monitoring, is_gated_rollout};
+use crate::monitoring::is_gated_rollout;
 use crate::reason::Reason;
 
 /// All checks.
@@ -20,19 +20,20 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     compatible(context, view)?;
     from_version(context, view)?;
     let past_holds = not_held(context, view)?;
-    let past_phase = if node.has_stages() && view.release().rollout.state == RolloutState::Active {
+    let is_staged = !context.premises.ignores_stages;
+    let past_phase = if is_staged && node.has_stages() && view.release().rollout.state == RolloutState::Active {
         phase::admitted(context, view)?
     } else {
         false
     };
-    let past_waitlist = view.has_waitlist && phase::past_waitlist(context, view)?;
+    let past_waitlist = is_staged && view.has_waitlist && phase::past_waitlist(context, view)?;
     // Check 17 runs late, so that a more specific failure is reported first.
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());
     }
     monitored(context, view)?;
     // Check 13: nothing but the user is missing.
-    if context.needs_user(view) && !context.bypasses(view).allow(Check::NeedsUser) {
+    if context.needs_user(view) && !context.premises.asks_user && !context.bypasses(view).allow(Check::NeedsUser) {
         return Err(Reason::NeedsUser.into());
     }
     Ok(past_holds || past_phase || past_waitlist)
@@ -60,7 +61,7 @@ pub(super) fn before_compatibility(context: &Context<'_, '_>, node: &Node) -> Re
 /// Fails for a gated rollout whose reports cannot be judged.
 #[inline]
 pub(super) fn monitored(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Failure> {
-    let is_withheld = context.monitoring == Monitoring::Lost && is_gated_rollout(view.release(), &view.policy.body);
+    let is_withheld = context.premises.is_unmonitored && is_gated_rollout(view.release(), &view.policy.body);
     if is_withheld { Err(Reason::SnapshotStale.into()) } else { Ok(()) }
 }
 
@@ -139,7 +140,7 @@ fn from_version(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Fai
 pub(super) fn not_held(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
     let limited = context.view.holds.limited.get_hashed(view.bundle_hash, view.release().bundle.as_str());
     let Some(index) = limited else { return Ok(false) };
-    let active = Active::of(index, &context.facts, context.now);
+    let active = context.active(index);
     test_holds(context, &active, view)
 }
 

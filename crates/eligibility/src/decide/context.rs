@@ -2,15 +2,17 @@
 
 use std::cell::OnceCell;
 
-use tidegate_model::{DeviceFacts, DeviceRecord, DeviceState, DottedVersion, Product, Timestamp};
+use tidegate_model::{DeviceFacts, DeviceRecord, DeviceState, Product, Timestamp, Version, board};
 
-use crate::compiled::{CohortView, Graph, Install, Node, ProductView, ReleaseView, RuleView, UrgencyView};
+use crate::compiled::{CohortView, Graph, HoldView, Install, Node, ProductView, ReleaseView, RuleView, UrgencyView};
 use crate::decide::bypasses::Bypasses;
-use crate::decide::position::{self, GraphPosition};
+use crate::decide::holds::Active;
+use crate::decide::position::{self, By, GraphPosition, Reported};
 use crate::decision::InstallMode;
 use crate::facts::Facts;
-use crate::monitoring::Monitoring;
+use crate::premises::Premises;
 use crate::request::{Mode, Request, present};
+use crate::scope::ScopeIndex;
 use crate::table::KeyHash;
 use crate::version::{self, VersionRef, greater};
 
@@ -42,7 +44,7 @@ pub(super) struct Context<'s, 'a> {
     /// Where in its cohort's graph the device is.
     pub(super) place: GraphPosition,
     pub(super) kind: DeviceKind,
-    pub(super) monitoring: Monitoring,
+    pub(super) premises: Premises,
 }
 
 impl<'s: 'a, 'a> Context<'s, 'a> {
@@ -50,9 +52,9 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         view: &'s ProductView,
         product: &'s Product,
         request: &'a Request<'a>,
-        monitoring: Monitoring,
+        premises: Premises,
         now: Timestamp,
-        dotted: &'a OnceCell<DottedVersion>,
+        owned: &'a OnceCell<Version>,
     ) -> Self {
         let hashed = |text: &'a str| (text, KeyHash::of(text));
         let key = request.key().map(hashed);
@@ -64,14 +66,20 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         };
         let mut facts = Facts { request, device: record, key, cohort: None };
         let cohort = if kind == DeviceKind::Served { cohort(view, product, record, &facts) } else { None };
+        let cohort = cohort.map(|cohort| if view.has_boards { of_board(view, cohort, facts) } else { cohort });
         facts.cohort = cohort.map(|cohort| (&cohort.stored.body.id, cohort.hash));
         let release = present(request.release).map(hashed);
         let bundle = present(request.bundle).filter(|id| tidegate_model::BundleId::is_valid(id)).map(hashed);
         let reported = version::reported(request.version);
-        let reported_version = reported.and_then(|text| VersionRef::read(product.version_scheme, text, dotted));
-        let place = cohort
-            .map_or(GraphPosition::default(), |cohort| position::locate(product, cohort, release, bundle, reported_version));
-
+        let named =
+            cohort.zip(reported).and_then(|(cohort, text)| Some(&cohort.graph.node(position::by_name(view, cohort, text)?).view));
+        // A build ID stands for the version of its release, even if it looks like a number.
+        let reported_version = match named {
+            Some(named) => named.version(),
+            None => reported.and_then(|text| VersionRef::read(view.scheme, text, owned)),
+        };
+        let software = Reported { release, bundle, text: reported, version: reported_version };
+        let place = cohort.map_or(GraphPosition::default(), |cohort| position::locate(view, product, cohort, &software));
         // The reported release is usually the located one, which saves a lookup.
         let here = place.current.and_then(|node| Some(&*cohort?.graph.node(node).view));
         let known_release =
@@ -90,7 +98,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let of_bundle = known_bundle.and_then(|known| known.version.as_ref()).map(VersionRef::of);
         let of_current = || place.current.and_then(|node| cohort?.graph.node(node).view.version());
         let version = reported_version.or_else(|| greater(of_release, of_bundle)).or_else(of_current);
-        let has_unclear_version = reported.is_some() && version.is_none();
+        let has_unclear_version = reported.is_some() && version.is_none() && place.by != Some(By::Publication);
         let of_known = known_release.and_then(|known| known.bundle.as_ref()).map_or(0, |bundle| bundle.bundle().security_epoch);
         let epoch = (request.security_epoch.unwrap_or(0))
             .max(record.map_or(0, DeviceRecord::security_epoch))
@@ -109,7 +117,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             epoch,
             place,
             kind,
-            monitoring,
+            premises,
         }
     }
 
@@ -134,7 +142,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             epoch: 0,
             place: GraphPosition::default(),
             kind: DeviceKind::Served,
-            monitoring: Monitoring::Assumed,
+            premises: Premises::default(),
         }
     }
 
@@ -178,11 +186,12 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
 
     /// True if somebody must agree before this device installs the release.
     pub(super) fn needs_user(&self, view: &ReleaseView) -> bool {
-        match &view.install {
+        let asks = match &view.install {
             Install::Ask => true,
             Install::AskBelow(bound) => self.version.is_none_or(|version| version.is_below(&VersionRef::of(bound))),
             Install::Auto | Install::InfoForAll | Install::Info { .. } => false,
-        }
+        };
+        asks && view.bundle.as_ref().and_then(|bundle| bundle.deadline).is_none_or(|deadline| self.now < deadline)
     }
 
     /// Who decides on this device.
@@ -194,6 +203,13 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         } else {
             InstallMode::Auto
         }
+    }
+
+    /// The device's active holds in an index.
+    #[inline]
+    pub(super) fn active(&self, index: &ScopeIndex<HoldView>) -> Active {
+        let active = Active::of(index, &self.facts, self.now);
+        if self.premises.ignores_windows { active.without_windows() } else { active }
     }
 
     pub(super) fn bypasses(&self, view: &ReleaseView) -> Bypasses {
@@ -235,4 +251,10 @@ fn cohort<'s>(
     }
     let named = if record.is_none() { facts.attribute("cohort").and_then(find) } else { None };
     named.or_else(|| find(product.default_cohort.as_ref()?.as_str()))
+}
+
+/// The cohort of the device's board below `parent`, or else that one.
+#[inline(never)]
+fn of_board<'s>(view: &'s ProductView, parent: &'s CohortView, facts: Facts<'_>) -> &'s CohortView {
+    board::find_cohort(parent.stored.body.id.as_str(), &facts.hardware(), |id| view.cohorts.get(id)).map_or(parent, |own| &**own)
 }

@@ -142,6 +142,11 @@ impl Active {
         Self { classes: self.classes & !(1 << Class::Freeze as usize), ..self }
     }
 
+    /// The same without maintenance windows.
+    pub(super) fn without_windows(self) -> Self {
+        Self { classes: self.classes & !(1 << Class::Window as usize), ..self }
+    }
+
     /// The first active hard hold.
     pub(super) fn hard(&self) -> Option<Blocked> {
         self.first(HoldKind::is_hard, |_| true)

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use tidegate_model::Override;
+use tidegate_model::{Created, Override, Scheme};
 
 use crate::bypass::{Bypass, BypassRule, Check};
 use crate::compiled::{BundleView, OverrideView};
@@ -76,7 +76,7 @@ fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override)
         return Err(Failure::from(Reason::UpToDateOverride).into());
     }
     let index = context.view.holds.limited.get(id.as_str());
-    let limited = index.map_or(Active::default(), |index| Active::of(index, &context.facts, context.now));
+    let limited = index.map_or(Active::default(), |index| context.active(index));
     if let Some(blocked) = limited.hard() {
         return Err(held(context, blocked, id).into());
     }
@@ -109,10 +109,16 @@ fn has_bundle(context: &Context<'_, '_>, id: &str) -> bool {
 fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleView) -> Option<Reason> {
     let bundle = view.bundle();
     let version = view.version.as_ref().map(VersionRef::of);
+    let runs = context.place.current.and_then(|node| context.node(node).view.bundle.as_deref());
+    let by_publication = runs.filter(|_| view.scheme == Scheme::Natural).and_then(software).zip(software(view));
     let is_lower = match (version, context.version) {
-        (Some(to), Some(from)) => to.is_below(&from),
+        (Some(to), Some(from)) if to.precedence(&from).is_some_and(Ordering::is_ne) => to.is_below(&from),
+        _ if by_publication.is_some() => by_publication.is_some_and(|(from, to)| view.scheme.precedes(to, from)),
+        (Some(_), Some(_)) => false,
         (Some(_), None) => context.has_unclear_version,
-        (None, _) => false,
+        (None, from) => {
+            view.scheme == Scheme::Natural && bundle.version.is_some() && (from.is_some() || context.has_unclear_version)
+        }
     };
     let may_lower = match Check::Downgrade.bypassed_by(Bypass::Override) {
         BypassRule::IfDowngradeAllowed => chosen.allow_downgrade,
@@ -123,4 +129,8 @@ fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleVie
     let downgrade = is_downgrade.then_some(Reason::DowngradeBlocked);
     let no_file = (!view.suits(&context.facts)).then_some(Reason::IncompatibleHardware);
     distrust.or(downgrade).or(no_file).or_else(|| incompatibility(&[Some(&bundle.requires)], &context.facts))
+}
+
+fn software(view: &BundleView) -> Option<(&str, Created)> {
+    Some((view.bundle().version.as_ref()?.as_str(), view.stored.created))
 }

@@ -55,7 +55,7 @@ fn trace<'s>(context: &Context<'s, '_>, tracer: &mut Tracer<'_, 's>) {
     let levels = [
         (Field::Release, present(request.release), &[By::Release][..]),
         (Field::Bundle, present(request.bundle), &[By::Bundle]),
-        (Field::Version, version::reported(request.version), &[By::VersionOfRelease, By::Version]),
+        (Field::Version, version::reported(request.version), &[By::VersionOfRelease, By::Version, By::Publication]),
     ];
     for (field, value, by) in levels {
         if place.by.is_some_and(|reported| by.contains(&reported)) {

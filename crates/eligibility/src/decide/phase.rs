@@ -13,7 +13,6 @@ use crate::compiled::{Reached, ReleaseView};
 use crate::decide::context::Context;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
-use crate::monitoring::Monitoring;
 use crate::reason::Reason;
 
 /// True if only being critical gets the device past.
@@ -59,7 +58,7 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
 /// Check 16 for a release with a waitlist, whether or not it is the latest. True if only being critical gets the device past.
 #[cold]
 pub(super) fn past_waitlist(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
-    if context.monitoring == Monitoring::Lost && has_slot(context, view) {
+    if context.premises.is_unmonitored && has_slot(context, view) {
         return Err(Reason::SnapshotStale.into());
     }
     if is_waitlisted(context, view) { without_slot(context, view) } else { Ok(false) }

@@ -83,7 +83,9 @@ fn from_unhealthy<'s>(context: &Context<'s, '_>, id: &str) -> Option<Way<'s>> {
 fn from_parent<'s>(context: &Context<'s, '_>) -> Option<Way<'s>> {
     let parent = context.view.parent_of(context.cohort?)?;
     let release = present(context.facts.request.release).map(|id| (id, KeyHash::of(id)));
-    let place = position::locate(context.product, parent, release, context.bundle, context.reported_version);
+    let text = crate::version::reported(context.facts.request.version);
+    let software = position::Reported { release, bundle: context.bundle, text, version: context.reported_version };
+    let place = position::locate(context.view, context.product, parent, &software);
     in_parent(context, parent, parent.graph.node(place.current?))
 }
 

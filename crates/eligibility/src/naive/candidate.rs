@@ -3,7 +3,7 @@
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
     AttestationKind, Basis, Bundle, BundleState, CellState, DeviceFacts, Exposure, Policy, Ramp, Release, RolloutState, Stage,
-    StageState, Stored, Timestamp, Trigger, VersionRequirement,
+    StageState, Stored, Timestamp, Trigger,
 };
 
 use crate::naive::Denial;
@@ -25,7 +25,7 @@ impl Device<'_> {
         self.fits(bundle, &[&bundle.requires, &release.requirement])?;
         // 11
         if let (Some(text), Some(version)) = (&release.version_requirement, self.reported_version()) {
-            let requirement = VersionRequirement::parse(self.product.version_scheme, text);
+            let requirement = self.product.scheme().requirement(text);
             if !requirement.is_ok_and(|requirement| requirement.accepts(&version)) {
                 return Err(Reason::IncompatibleFromVersion.into());
             }
@@ -41,7 +41,7 @@ impl Device<'_> {
         }
         // 17: a device that enters with an invalid version may run something newer.
         let enters = self.position().is_some_and(|(current, _)| current.is_none());
-        if enters && self.reports_version() && self.known_version().is_none() {
+        if enters && self.has_unclear_version() {
             return Err(Reason::PositionUnknown.into());
         }
         // 13
@@ -113,7 +113,7 @@ impl Device<'_> {
         let is_attested = |kind: &AttestationKind| {
             self.catalog.attestations().values().any(|a| a.body.bundle == bundle.id && a.body.kind == *kind)
         };
-        if !self.product.required_attestations.iter().all(is_attested) {
+        if !self.product.attestations().all(is_attested) {
             return Err(Reason::NotAttested.into());
         }
         Ok(())

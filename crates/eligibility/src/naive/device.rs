@@ -1,9 +1,10 @@
 //! The device of a request, with everything that is known of it.
 
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
+use tidegate_model::hardware::Hardware;
 use tidegate_model::{
-    Bundle, BundleId, Catalog, Cohort, Device as Record, DeviceFacts, DeviceKey, DeviceState, InstallMode, Product, Release,
-    Requirement, Stored, Timestamp, Urgency, Version, VersionText,
+    Bundle, BundleId, Catalog, Cohort, Device as Record, DeviceFacts, DeviceKey, DeviceState, Feature, InstallMode, Product,
+    Release, Requirement, Stored, Timestamp, Urgency, Version, VersionText, board,
 };
 
 use crate::naive::denial::Denial;
@@ -39,7 +40,7 @@ impl<'c> Device<'c> {
         }
         let bundle = request.bundle.and_then(|id| BundleId::new(id).ok()).map(|id| id.to_string());
         let mut device = Self { catalog, product, request, now, record, cohort: None, bundle };
-        device.cohort = device.find_cohort();
+        device.cohort = device.find_cohort().map(|parent| device.cohort_of_board(parent).unwrap_or(parent));
         Ok(device)
     }
 
@@ -54,6 +55,12 @@ impl<'c> Device<'c> {
         let by_rule = cohorts.iter().copied().find(|cohort| cohort.body.rules.iter().any(|rule| rule.matches(self)));
         let by_name = || self.request.attribute("cohort").filter(|_| self.record.is_none()).and_then(by_id);
         by_rule.or_else(by_name).or_else(|| by_id(self.product.default_cohort.as_ref()?.as_str()))
+    }
+
+    fn cohort_of_board(&self, parent: &Stored<Cohort>) -> Option<&'c Stored<Cohort>> {
+        let of_board = |name| self.catalog.cohorts().get(&(self.product.id.clone(), board::cohort(&parent.body.id, name).ok()?));
+        let found = Hardware(|name: &str| self.attribute(name)).boards().find_map(of_board);
+        found.map(|stored| &**stored).filter(|_| self.product.has(Feature::Boards))
     }
 
     /// The same device, in the cohort that its own was split off.
@@ -87,7 +94,7 @@ impl<'c> Device<'c> {
     }
 
     fn parse(&self, text: &VersionText) -> Option<Version> {
-        Version::parse(self.product.version_scheme, text.as_str()).ok()
+        self.product.scheme().version(text.as_str())
     }
 
     /// The release's own version.
@@ -107,7 +114,7 @@ impl<'c> Device<'c> {
 
     /// The reported version.
     pub(crate) fn reported_version(&self) -> Option<Version> {
-        Version::read(self.product.version_scheme, self.request.version?)
+        self.named().map_or_else(|| self.product.scheme().read(self.request.version?), |named| self.version_of(&named.body))
     }
 
     /// True if the device reports a version, valid or not.
@@ -179,6 +186,11 @@ impl<'c> Device<'c> {
     /// True if somebody must agree first.
     pub(crate) fn needs_user(&self, release: &Release) -> bool {
         let InstallMode::Ask { auto_from } = &release.install_mode else { return false };
+        let all = self.catalog.attestations().values().map(|stored| &stored.body);
+        let deadline = crate::compiled::deadline(&Vec::from_iter(all.filter(|it| it.bundle == release.bundle)));
+        if deadline.is_some_and(|deadline| deadline <= self.now) {
+            return false;
+        }
         let bound = auto_from.as_ref().and_then(|text| self.parse(text));
         !matches!((self.version(), bound), (Some(has), Some(bound)) if !has.is_below(&bound))
     }
@@ -196,7 +208,8 @@ impl<'c> Device<'c> {
         let frameworks = |r: &Requirement| {
             r.frameworks.iter().all(|f| number(&format!("framework.{}", f.name)).is_some_and(|has| f.min <= has))
         };
-        let platform = tidegate_model::platform::Platform::of_device(|name| self.attribute(name));
+        let version = self.request.version.filter(|version| !version.is_empty());
+        let platform = Hardware(|name: &str| version.filter(|_| name == "version").or(self.attribute(name)));
         if !requirements.iter().all(|r| hardware(r)) || !platform.can_install(&bundle.artifacts) {
             return Err(Reason::IncompatibleHardware.into());
         }

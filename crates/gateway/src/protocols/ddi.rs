@@ -5,7 +5,7 @@ mod reconcile;
 
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Response, StatusCode};
-use prost::Message as _;
+use tidegate_check::limited;
 use tidegate_dialects::ddi::action::{self, FeedbackResult};
 use tidegate_dialects::ddi::{
     self, Address, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
@@ -14,25 +14,20 @@ use tidegate_dialects::version_of;
 use tidegate_model::{DeviceKey, ProductId, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
-use self::reconcile::Trigger;
-use super::{OLD_EDGE, ProtocolHandler, ProtocolRequest, event_id};
+use self::reconcile::{Reconciled, Trigger};
+use super::register::{self, ATTEMPTS_MAX, BUSY, Register};
+use super::{OLD_EDGE, ProtocolHandler, ProtocolRequest};
 use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
-use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
+use crate::device_state::ReadConsistency;
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, head_only, header, respond, tagged};
 use crate::routes::require_method;
-use crate::source::EventLogError;
 
 /// The default poll interval.
 const SLEEP_S: u64 = 300;
 /// The interval after a poll whose update waits for `configData`.
 const DEFERRED_SLEEP_S: u64 = 30;
-/// Compare-and-set attempts per request; then 429.
-const ATTEMPTS_MAX: usize = 8;
-/// DDI clients retry after a 429.
-pub(super) const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
-
 pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let Some(address) = ddi::address(http.path) else { return Ok(not_found("no such resource")) };
     require_method(Some(address.endpoint), http.method)?;
@@ -59,9 +54,8 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         response.headers_mut().extend(challenge.map(|value| (http::header::WWW_AUTHENTICATE, value)));
         return Ok(response);
     }
-    let register = ["ddi/", product.as_str(), "/", key.as_str()].concat();
-    let is_unknown = admission == Err(Discard::UnknownDevice);
-    let device = Device { handler, http, product, key, register, is_unknown, base: base(handler, http, &address), sleep_s };
+    let register = Register::new(handler, &product, &key, admission == Err(Discard::UnknownDevice));
+    let device = Device { handler, http, product, key, register, base: base(handler, http, &address), sleep_s };
     let response = device.handle(address.resource).await?;
     Ok(if http.method == Method::HEAD { head_only(response) } else { response })
 }
@@ -81,9 +75,7 @@ struct Device<'r, 's> {
     http: &'r ProtocolRequest<'r>,
     product: ProductId,
     key: DeviceKey,
-    register: String,
-    /// The product does not serve it.
-    is_unknown: bool,
+    register: Register<'r, 's>,
     base: String,
     sleep_s: u64,
 }
@@ -105,7 +97,7 @@ impl Device<'_, '_> {
                 Ok(self.describe(found.deployment.filter(|_| is_installed)))
             }
             Resource::Cancel(id) => {
-                let device = self.load(ReadConsistency::Linearizable).await?.1;
+                let device = self.register.load(ReadConsistency::Linearizable).await?.1;
                 let is_open = action::open(&device).is_some_and(|action| action.id == id);
                 Ok(if is_open { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
             }
@@ -126,7 +118,7 @@ impl Device<'_, '_> {
             Resource::ConfigData => self.set_attributes().await,
             Resource::InstalledByName => self.set_installed().await,
             Resource::Confirmations => {
-                let device = self.load(ReadConsistency::Recent).await?.1;
+                let device = self.register.load(ReadConsistency::Recent).await?.1;
                 Ok(self.tagged(ddi::auto_confirm(&device, self.links())))
             }
             Resource::ConfirmationFeedback(id) => {
@@ -135,7 +127,7 @@ impl Device<'_, '_> {
                     Err(rule) => return Ok(malformed(&rule)),
                 };
                 let Confirmation { is_confirmed, details } = confirmation;
-                let result = self.change(|device| action::confirm(device, id, is_confirmed, &details)).await?;
+                let result = self.register.change(|device| action::confirm(device, id, is_confirmed, &details)).await?;
                 Ok(self.feedback_response(&result))
             }
             Resource::AutoConfirm(is_on) => self.set_auto_confirm(is_on).await,
@@ -160,9 +152,12 @@ impl Device<'_, '_> {
     /// A node that cannot decide responds with 429. After a poll without a link, SWUpdate would discard an outcome that it has yet to report.
     async fn poll(&self) -> HttpResult {
         let (device, sleep_s) = match self.reconcile(Trigger::Poll).await {
-            Ok(found) if found.is_deferred => (found.device, DEFERRED_SLEEP_S),
-            Ok(found) if found.needs_attributes => (DdiDevice { has_told: false, ..found.device }, self.sleep_s),
-            Ok(found) => (found.device, self.sleep_s),
+            Ok(Reconciled { device, deployment, is_deferred, needs_attributes, check_within }) => {
+                let has_told = device.has_told && (is_deferred || !needs_attributes);
+                let action = deployment.map(Deployment::into_action).or(device.action);
+                let sleep_s = if is_deferred { DEFERRED_SLEEP_S } else { limited(self.sleep_s, check_within) };
+                (DdiDevice { has_told, action, ..device }, sleep_s)
+            }
             // Only a new action or device needs room, so no outcome is pending.
             Err(Refusal::QuotaFull { .. }) => (DdiDevice { has_told: true, ..DdiDevice::default() }, self.sleep_s),
             Err(refusal) => {
@@ -188,13 +183,16 @@ impl Device<'_, '_> {
         };
         let mut consistency = ReadConsistency::Recent;
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, _) = self.load(consistency).await?;
+            let (revision, before, _) = self.register.load(consistency).await?;
             let mut device = before.clone();
             let result = apply_feedback(&mut device, id, &feedback);
             // A stale read may have missed the action.
             if consistency == ReadConsistency::Recent && matches!(result, FeedbackResult::Unknown | FeedbackResult::Gone) {
                 consistency = ReadConsistency::Linearizable;
                 continue;
+            }
+            if action::is_download_only(&device, id) {
+                return Ok(self.feedback_response(&FeedbackResult::Applied { event: None }));
             }
             // Record the event first: a retry is deduplicated.
             if let (FeedbackResult::Applied { event: Some(kind) }, Some(action)) = (&result, &device.action) {
@@ -204,7 +202,7 @@ impl Device<'_, '_> {
                     result => result?,
                 };
             }
-            if device == before || self.write(revision, &device).await? {
+            if device == before || self.register.write(revision, &device).await? {
                 return Ok(self.feedback_response(&result));
             }
             consistency = ReadConsistency::Linearizable;
@@ -222,21 +220,10 @@ impl Device<'_, '_> {
     }
 
     fn event(&self, action: &DdiAction, kind: InstallEventKind, feedback: &Feedback) -> InstallEvent {
-        let code = feedback.code.map_or_else(|| "ddi".to_owned(), |code| format!("ddi-{code}"));
-        let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
-        let (product, key, number) = (self.product.as_str(), self.key.as_str(), action.id.to_string());
-        let message = feedback.details.join("; ");
-        InstallEvent {
-            event_id: event_id("ddi", &[product, key, &number, kind.as_str_name()]),
-            product: product.to_owned(),
-            device: key.to_owned(),
-            release: text(&action.release),
-            bundle: text(&action.bundle).filter(|_| action.release.is_empty()),
-            kind: kind.into(),
-            code: if kind == InstallEventKind::Failed { code } else { String::new() },
-            message: message.chars().take(crate::limits::EVENT_TEXT_BYTES_MAX / 4).collect(),
-            ..InstallEvent::default()
-        }
+        let event =
+            register::event("ddi", (self.product.as_str(), self.key.as_str()), action, kind, &feedback.details.join("; "));
+        let code = feedback.code.filter(|_| kind == InstallEventKind::Failed).map(|code| format!("ddi-{code}"));
+        InstallEvent { code: code.unwrap_or(event.code), ..event }
     }
 
     fn feedback_response(&self, result: &FeedbackResult) -> Response<Body> {
@@ -264,7 +251,7 @@ impl Device<'_, '_> {
             Some((release.id.to_string(), release.bundle.to_string()))
         });
         let Some((release, bundle)) = found.await? else { return Ok(not_found("no release has this name or version")) };
-        let change = self.change(|device| {
+        let change = self.register.change(|device| {
             let installed = DdiAction { release: release.clone(), bundle: bundle.clone(), ..DdiAction::default() };
             let is_new = device.installed.as_ref().is_none_or(|known| known.release != release);
             if is_new {
@@ -280,7 +267,7 @@ impl Device<'_, '_> {
         let text = |name: &str| body[name].as_str().unwrap_or_default().chars().take(256).collect::<String>();
         let since_ms = self.handler.checks.source().decision_now().as_millis();
         let auto = DdiAutoConfirm { initiator: text("initiator"), remark: text("remark"), since_ms };
-        let was_on = self.change(|device| {
+        let was_on = self.register.change(|device| {
             let was_on = device.auto_confirm.is_some();
             if was_on != is_on {
                 device.auto_confirm = is_on.then(|| auto.clone());
@@ -317,41 +304,6 @@ impl Device<'_, '_> {
         let mut response = respond(StatusCode::TEMPORARY_REDIRECT, JSON, String::new());
         response.headers_mut().insert(http::header::LOCATION, location);
         Ok(response)
-    }
-
-    async fn load(&self, consistency: ReadConsistency) -> Result<(u64, DdiDevice, Box<dyn DeviceStateView>), Refusal> {
-        let state = self.handler.checks.source().device_state(consistency).await.ok_or(BUSY)?;
-        let (revision, value) = state.register(&self.register).ok_or(BUSY)?;
-        // Fields of newer builds are ignored.
-        let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
-        Ok((revision, device, state))
-    }
-
-    async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
-        // An unknown device gets no register. Its first poll after a registration asks for `configData` again.
-        if self.is_unknown && expected_revision == 0 {
-            return Ok(true);
-        }
-        let write = RegisterWrite { key: self.register.clone(), expected_revision, value: device.encode_to_vec().into() };
-        self.handler.checks.source().write_register(write).await.map_err(|error| match error {
-            EventLogError::QuotaFull { product } => self.handler.events.quota_full(product),
-            EventLogError::Invalid { .. } | EventLogError::Busy | EventLogError::Unavailable | EventLogError::Unsupported => BUSY,
-        })
-    }
-
-    /// Updates the device's state with compare-and-set, and returns the last result of `work`.
-    async fn change<T>(&self, work: impl Fn(&mut DdiDevice) -> T) -> Result<T, Refusal> {
-        let mut consistency = ReadConsistency::Recent;
-        for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, _) = self.load(consistency).await?;
-            let mut device = before.clone();
-            let done = work(&mut device);
-            if device == before || self.write(revision, &device).await? {
-                return Ok(done);
-            }
-            consistency = ReadConsistency::Linearizable;
-        }
-        Err(BUSY)
     }
 }
 

@@ -4,7 +4,7 @@ use http::StatusCode;
 use tidegate_check::{Query, RequiredReleases};
 use tidegate_dialects::{electron, segments, tauri, usable};
 use tidegate_model::platform::Platform;
-use tidegate_model::{Bundle, CohortId, Protocol};
+use tidegate_model::{Bundle, CohortId, Protocol, Updater};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::problem::{HttpResult, Refusal};
@@ -17,7 +17,8 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
     let request = tauri::parse_request(parts, header(http.headers, DEVICE_ID))?;
     let update = handler.with_snapshot(http, |view| {
         handler.product(view.catalog(), &request.product, Protocol::Tauri)?;
-        let verdict = view.check_if(&request, |offer| usable(offer.artifacts(), Protocol::Tauri).next().is_some());
+        let verdict = view
+            .check_if(&request, Updater::Tauri.abilities(), |offer| usable(offer.artifacts(), Protocol::Tauri).next().is_some());
         Some(verdict.offer.and_then(|offer| tauri::response(&request, &offer)))
     });
     Ok(match update.await?.ok_or(Refusal::UnknownProduct)? {
@@ -28,17 +29,28 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
 
 pub(super) async fn electron(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let device = header(http.headers, "x-user-staging-id").or_else(|| header(http.headers, DEVICE_ID));
-    let request = segments::<3>(http.parameters).and_then(|parts| {
-        electron::parse_request(parts, device, header(http.headers, "x-app-version"), header(http.headers, "x-app-arch"))
-    });
+    let parts = segments::<3>(http.parameters).ok_or(Refusal::NotFound)?;
+    let channel = electron::channel(&parts[2]).and_then(|channel| CohortId::new(channel).ok());
+    let request =
+        electron::parse_request(parts, device, header(http.headers, "x-app-version"), header(http.headers, "x-app-arch"));
     let request = request.ok_or(Refusal::NotFound)??;
     let file = handler.with_snapshot(http, |view| {
         let product = handler.product(view.catalog(), &request.product, Protocol::Electron)?;
         // A mistyped cohort in the URL must not fall back to the default cohort.
-        view.catalog().cohorts().get(&(product.id.clone(), CohortId::new(request.attribute("cohort")?).ok()?))?;
+        let find = |cohort: CohortId| view.catalog().cohorts().get(&(product.id.clone(), cohort)).map(|stored| &stored.body.id);
+        let named = find(CohortId::new(request.attribute("cohort")?).ok()?)?;
+        // An app has one feed URL, and asks there for the file of its channel. The URL of another cohort pins it to that one.
+        let mut request = request.clone();
+        if let Some(own) = channel.clone().filter(|_| product.default_cohort.as_ref() == Some(named)).and_then(find) {
+            request.attributes.iter_mut().filter(|(name, _)| name == "cohort").for_each(|(_, value)| *value = own.to_string());
+        }
         let platform = Platform::of_device(|name| request.attribute(name));
         let can_install = &|bundle: &Bundle| !electron::listed(&platform.select(&bundle.artifacts)).is_empty();
-        let verdict = view.check(&request, Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install });
+        let verdict = view.check(
+            &request,
+            Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install },
+            Updater::Electron.abilities(),
+        );
         Some(electron::response(verdict.offer.as_ref()))
     });
     Ok(tagged(http.headers, "text/yaml; charset=utf-8", file.await?.ok_or(Refusal::NotFound)?))

@@ -81,6 +81,6 @@ fn evaluate(view: &SnapshotView<'_>, subject: &EvaluationContext, release: &Rele
     let Ok(check) = subject.to_check(release.product.as_str(), before) else {
         return openfeature::flag(release.id.as_str(), None, "INVALID_REQUEST");
     };
-    let verdict = view.decide(&check, Query::Release(release.id.as_str()));
+    let verdict = view.decide(&check, Query::Release(release.id.as_str()), Default::default());
     openfeature::flag(release.id.as_str(), verdict.offer.as_ref(), verdict.reason.as_str())
 }

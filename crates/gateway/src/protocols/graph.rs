@@ -26,8 +26,9 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let graph = handler
         .with_snapshot(http, |view| {
             let product = product(handler, view.catalog(), &request.cohort)?;
-            let decided =
-                view.check_if(&request.to_check(product.id.as_str()).ok()?, |offer| request.payload_of(offer).is_some());
+            let decided = view.check_if(&request.to_check(product.id.as_str()).ok()?, Default::default(), |offer| {
+                request.payload_of(offer).is_some()
+            });
             let dead_end = (decided.reason == Reason::DeadEnd).then(|| decided.reason.meaning());
             Some(request.response(decided.offer.as_ref(), dead_end))
         })

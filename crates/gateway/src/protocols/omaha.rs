@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use http::header::ETAG;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use http_body_util::BodyExt as _;
-use tidegate_check::{Offer, Query, Verdict};
+use tidegate_check::{Offer, Query, Verdict, limited};
 use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
 use tidegate_dialects::{usable, version_of};
-use tidegate_model::{Catalog, Product, Protocol, VersionText};
+use tidegate_model::updater::Abilities;
+use tidegate_model::{Catalog, Product, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use super::{ProtocolHandler, ProtocolRequest, event_id};
@@ -108,7 +109,7 @@ async fn ingest_and_decide(
             let (mut responses, mut longest_s) = (vec![AppResponse::Unknown; request.apps.len()], 0);
             for (response, verdict) in responses.iter_mut().zip(&verdicts) {
                 let Some(verdict) = verdict else { continue };
-                let retry_after_s = handler.checks.retry_after_s(verdict.retry_after);
+                let retry_after_s = limited(handler.checks.retry_after_s(verdict.retry_after), verdict.check_within);
                 longest_s = longest_s.max(retry_after_s);
                 *response = match &verdict.offer {
                     Some(offer) => AppResponse::Update { offer, retry_after_s },
@@ -128,7 +129,12 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
     let has_file = |offer: &Offer<'_>| usable(offer.artifacts(), Protocol::Omaha).next().is_some();
-    Some(if app.wants_update() { view.check_if(&check, has_file) } else { view.decide(&check, Query::Update) })
+    let abilities = Abilities { asks_user: app.is_on_demand(), ..Abilities::default() };
+    Some(if app.wants_update() {
+        view.check_if(&check, abilities, has_file)
+    } else {
+        view.decide(&check, Query::Update, abilities)
+    })
 }
 
 /// Converts an app's events. They probably concern the offered release, or the running one after the update.
@@ -137,7 +143,9 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
     let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device().is_empty());
     let Some(product) = known else { return Vec::new() };
     let Ok(check) = app.to_check(product.id.as_str()) else { return Vec::new() };
-    let offered = view.decide(&check, Query::Update).offer.and_then(|offer| offer.release());
+    // Only an update that the user has started can have events while it needs agreement.
+    let abilities = Abilities { asks_user: app.is_on_demand(), ..Abilities::default() };
+    let offered = view.decide(&check, Query::Update, abilities).offer.and_then(|offer| offer.release());
     let runs = running(view.catalog(), product, app.version(), check.attribute("cohort"));
     let event = |update: tidegate_dialects::omaha::UpdateEvent| {
         let release = if update.is_after_update { Some(runs.clone()?) } else { offered.map(str::to_owned) };
@@ -159,9 +167,9 @@ fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> 
 /// The newest release of the product that has this version, preferably in the cohort `track`, or else in the default one.
 fn running(catalog: &Catalog, product: &Product, version: &str, track: Option<&str>) -> Option<String> {
     // Omaha clients write versions with four parts.
-    let version = VersionText::new(version).ok()?.normalized(product.version_scheme)?;
+    let is_it = |own| product.scheme().is_same(own, version);
     let releases = catalog.releases().values().filter(|release| release.body.product == product.id && release.body.linked);
-    let has_it = releases.filter(|release| version_of(catalog, release.body.id.as_str(), "") == Some(version.as_str()));
+    let has_it = releases.filter(|release| version_of(catalog, release.body.id.as_str(), "").is_some_and(is_it));
     has_it
         .max_by_key(|release| {
             (

@@ -12,7 +12,7 @@ use crate::request_origin::FORWARDED_PREFIX;
 use crate::response::header;
 
 /// Forwarded request headers.
-const HEADERS: [&str; 5] = ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match"];
+const HEADERS: [&str; 6] = ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match", "x-men-signature"];
 
 /// Marks a request from an edge that serves files only at `/v1/payloads/SHA256`. Newer edges always send their path prefix.
 pub(crate) const OLD_EDGE: &str = "x-tidegate-old-edge";

@@ -86,7 +86,7 @@ pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url
     if ignores_hardware {
         items.iter_mut().for_each(|item| files::prefer_intel(item.artifacts.to_mut()));
     }
-    items.sort_by(|a, b| compare_versions(product.version_scheme, b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
+    items.sort_by(|a, b| compare_versions(product.scheme(), b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
     Exported { xml: write::feed(&product.id, &items), warnings }
 }
 

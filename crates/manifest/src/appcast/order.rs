@@ -2,10 +2,11 @@
 
 use std::cmp::Ordering;
 
-use tidegate_model::{Version, VersionScheme, VersionText};
+use tidegate_model::{Scheme, VersionText};
 
 /// Orders by version precedence, falling back to string order.
-pub fn compare_versions(scheme: VersionScheme, a: &VersionText, b: &VersionText) -> Ordering {
-    let read = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
+pub fn compare_versions(scheme: impl Into<Scheme>, a: &VersionText, b: &VersionText) -> Ordering {
+    let scheme = scheme.into();
+    let read = |text: &VersionText| scheme.version(text.as_str());
     read(a).zip(read(b)).and_then(|(a, b)| a.precedence(&b)).unwrap_or_else(|| a.cmp(b))
 }

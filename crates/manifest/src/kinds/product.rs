@@ -1,6 +1,6 @@
 //! Products.
 
-use tidegate_model::{AttestationKind, CohortId, Product, ProductId, Protocol, Retry, VersionScheme};
+use tidegate_model::{AttestationKind, CohortId, Feature, Product, ProductId, Retry, Scheme, Updater};
 
 use super::Manifest;
 use crate::decode::fields::Fields;
@@ -11,8 +11,11 @@ use crate::print::value::Value;
 impl Manifest for Product {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(ProductId::new));
-        Some(Product {
-            version_scheme: fields.optional("version_scheme", word(VersionScheme::NAMES)).unwrap_or(VersionScheme::SemVer),
+        let scheme = fields.optional("version_scheme", word(Scheme::NAMES)).unwrap_or_default();
+        let updaters = fields.optional("protocols", set(word(Updater::NAMES))).unwrap_or_default();
+        let has_boards = fields.optional("per_board", flag).unwrap_or(false);
+        let mut product = Product {
+            version_scheme: scheme.released(),
             allow_unregistered: fields.optional("allow_unregistered", flag).unwrap_or(false),
             default_cohort: fields.optional("default_cohort", checked(CohortId::new)),
             max_staleness: fields.optional("max_staleness", span),
@@ -26,10 +29,14 @@ impl Manifest for Product {
             retry: fields.optional("retry", nested(read_retry)),
             flatten_reasons: fields.optional("flatten_reasons", flag).unwrap_or(false),
             version_identifies_release: fields.optional("version_identifies_release", flag),
-            protocols: fields.optional("protocols", set(word(Protocol::NAMES))).unwrap_or_default(),
+            protocols: Default::default(),
             gateway_token_sha256: fields.optional("gateway_token_sha256", text),
             id: id?,
-        })
+        };
+        let features = [(Feature::NaturalVersions, scheme == Scheme::Natural), (Feature::Boards, has_boards)];
+        features.into_iter().filter(|(_, is_on)| *is_on).for_each(|(feature, _)| product.set(feature, true));
+        updaters.into_iter().for_each(|updater| product.enable(updater));
+        Some(product)
     }
 
     fn print(&self, map: Map) -> Map {
@@ -38,11 +45,12 @@ impl Manifest for Product {
             .map(|retry| Map::default().put("limit", Value::number(retry.limit)).text("backoff", retry.backoff).into_value());
         let window = (self.active_window != Product::ACTIVE_WINDOW_DEFAULT).then_some(self.active_window);
         map.text("id", &self.id)
-            .text("version_scheme", self.version_scheme.as_str())
+            .text("version_scheme", self.scheme().as_str())
+            .flag("per_board", self.has(Feature::Boards))
             .flag("allow_unregistered", self.allow_unregistered)
             .optional_text("default_cohort", self.default_cohort.as_ref())
             .optional_text("max_staleness", self.max_staleness)
-            .some_texts("required_attestations", &self.required_attestations)
+            .some_texts("required_attestations", self.attestations())
             .optional_text("poll_interval", self.poll_interval)
             .some_texts("trusted_keys", &self.trusted_keys)
             .flag("client_phased", self.client_phased)
@@ -50,7 +58,7 @@ impl Manifest for Product {
             .optional("retry", retry)
             .flag("flatten_reasons", self.flatten_reasons)
             .optional("version_identifies_release", self.version_identifies_release.map(Value::Bool))
-            .some_texts("protocols", self.protocols.iter().map(|protocol| protocol.as_str()))
+            .some_texts("protocols", self.updaters().map(Updater::as_str))
             .optional_text("gateway_token_sha256", self.gateway_token_sha256.as_ref())
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn canonical(table: Table, name: &str) -> Option<&'static str> {
 }
 
 /// Splits at ASCII separators, except within `x86_64` and `x86-64`.
-pub(super) fn words<'a>(mut text: &'a str, separators: &'static [char]) -> impl Iterator<Item = &'a str> {
+pub(super) fn words<'a>(mut text: &'a str, separators: &'static [char]) -> impl Iterator<Item = &'a str> + Clone {
     std::iter::from_fn(move || {
         text = text.trim_start_matches(|letter: char| letter.is_whitespace() || separators.contains(&letter));
         let kept = text.get(..6).filter(|start| canonical(&ARCHITECTURES[..1], start).is_some()).map_or(0, str::len);

@@ -6,8 +6,8 @@ use super::{BundleConflict, NewRelease, Notice, Refusal, Request};
 use crate::release;
 
 /// The existing bundle of the version, or a new one.
-pub(super) fn resolve(Request { wanted, cx, environment, .. }: &Request<'_>) -> Result<Bundle, Refusal> {
-    let new = release::bundle(&environment.target, &wanted.version, wanted.artifacts.clone(), None)?;
+pub(super) fn resolve(Request { wanted, cx, environment, version, .. }: &Request<'_>) -> Result<Bundle, Refusal> {
+    let new = release::bundle(&environment.target, version.as_str(), wanted.artifacts.clone(), None)?;
     match cx.catalog.bundles().get(&new.id) {
         Some(stored) => require_same_files(wanted, &stored.body).map(|()| stored.body.clone()),
         None if new.artifacts.is_empty() => {
@@ -26,6 +26,14 @@ pub(super) fn require_same_files(wanted: &NewRelease, bundle: &Bundle) -> Result
         Some(BundleConflict::Product(bundle.product.clone()))
     };
     conflict.map_or(Ok(()), |conflict| Err(Refusal::BundleExists(bundle.id.clone(), conflict)))
+}
+
+/// Whether the devices of a first release need their versions named. Phones compare builds themselves.
+pub(super) fn needs_known_versions(Request { wanted, cx, .. }: &Request<'_>) -> bool {
+    let is_replaced = |bundle: &Bundle| bundle.product == wanted.product && bundle.artifacts.is_empty();
+    wanted.replaces.is_empty()
+        && wanted.artifacts.iter().all(|file| file.parameter(tidegate_model::hardware::parameter::BUILT_AT).is_none())
+        && !cx.catalog.bundles().values().any(|stored| is_replaced(&stored.body))
 }
 
 /// The signed files that another version has too. An app contains its version, so it would install such a file repeatedly.

@@ -1,8 +1,8 @@
 //! Plans a repeated request: only what is still missing, which may be to publish the release or to add targets.
 
 use tidegate_model::{
-    Command, Document, GraphPlacement, Invalid, Policy, Release, RolloutState, Selector, Spec, Stage, Stored, Transition, Verb,
-    continuous, waitlist,
+    Command, Document, GraphPlacement, Invalid, Policy, Release, ReleaseSpec, RolloutState, Selector, Spec, Stage, Stored,
+    Transition, Verb, continuous, waitlist,
 };
 
 use super::order::Allowed;
@@ -14,9 +14,14 @@ pub(super) fn plan(request: &Request<'_>, stored: &Stored<Release>) -> Result<Pl
     require_same_release(request, release)?;
     cx.catalog.bundles().get(&release.bundle).map_or(Ok(()), |stored| bundle::require_same_files(wanted, &stored.body))?;
     let mut plan = Plan { selector: environment.selector.clone(), ..Plan::keep(release) };
-    request.product_update().into_iter().for_each(|product| plan.write(product));
-    request.no_rollback_mark(&release.bundle).into_iter().for_each(|spec| plan.write(Document { spec, expected_version: None }));
+    request.product_update(None).into_iter().for_each(|product| plan.write(product));
+    let marks = request.marks(&release.bundle).into_iter().chain(request.replaced_versions()?);
+    marks.for_each(|spec| plan.write(Document { spec, expected_version: None }));
     add_targets(request, stored, &mut plan)?;
+    let described = Some(request.described(ReleaseSpec::of(release))).filter(|spec| *spec != ReleaseSpec::of(release));
+    // An earlier step may have raised the revision.
+    let expected_version = (plan.action == Action::Keep).then_some(stored.version);
+    described.into_iter().for_each(|spec| plan.write(Document { spec: Spec::Release(Box::new(spec)), expected_version }));
     if !wanted.draft && rollout.state == RolloutState::Draft {
         let (supersede, insert_unphased) = (wanted.supersede, wanted.insert_unphased);
         transition::prepare_draft(cx, stored, Allowed { supersede, insert_unphased }, &mut plan)?;

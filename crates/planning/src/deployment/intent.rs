@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{
-    Artifact, CohortId, Invalid, MaxUnavailable, MetricLimit, Ppm, ProductId, Protocol, ReleaseId, Selector, Span, Transition,
+    Artifact, CohortId, Invalid, MaxUnavailable, MetricLimit, Ppm, ProductId, ReleaseId, Selector, Span, Timestamp, Transition,
+    Updater,
 };
 
 /// The input of the release operation.
@@ -47,7 +48,7 @@ pub struct NewRelease {
     /// The ID of the release, unless it is derived.
     pub id: Option<ReleaseId>,
     /// Protocols to enable on the product.
-    pub protocols: BTreeSet<Protocol>,
+    pub protocols: BTreeSet<Updater>,
     /// Refuse to add the release to an existing product.
     pub new_product: bool,
     /// Use the defaults of `release create` instead of those of `deploy`.
@@ -62,6 +63,16 @@ pub struct NewRelease {
     pub max_unavailable: Option<MaxUnavailable>,
     /// The changes of device metrics that stop the rollout.
     pub metrics: BTreeMap<String, MetricLimit>,
+    /// Release notes.
+    pub notes: String,
+    /// The user must agree.
+    pub ask: bool,
+    /// From when the release installs without that.
+    pub deadline: Option<Timestamp>,
+    /// Older versions that were never released here, and have no order that says so.
+    pub replaces: BTreeSet<String>,
+    /// Give each board a release of its own, even if one would do.
+    pub per_board: bool,
 }
 
 impl NewRelease {
@@ -90,6 +101,11 @@ impl NewRelease {
             no_rollback: None,
             max_unavailable: None,
             metrics: BTreeMap::new(),
+            notes: String::new(),
+            ask: false,
+            deadline: None,
+            replaces: BTreeSet::new(),
+            per_board: false,
         }
     }
 
@@ -104,6 +120,8 @@ impl NewRelease {
             ("time_based", "needs a bake time, and must not be combined with stages or gate settings")
         } else if self.auto_rollback && (self.no_rollback.is_some() || self.insert_unphased) {
             ("auto_rollback", "must not be combined with no_rollback or insert_unphased")
+        } else if self.deadline.is_some() && !self.ask {
+            ("deadline", "needs ask")
         } else if self.supersede && self.draft {
             ("supersede", "must not be combined with draft")
         } else if self.manual && self.bake.is_none() && (self.max_failure_share.is_some() || self.min_sample.is_some()) {

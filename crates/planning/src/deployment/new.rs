@@ -2,7 +2,7 @@
 
 use tidegate_machine::stages::can_continue_behind;
 use tidegate_model::withdrawal::rollback_since;
-use tidegate_model::{Command, Document, Release, RolloutState, Spec, StageState, Transition, Verb, continuous};
+use tidegate_model::{Command, Document, Release, RolloutState, Scheme, Spec, StageState, Transition, Verb, Version, continuous};
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
@@ -49,14 +49,28 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         let held = graph::published(cx.catalog, target).into_iter().filter(are_silent);
         plan.notices.extend(held.map(|held| Notice::OvertakesHeld(held.id.clone())));
     }
-    plan.notices.extend((!new_objects.is_empty()).then(|| Notice::CohortCreated(target.cohort.clone())));
+    let created = if target.board.is_some() { Notice::BoardCohortCreated } else { Notice::CohortCreated };
+    plan.notices.extend((!new_objects.is_empty()).then(|| created(target.cohort.clone())));
 
-    let mut spec = release::release_spec(target, id.clone(), bundle.id.clone(), version);
+    let mut spec = request.described(release::release_spec(target, id.clone(), bundle.id.clone(), version));
+    let published = graph::published(cx.catalog, target);
+    let order = |it: &Release| target.scheme.version(it.version.as_ref()?.as_str());
+    match target.scheme.version(version.as_str()) {
+        // It follows builds that differ from it only in a commit hash.
+        Some(Version::SemVer(own)) if target.scheme == Scheme::Natural => {
+            if published.iter().any(|it| order(it) == Some(Version::SemVer(own.clone()))) {
+                spec.version_requirement = Some(format!("<={own}"));
+            }
+        }
+        None if published.is_empty() && new_objects.len() < 2 && bundle::needs_known_versions(request) => {
+            plan.notices.push(Notice::Unordered(version.clone()));
+        }
+        _ => {}
+    }
     next.iter().for_each(|next| graph::insert_before(cx.catalog, next, &mut spec));
-    let mark = request.no_rollback_mark(&bundle.id);
-    let own = [Spec::Bundle(bundle), Spec::Release(Box::new(spec))];
-    plan.documents =
-        documents(request, own.into_iter().chain(mark).chain(policy.map(|policy| Spec::Policy(policy.of(id.clone())))));
+    let mark = request.marks(&bundle.id);
+    let own = request.replaced_versions()?.into_iter().chain([Spec::Bundle(bundle), Spec::Release(Box::new(spec))]);
+    plan.documents = documents(request, own.chain(mark).chain(policy.map(|policy| Spec::Policy(policy.of(id.clone())))));
     plan.push(Command::Apply(plan.documents.iter().map(|document| guarded(request, document, becomes_latest)).collect()));
     if !wanted.draft {
         let verb = Verb::Publish { supersede: wanted.supersede, insert_unphased: next.is_some() };
@@ -67,7 +81,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
 
 /// The product and cohort, if they change, followed by the release's `own` objects.
 fn documents(request: &Request<'_>, own: impl Iterator<Item = Spec>) -> Vec<Document> {
-    let (Environment { target, new_objects, .. }, product) = (&request.environment, request.product_update());
+    let (Environment { target, new_objects, .. }, product) = (&request.environment, request.product_update(None));
     let mut containers = release::containers(target);
     containers.retain(|spec| product.is_none() || !matches!(spec, Spec::Product(_)));
     let specs = containers.into_iter().chain(new_objects.iter().cloned()).chain(own);

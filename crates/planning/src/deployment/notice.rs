@@ -17,6 +17,14 @@ pub enum Notice {
     Unchanged(ReleaseId, RolloutState),
     #[error("this environment gets its own cohort {0}, so that other devices keep their release")]
     CohortCreated(CohortId),
+    #[error("each new board gets its own cohort and canaries, such as {0}")]
+    BoardCohortCreated(CohortId),
+    #[error("a board is skipped: {}", .0.to_string().replace(". Nothing was changed", "").replace("nothing was changed: ", "").replace("\n  ", "; "))]
+    BoardSkipped(super::Refusal),
+    #[error(
+        "{0} has no order, so it follows earlier releases; name the versions that devices run now with --replaces, or they get no update"
+    )]
+    Unordered(VersionText),
     #[error("using the default policy of cohort {cohort}{}", if *.is_narrowed { ", with every stage narrowed by --to" } else { "" })]
     DefaultPolicyUsed { cohort: CohortId, is_narrowed: bool },
     #[error("{flag} replaces the default policy of cohort {cohort}")]
@@ -89,7 +97,9 @@ impl Notice {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Unchanged(..) => "UNCHANGED",
-            Self::CohortCreated(_) => "COHORT_CREATED",
+            Self::CohortCreated(_) | Self::BoardCohortCreated(_) => "COHORT_CREATED",
+            Self::BoardSkipped(_) => "BOARD_SKIPPED",
+            Self::Unordered(_) => "VERSION_UNORDERED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
             Self::ContinuesBehind(_) | Self::StaysBehind(_) => "CONTINUES_BEHIND",
@@ -122,6 +132,7 @@ impl Notice {
             self,
             Self::Unchanged(..)
                 | Self::CohortCreated(_)
+                | Self::BoardCohortCreated(_)
                 | Self::ContinuesBehind(_)
                 | Self::StaysBehind(_)
                 | Self::Supersedes(_)

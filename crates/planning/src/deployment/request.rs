@@ -1,9 +1,11 @@
 //! Resolves the product, cohort and release that a request is about.
 
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
+use tidegate_machine::settings::OS_IMAGES;
 use tidegate_model::{
-    CohortId, Document, Invalid, Override, OverrideTarget, Product, Protocol, ReleaseId, Selector, Span, Spec, Stored,
-    VersionText,
+    AttestationKind, AttestationSpec, Bundle, BundleId, CohortId, Document, Feature, InstallMode, Invalid, Override,
+    OverrideTarget, Product, ReleaseId, ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Updater, VersionText, updater,
+    withdrawal,
 };
 
 use super::{Context, NewRelease, Notice, Refusal};
@@ -27,7 +29,8 @@ pub(super) struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    pub fn resolve(wanted: &'a NewRelease, cx: &'a Context<'a>) -> Result<Self, Refusal> {
+    /// With a `board`, the release is for that board's cohort.
+    pub fn resolve(wanted: &'a NewRelease, cx: &'a Context<'a>, board: Option<&str>) -> Result<Self, Refusal> {
         wanted.validate()?;
         let product = cx.catalog.products().get(&wanted.product).map(|stored| &**stored);
         let mut target = match product {
@@ -36,23 +39,33 @@ impl<'a> Request<'a> {
                 Invalid::new("cohort", "", format!("must be set, because product {} has no default cohort", wanted.product))
             })?,
         };
-        if wanted.protocols.contains(&Protocol::Sparkle) {
+        if wanted.protocols.contains(&Updater::Sparkle) {
             target.choose_scheme(&wanted.version);
+        } else if target.is_new && cx.cluster_version >= OS_IMAGES {
+            target.scheme = Scheme::Natural;
         }
         let version = release::version(target.scheme, &wanted.version)?;
+        // A version keeps its first spelling.
+        let own = board.map_or_else(|| Ok(target.clone()), |name| target.of_board(name))?;
+        let stored = own.bundle_id(&version).ok().and_then(|id| cx.catalog.bundles().get(&id)?.body.version.clone());
+        let version = stored.filter(|it| target.scheme.is_same(it.as_str(), version.as_str())).unwrap_or(version);
         let is_routed = !wanted.manual && wanted.cohort.is_none();
         // A draft must not move devices, and a cohort counts as split off only with a derived release ID.
-        let may_split = !wanted.draft && wanted.id.is_none();
+        let may_split = !wanted.draft && wanted.id.is_none() && board.is_none();
         let own = is_routed.then(|| targeting::environment(cx.catalog, &target, &wanted.selector, &version, cx.now)).flatten();
         let environment = own.filter(|own| may_split || own.new_objects.is_empty()).unwrap_or_else(|| Environment {
             target: target.clone(),
             selector: wanted.selector.clone(),
             new_objects: Vec::new(),
         });
-        let source = if environment.new_objects.is_empty() {
-            (environment.target.cohort.clone(), environment.selector.clone())
-        } else {
-            (target.cohort, wanted.selector.clone())
+        let environment = match board {
+            Some(name) => targeting::of_board(cx.catalog, environment, name, &version, cx.now)?,
+            None => environment,
+        };
+        let source = match &environment.target.board {
+            _ if environment.new_objects.is_empty() => (environment.target.cohort.clone(), environment.selector.clone()),
+            Some((parent, _)) => (parent.clone(), environment.selector.clone()),
+            None => (target.cohort, wanted.selector.clone()),
         };
         let release = wanted.id.clone().map_or_else(|| targeting::release_id(cx.catalog, &environment.target, &version), Ok)?;
         Ok(Self { wanted, cx, environment, source, version, release, product })
@@ -63,14 +76,15 @@ impl<'a> Request<'a> {
         !self.wanted.manual || !self.wanted.selector.is_everybody()
     }
 
-    /// The product, if it gains protocols.
-    pub fn product_update(&self) -> Option<Document> {
-        let mut product =
-            self.product.map_or_else(|| release::new_product(&self.environment.target), |stored| stored.body.clone());
-        if self.wanted.protocols.is_subset(&product.protocols) {
+    /// The product, if it gains protocols or this feature.
+    pub fn product_update(&self, feature: Option<Feature>) -> Option<Document> {
+        let before = self.product.map_or_else(|| release::new_product(&self.environment.target), |stored| stored.body.clone());
+        let mut product = before.clone();
+        self.wanted.protocols.iter().for_each(|updater| product.enable(*updater));
+        feature.into_iter().for_each(|feature| product.set(feature, true));
+        if product == before {
             return None;
         }
-        product.protocols.extend(&self.wanted.protocols);
         Some(Document { spec: Spec::Product(product), expected_version: Some(self.product.map_or(0, |stored| stored.version)) })
     }
 
@@ -101,16 +115,53 @@ fn overridden(pin: &Override) -> Notice {
 }
 
 impl Request<'_> {
-    /// The mark that the bundle has no way back, if it is asked for and missing.
-    pub(super) fn no_rollback_mark(&self, bundle: &tidegate_model::BundleId) -> Option<tidegate_model::Spec> {
-        let kind = tidegate_model::AttestationKind::new(tidegate_model::withdrawal::NO_ROLLBACK).expect("the name is an id");
-        let is_marked = self.cx.catalog.attestations().values().any(|it| (&it.body.bundle, &it.body.kind) == (bundle, &kind));
-        let evidence = self.wanted.no_rollback.clone().filter(|_| !is_marked)?;
-        Some(tidegate_model::Spec::Attestation(tidegate_model::AttestationSpec {
-            bundle: bundle.clone(),
-            kind,
-            by: None,
-            evidence,
-        }))
+    /// The attestations that the request asks for, and the bundle lacks: that it has no way back, and its deadline.
+    pub(super) fn marks(&self, bundle: &BundleId) -> Vec<Spec> {
+        let all = self.cx.catalog.attestations().values().map(|stored| &stored.body);
+        let own = Vec::from_iter(all.filter(|it| it.bundle == *bundle));
+        let is_marked = own.iter().any(|it| it.kind.as_str() == withdrawal::NO_ROLLBACK);
+        let no_rollback =
+            self.wanted.no_rollback.clone().filter(|_| !is_marked).map(|why| (withdrawal::NO_ROLLBACK.to_owned(), why));
+        let deadline = self.wanted.deadline.filter(|at| tidegate_eligibility::deadline(&own) != Some(*at));
+        // An attestation cannot change, so a further deadline has a kind of its own.
+        let number = own.iter().filter(|it| it.kind.as_str().starts_with(updater::DEADLINE)).count() + 1;
+        let mark = |(kind, evidence): (String, String)| {
+            let kind = AttestationKind::new(&kind).expect("the name is an id");
+            Spec::Attestation(AttestationSpec { bundle: bundle.clone(), kind, by: None, evidence })
+        };
+        no_rollback
+            .into_iter()
+            .chain(deadline.map(|at| (format!("{}-{number}", updater::DEADLINE), at.to_string())))
+            .map(mark)
+            .collect()
+    }
+
+    /// A bundle without files for each version that the request replaces. Such a version precedes all releases.
+    pub(super) fn replaced_versions(&self) -> Result<Vec<Spec>, Refusal> {
+        let (target, mut specs) = (Target { board: None, ..self.environment.target.clone() }, Vec::new());
+        for text in &self.wanted.replaces {
+            if target.scheme != Scheme::Natural || target.scheme.is_same(text, self.version.as_str()) {
+                return Err(Invalid::new("replaces", text, "must be another version, and needs `version_scheme: natural`").into());
+            }
+            let bundle = release::bundle(&target, &text.trim().replace(' ', "+"), Vec::new(), None)
+                .map_err(|it| Invalid::from(it).at("replaces"))?;
+            let is_known =
+                |other: &Bundle| other.id == bundle.id || other.product == bundle.product && other.version == bundle.version;
+            specs.extend(
+                (!self.cx.catalog.bundles().values().any(|other| is_known(&other.body))).then(|| Spec::Bundle(bundle.clone())),
+            );
+        }
+        Ok(specs)
+    }
+
+    /// The release with the notes and the install mode that the request sets.
+    pub(super) fn described(&self, mut spec: ReleaseSpec) -> ReleaseSpec {
+        if !self.wanted.notes.is_empty() {
+            spec.notes.clone_from(&self.wanted.notes);
+        }
+        if self.wanted.ask && spec.install_mode == InstallMode::Auto {
+            spec.install_mode = InstallMode::Ask { auto_from: None };
+        }
+        spec
     }
 }

@@ -371,7 +371,7 @@ fn an_intent_survives_the_wire() {
         insert_unphased: true,
         draft: true,
         id: ReleaseId::new("r1").ok(),
-        protocols: [Protocol::Ddi].into(),
+        protocols: [Protocol::Ddi.into()].into(),
         new_product: true,
         manual: true,
         ..to("1.0.0", "test")

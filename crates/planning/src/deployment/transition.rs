@@ -4,7 +4,7 @@ use tidegate_machine::promotion::{self, admits_all_at_once};
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{
     CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
-    Span, Spec, Stored, Transition, Verb, VersionScheme, environment,
+    Scheme, Span, Spec, Stored, Transition, Verb, environment,
 };
 
 use super::order::{self, Allowed};
@@ -29,7 +29,7 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
         Verb::Promote { to, new_id, keep_version } => {
             let target = target(cx, source, to)?;
             // Only whole numbers have a next one.
-            let keep_version = *keep_version || target.scheme != VersionScheme::Integer;
+            let keep_version = *keep_version || target.scheme != Scheme::Integer;
             let releases = cx.catalog.releases().values().map(|stored| &stored.body);
             let taken = releases.filter(|other| other.product == source.product && other.cohort == *to);
             let taken = taken.filter_map(|other| other.version.clone());

@@ -1,8 +1,8 @@
 //! Converts intents and plans to and from the messages of `DeployService`.
 
 use tidegate_model::{
-    Catalog, CohortId, Invalid, MaxUnavailable, MetricLimit, ObjectRef, Ppm, ProductId, Protocol, ReleaseId, Selector, Span,
-    Transition,
+    Catalog, CohortId, Invalid, MaxUnavailable, MetricLimit, ObjectRef, Ppm, ProductId, ReleaseId, Selector, Span, Timestamp,
+    Transition, Updater,
 };
 use tidegate_proto::Malformed;
 use tidegate_proto::admin::v1 as admin;
@@ -38,17 +38,20 @@ pub fn intent(request: &admin::DeployRequest) -> Result<Intent, Invalid> {
 
 /// The response to `request`, without what a dry run finds out.
 pub fn response(request: &admin::DeployRequest, plan: &Plan, outcome: types::Outcome) -> admin::DeployResponse {
-    let action = match plan.action {
-        Action::Keep => admin::DeployAction::Keep,
-        Action::Draft => admin::DeployAction::Draft,
-        Action::Publish => admin::DeployAction::Publish,
-        Action::Widen => admin::DeployAction::Widen,
+    let board = |plan: &Plan| {
+        message!(BoardRelease {
+            release: plan.release.to_string(),
+            cohort: plan.cohort.to_string(),
+            bundle: plan.bundle.to_string(),
+            action: action(plan.action).into(),
+        })
     };
     message!(DeployResponse {
         release: plan.release.to_string(),
         cohort: plan.cohort.to_string(),
         bundle: plan.bundle.to_string(),
-        action: action.into(),
+        action: action(plan.action).into(),
+        boards: plan.boards.iter().map(board).collect(),
         outcome: Some(outcome),
         notices: plan.notices.iter().map(notice).collect(),
         selector: Some((&plan.selector).into()),
@@ -80,6 +83,15 @@ pub fn unchanged(Plan { bundle, release, .. }: &Plan, catalog: &Catalog, config_
     types::Outcome { config_version, objects: objects.collect(), warnings: Vec::new() }
 }
 
+fn action(action: Action) -> admin::DeployAction {
+    match action {
+        Action::Keep => admin::DeployAction::Keep,
+        Action::Draft => admin::DeployAction::Draft,
+        Action::Publish => admin::DeployAction::Publish,
+        Action::Widen => admin::DeployAction::Widen,
+    }
+}
+
 fn notice(notice: &Notice) -> admin::DeployNotice {
     message!(DeployNotice { code: notice.code().to_owned(), message: notice.to_string(), is_warning: notice.is_warning() })
 }
@@ -108,13 +120,18 @@ fn release_out(release: &NewRelease) -> admin::NewRelease {
         no_rollback: release.no_rollback.clone(),
         max_unavailable: release.max_unavailable.map(|limit| limit.to_string()),
         metrics: MetricLimit::print_all(&release.metrics),
+        notes: release.notes.clone(),
+        ask: release.ask,
+        deadline_ms: release.deadline.map(Timestamp::as_millis),
+        replaces: release.replaces.iter().cloned().collect(),
+        per_board: release.per_board,
     })
 }
 
 fn release_in(message: admin::NewRelease) -> Result<NewRelease, Invalid> {
     let at = |field: &'static str| move |invalid: Invalid| invalid.at(field);
     let protocol =
-        |name: &String| Protocol::parse(name).ok_or_else(|| Invalid::new("protocols", name, "is not a supported protocol"));
+        |name: &String| Updater::parse(name).ok_or_else(|| Invalid::new("protocols", name, "is not a supported protocol"));
     Ok(NewRelease {
         product: ProductId::new(&message.product).map_err(at("product"))?,
         version: message.version,
@@ -143,6 +160,11 @@ fn release_in(message: admin::NewRelease) -> Result<NewRelease, Invalid> {
             .transpose()
             .map_err(at("max_unavailable"))?,
         metrics: MetricLimit::parse_all(&message.metrics).map_err(at("metrics"))?,
+        notes: message.notes,
+        ask: message.ask,
+        deadline: message.deadline_ms.map(Timestamp::from_millis),
+        replaces: message.replaces.into_iter().collect(),
+        per_board: message.per_board,
     })
 }
 

@@ -5823,6 +5823,21 @@ pub struct NewRelease {
     /// The changes of device metrics that stop the rollout, such as "latency_ms=+20%".
     #[prost(string, repeated, tag = "22")]
     pub metrics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Release notes for users.
+    #[prost(string, tag = "23")]
+    pub notes: ::prost::alloc::string::String,
+    /// The user must agree before a device installs it.
+    #[prost(bool, tag = "24")]
+    pub ask: bool,
+    /// With `ask`: from when devices install it without asking, in Unix milliseconds.
+    #[prost(int64, optional, tag = "25")]
+    pub deadline_ms: ::core::option::Option<i64>,
+    /// Older versions that devices run, that were never released here, and whose text has no order. Needs natural versions.
+    #[prost(string, repeated, tag = "26")]
+    pub replaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Give each board of the artifacts a release of its own, even if one would do. A request has at most 100 boards.
+    #[prost(bool, tag = "27")]
+    pub per_board: bool,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5860,6 +5875,22 @@ pub struct DeployResponse {
     /// In a dry run that would change something, if the node has the fleet state.
     #[prost(message, optional, tag = "12")]
     pub preview: ::core::option::Option<DeployPreview>,
+    /// If the artifacts are for several releases: each of them. The fields above then describe one, and there is no preview.
+    #[prost(message, repeated, tag = "13")]
+    pub boards: ::prost::alloc::vec::Vec<BoardRelease>,
+}
+/// The release of one board.
+#[non_exhaustive]
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BoardRelease {
+    #[prost(string, tag = "1")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cohort: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(enumeration = "DeployAction", tag = "4")]
+    pub action: i32,
 }
 #[non_exhaustive]
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -111,17 +111,20 @@ pub struct Push {
 
 #[derive(Debug, Args)]
 pub struct Deploy {
-    /// Files that devices install, each `PATH[,platform=OS-ARCH][,signature=PATH]`, or the output directory of electron-builder or Tauri
+    /// Files that devices install, each `PATH[,platform=OS-ARCH][,board=NAME][,from=BUILD][,signature=PATH]`, or the output directory of
+    /// electron-builder or Tauri. Android OTA packages, .swu, .raucb and .mender files state their own version, boards and source build
     #[arg(required = true)]
     pub file: Vec<PathBuf>,
     #[command(flatten)]
     pub protocols: super::release::Protocols,
+    #[command(flatten)]
+    pub offer: super::release::Offer,
     /// Product ID; created if it does not exist
     #[arg(long, value_name = "PRODUCT", add = complete::products())]
     pub product: String,
-    /// Version of the release, e.g. 1.3.0
+    /// Version of the release, e.g. 1.3.0; by default the one that the files state
     #[arg(long = "version", value_name = "VERSION")]
-    pub number: String,
+    pub number: Option<String>,
     #[command(flatten)]
     pub targets: Targets,
     /// Target cohort; defaults to the cohort of the environment in --to, or else the product's default cohort

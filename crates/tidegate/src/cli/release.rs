@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
-use tidegate_model::{Protocol, Span};
+use tidegate_model::{Span, Updater};
 
 use super::trust::Sign;
 use super::{RequestId, Yes};
@@ -77,12 +77,29 @@ pub struct Deltas {
 pub struct Protocols {
     /// Also enable the protocol of another updater on the product (repeatable); ddi is that of hawkBit
     #[arg(long = "protocol", value_name = "NAME", value_delimiter = ',', value_parser = protocol())]
-    pub enable: Vec<Protocol>,
+    pub enable: Vec<Updater>,
 }
 
-fn protocol() -> impl clap::builder::TypedValueParser<Value = Protocol> {
-    let names = PossibleValuesParser::new(Protocol::ALL.map(Protocol::as_str));
-    names.map(|name| Protocol::ALL.into_iter().find(|protocol| protocol.as_str() == name).expect("clap has checked the name"))
+fn protocol() -> impl clap::builder::TypedValueParser<Value = Updater> {
+    let names = PossibleValuesParser::new(Updater::ALL.map(Updater::as_str));
+    names.map(|name| Updater::parse(&name).expect("clap has checked the name"))
+}
+
+/// What a release tells devices and their users.
+#[derive(Clone, Debug, Args)]
+pub struct Offer {
+    /// Release notes for users, or @FILE to read them
+    #[arg(long, value_name = "TEXT")]
+    pub notes: Option<String>,
+    /// Install only after the user has agreed
+    #[arg(long)]
+    pub ask: bool,
+    /// With --ask: install without asking from this time on, e.g. 2030-01-01T00:00:00Z
+    #[arg(long, value_name = "TIME", requires = "ask")]
+    pub deadline: Option<String>,
+    /// An older version that devices run, if it was never released here and has no order, such as a code name; repeatable
+    #[arg(long, value_name = "VERSION")]
+    pub replaces: Vec<String>,
 }
 
 /// The devices that a release is for.
@@ -119,12 +136,14 @@ pub struct ReleaseCreate {
     /// Target cohort; defaults to the product's default cohort
     #[arg(long, value_name = "COHORT", add = complete::cohorts())]
     pub cohort: Option<String>,
-    /// File that devices install, as `PATH[,platform=OS-ARCH][,signature=PATH]`, or the output directory of electron-builder or Tauri
+    /// File that devices install, as `PATH[,platform=OS-ARCH][,board=NAME][,from=BUILD][,signature=PATH]`, or the output directory of electron-builder or Tauri
     /// (repeatable); uploaded to the cluster unless --url is set
     #[arg(long, value_name = "PATH", required_unless_present = "sha256", conflicts_with_all = ["sha256", "size"])]
     pub file: Vec<PathBuf>,
     #[command(flatten)]
     pub protocols: Protocols,
+    #[command(flatten)]
+    pub offer: Offer,
     /// External download URL, or that of the directory of several files; --file then only supplies the size and digests
     #[arg(long, value_name = "URL", required_unless_present = "file")]
     pub url: Option<String>,

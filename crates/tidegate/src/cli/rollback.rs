@@ -6,7 +6,7 @@ use super::RequestId;
 use crate::complete;
 
 /// The release that a command acts on.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 #[command(group = clap::ArgGroup::new("which_product").required(true))]
 pub struct Which {
     /// Product ID
@@ -21,6 +21,9 @@ pub struct Which {
     /// Cohort, if several have releases of their own
     #[arg(long, value_name = "COHORT", conflicts_with = "env", add = complete::cohorts())]
     pub cohort: Option<String>,
+    /// Only this board, if each has a release of its own
+    #[arg(long, value_name = "NAME")]
+    pub board: Option<String>,
     /// Version or ID of the release; defaults to the newest
     #[arg(long = "version", value_name = "VERSION")]
     pub number: Option<String>,
@@ -48,7 +51,7 @@ pub struct Resume {
     pub yes: super::Yes,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub struct Rollback {
     #[command(flatten)]
     pub which: Which,

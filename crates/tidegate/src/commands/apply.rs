@@ -116,7 +116,9 @@ pub fn print_effects(output: Output, written: &Written, is_dry: bool) {
 
 /// Prints the warnings of a write.
 pub fn warn(written: &Written) {
-    for warning in &written.warnings {
+    // The releases of many boards can all have the same one.
+    let mut shown = std::collections::BTreeSet::new();
+    for warning in written.warnings.iter().filter(|warning| shown.insert(&warning.message)) {
         note(format!("warning: {}: {}", warning.code, warning.message));
     }
 }

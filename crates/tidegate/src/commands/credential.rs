@@ -6,7 +6,9 @@ use std::path::Path;
 use futures_util::future::join_all;
 use tidegate_client::{Client, Consistency};
 use tidegate_machine::limits::REVOCATIONS_MAX;
-use tidegate_model::{BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, PublicKey};
+use tidegate_model::{
+    BatchId, DeviceKey, Enrolment, IdentityMode, JoinRole, ObjectRef, Product, ProductChange, ProductId, PublicKey,
+};
 use tidegate_platform::{OsRandom, Random as _, csv};
 use tidegate_signing::{Claims, SigningKey, parse_public_key};
 

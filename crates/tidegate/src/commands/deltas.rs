@@ -53,7 +53,7 @@ pub async fn add(client: &Client, bundle: &mut Bundle, files: &[LocalFile], coun
 }
 
 async fn add_for(client: &Client, bundle: &mut Bundle, (file, own): (&LocalFile, &Artifact), count: usize) {
-    let installed = installed(client, &bundle.product, own.target()).await;
+    let installed = installed(client, &bundle.product, own).await;
     let installed = installed.map_err(|failure| note(format!("warning: skipped the deltas: {failure}"))).unwrap_or_default();
     let mut bases =
         Vec::from_iter(installed.iter().filter(|old| old.sha256 != own.sha256 && BYTES.contains(&old.size)).take(count));
@@ -98,7 +98,7 @@ async fn is_missing(client: &Client, artifact: &Artifact) -> Outcome<bool> {
 }
 
 /// The hosted files that devices run, most common first.
-async fn installed(client: &Client, product: &ProductId, platform: Platform<'_>) -> Outcome<Vec<Artifact>> {
+async fn installed(client: &Client, product: &ProductId, new: &Artifact) -> Outcome<Vec<Artifact>> {
     let mut counts = lookup::installed_versions(client, product).await?;
     counts.sort_by_key(|count| std::cmp::Reverse(count.devices));
     let mut files: Vec<Artifact> = Vec::new();
@@ -112,7 +112,8 @@ async fn installed(client: &Client, product: &ProductId, platform: Platform<'_>)
         if bundle.body.state == BundleState::Recalled {
             continue;
         }
-        if let Some(only) = only_file(&bundle.body, platform)
+        if let Some(only) = only_file(&bundle.body, new.target())
+            && (only.boards().next().is_none() || only.boards().any(|board| new.boards().any(|own| own == board)))
             && files.iter().all(|file| file.sha256 != only.sha256)
         {
             files.push(only.clone());

@@ -1,6 +1,7 @@
 //! `deploy`: `release create --publish`, followed by a wait until the targets run the release.
 
 mod absent;
+mod boards;
 mod result;
 
 use std::time::{Duration, Instant};
@@ -10,7 +11,7 @@ use tidegate_manifest::print::Value;
 use tidegate_planning::wait::was_gate_skipped;
 
 use super::change;
-use super::release::{Caller, Created, create};
+use super::release::{Caller, Created, create, images, inputs};
 use super::rollout::wait;
 use crate::cli::Output;
 use crate::cli::bundle::Deploy;
@@ -21,8 +22,10 @@ use crate::output::{note, text};
 /// Uploads the file, publishes a release, and waits until the last gate for its targets has passed. Repeating it resumes the wait.
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
     let mut timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
+    let inputs = inputs::find(&arguments.file, arguments.number.as_deref())?;
     let release = ReleaseCreate {
-        number: arguments.number.clone(),
+        number: arguments.number.clone().map_or_else(|| images::version(&inputs), Ok)?,
+        offer: arguments.offer.clone(),
         product: Some(arguments.product.clone()),
         new_product: false,
         cohort: arguments.cohort.clone(),
@@ -49,23 +52,30 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         dry_run: arguments.dry_run,
         request: arguments.request.clone(),
     };
-    let Created { release, until, selector } = match create(client, output, &release, Caller::Deploy).await {
-        Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => {
-            note(format!("{message}; waiting (it stays open if this command ends)"));
-            let started = Instant::now();
-            tokio::select! {
-                approved = change::approved(client, id) => approved?,
-                () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => return Err(Failure::AwaitsReview(id, message)),
+    let mut caller = Caller::Deploy;
+    // Many boards take several proposals.
+    let created = loop {
+        match create(client, output, (&release, &inputs), caller).await {
+            Err(Failure::AwaitsReview(id, message)) if !arguments.no_wait => {
+                note(format!("{message}; waiting (it stays open if this command ends)"));
+                let started = Instant::now();
+                tokio::select! {
+                    approved = change::approved(client, id) => approved?,
+                    () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => return Err(Failure::AwaitsReview(id, message)),
+                }
+                note(format!("change {id} was approved and executed; continuing with that release"));
+                (timeout, caller) = (timeout.map(|timeout| timeout.saturating_sub(started.elapsed())), Caller::ApprovedDeploy);
             }
-            note(format!("change {id} was approved and executed; continuing with that release"));
-            timeout = timeout.map(|timeout| timeout.saturating_sub(started.elapsed()));
-            create(client, output, &release, Caller::ApprovedDeploy).await?
+            created => break created?,
         }
-        created => created?,
     };
     if arguments.dry_run || arguments.no_wait {
-        return Ok(());
+        return created.require_all_boards();
     }
+    if !created.boards.is_empty() {
+        return boards::wait(client, &arguments.product, &created.boards, timeout).await.and(created.require_all_boards());
+    }
+    let Created { release, until, selector, .. } = created;
     let reached = tokio::select! {
         reached = wait::wait_until(client, &release, &until, timeout) => reached?,
         _ = tokio::signal::ctrl_c() => {

@@ -48,3 +48,4 @@ pub mod test;
 pub mod token;
 pub mod trust;
 pub mod upload;
+mod which;

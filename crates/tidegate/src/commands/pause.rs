@@ -1,12 +1,14 @@
 //! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
 
-use tidegate_client::{Client, Consistency};
+use tidegate_client::{Client, Consistency, Run};
+use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{CatalogChange, CohortId, ObjectRef, ProductId, ReleaseId, RolloutState};
-use tidegate_planning::graph;
-use tidegate_planning::rollback::Selection;
+use tidegate_model::{Command, ObjectRef, Release, ReleaseId, RolloutState, Transition, Verb};
+use tidegate_planning::{graph, plural};
 
+use super::backup::abridged;
 use super::rollout::rollout;
+use super::{apply, which};
 use crate::cli::rollback::{Resume, Which};
 use crate::cli::rollout::IfNeeded;
 use crate::cli::{Output, Rollout, TransitionArgs};
@@ -15,6 +17,14 @@ use crate::lookup;
 use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
+    let which = &match &which::of_boards(client, which, Some(RolloutState::Active)).await?[..] {
+        [] => which.clone(),
+        [one] => which::only(which, one),
+        several => {
+            let live = several.iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed));
+            return transition_all(client, output, which, live, (Verb::Pause, "paused")).await;
+        }
+    };
     let (on, behind) = resolve(client, which).await?;
     rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
     for id in behind {
@@ -24,6 +34,29 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
+    let which = &match &which::of_boards(client, which, Some(RolloutState::Paused)).await?[..] {
+        [] => which.clone(),
+        [one] => which::only(which, one),
+        several => {
+            let paused = several.iter().filter(|it| it.rollout.state == RolloutState::Paused);
+            let (failed, others): (Vec<_>, Vec<_>) = paused.partition(|it| it.rollout.gate_failed && !acknowledge);
+            if !failed.is_empty() {
+                let ids = Vec::from_iter(failed.iter().map(|it| &it.id));
+                note(format!(
+                    "warning: these stay paused, because their gates have failed: {}; resume one with --board and --acknowledge",
+                    abridged(&ids)
+                ));
+            }
+            return transition_all(
+                client,
+                output,
+                which,
+                others.into_iter(),
+                (Verb::Resume { acknowledge: *acknowledge }, "resumed"),
+            )
+            .await;
+        }
+    };
     let (on, repeat) = (resolve(client, which).await?.0, IfNeeded { if_needed: true });
     let name = ObjectRef::Release(ReleaseId::new(&on.release).map_err(Failure::usage)?);
     let stored = client.get(&name, Consistency::Linearizable).await?.value;
@@ -37,17 +70,29 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
     rollout(client, output, &Rollout::Resume { on, yes: yes.clone(), acknowledge: *acknowledge, repeat }).await
 }
 
+/// Changes the rollouts of many boards, in few writes.
+async fn transition_all(
+    client: &Client,
+    output: Output,
+    which: &Which,
+    releases: impl Iterator<Item = &Release>,
+    (verb, done): (Verb, &str),
+) -> Outcome {
+    let step = |it: &Release| {
+        Command::Transition(Transition { reason: which.reason.clone(), ..Transition::new(it.id.clone(), verb.clone()) })
+    };
+    let commands = Vec::from_iter(releases.map(step));
+    for batch in commands.chunks(BATCH_MAX) {
+        apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
+    }
+    note(format!("{done} {}", plural(commands.len(), "board")));
+    Ok(())
+}
+
 /// The release, and the other active rollouts that have been overtaken in its cohort.
 async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<ReleaseId>)> {
-    let selection = Selection {
-        product: ProductId::new(which.product()).map_err(Failure::flag("PRODUCT"))?,
-        environment: which.env.clone(),
-        cohort: which.cohort.as_deref().map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?,
-        version: which.number.clone(),
-    };
-    let product = client.get(&ObjectRef::Product(selection.product.clone()), Consistency::Linearizable).await?;
-    let (mut catalog, _) = lookup::catalog(client, &selection.product).await?;
-    catalog.apply(&CatalogChange::Put(product.value));
+    let selection = which::selection(which)?;
+    let catalog = which::catalog(client, &selection.product).await?;
     let release = selection.resolve(&catalog).map_err(Failure::usage)?;
     let others =
         catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);

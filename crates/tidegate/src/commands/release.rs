@@ -1,25 +1,30 @@
 //! `release create`: uploads the files, and has the cluster plan and create the release.
 
 mod artifacts;
-mod inputs;
+mod boards;
+pub mod images;
+pub mod inputs;
 pub mod operation;
 mod protocols;
 mod retention;
 pub mod targets;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::Client;
-use tidegate_client::admin::v1::DeployAction;
-use tidegate_machine::settings::PROTOCOLS;
+use tidegate_client::admin::v1::{BoardRelease, DeployAction, DeployNotice};
+use tidegate_machine::settings::{OS_IMAGES, PROTOCOLS};
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
     Bundle, BundleId, CohortId, Document, MaxUnavailable, MetricLimit, ObjectKind, ObjectRef, Product, ProductId, Protocol,
     ReleaseId, Selector, Spec,
 };
 use tidegate_planning::deployment::NewRelease;
-use tidegate_planning::release::{Target, version};
+use tidegate_planning::plural;
+use tidegate_planning::release::Target;
 use tidegate_planning::wait::Until;
 
 use self::artifacts::Contents;
+use self::inputs::Input;
 use self::operation::Planned;
 use super::{apply, deltas, rollout, sign, upload};
 use crate::cli::Output;
@@ -28,12 +33,19 @@ use crate::cli::trust::Sign;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
 use crate::signer::Signer;
-use crate::{flags, lookup, names, time};
+use crate::{cli, files, flags, lookup, names, time};
+
+const BOARD_SKIPPED: &str = "BOARD_SKIPPED";
+/// Files that are uploaded at a time. Each waits for its replication.
+const UPLOADS_IN_FLIGHT_MAX: usize = 4;
 
 /// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
     match command {
-        Release::Create(arguments) => create(client, output, arguments, Caller::ReleaseCreate).await.map(drop),
+        Release::Create(arguments) => {
+            let inputs = inputs::find(&arguments.file, Some(&arguments.number))?;
+            create(client, output, (arguments, &inputs), Caller::ReleaseCreate).await?.require_all_boards()
+        }
         Release::Prune(arguments) => retention::prune(client, output, arguments).await,
         Release::Retention(arguments) => retention::retention(client, output, arguments).await,
     }
@@ -58,64 +70,162 @@ pub struct Created {
     pub until: Until,
     /// The targets within its cohort.
     pub selector: Selector,
+    /// If there are several releases, all of them. The fields above then describe one.
+    pub boards: Vec<BoardRelease>,
+    /// Boards that did not get the version, because they are stopped.
+    skipped: usize,
 }
 
 /// Creates the release, unless it exists with the same file. A failure changes no object, but an uploaded file is retained for a day.
-pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Created> {
+pub async fn create(
+    client: &Client,
+    output: Output,
+    (arguments, inputs): (&ReleaseCreate, &[Input]),
+    caller: Caller,
+) -> Outcome<Created> {
     let new_product =
         if caller != Caller::ReleaseCreate || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
     let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
-    let inputs = inputs::find(&arguments.file, &arguments.number)?;
-    target.protocols.extend(&arguments.protocols.enable);
-    let contents = artifacts::read(arguments, &inputs, &target.protocols)?;
+    target.protocols.extend(arguments.protocols.enable.iter().filter_map(|updater| updater.protocol()));
+    images::warn(inputs, arguments.number.trim());
+    let mut contents = artifacts::read(arguments, inputs, &target.protocols)?;
+    if inputs.iter().any(|input| input.image.is_some()) && lookup::cluster_version(client).await? < OS_IMAGES {
+        contents.drop_metadata(inputs)?;
+    }
     if arguments.signing.sign.is_none() && !arguments.signing.signers.commands.is_empty() {
         return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
     }
     let mut wanted = wanted(arguments, caller, &target, &contents)?;
-    wanted.protocols = protocols::to_enable(client, &target, &arguments.protocols.enable, &inputs).await?;
-
-    // The dry run refuses a release before its files are signed and uploaded.
-    let mut preview = operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some()).await?;
-    let is_kept = preview.plan.action() == DeployAction::Keep;
-    if caller != Caller::ApprovedDeploy {
-        preview.print_notices(&[]);
+    wanted.protocols = protocols::to_enable(client, &target, &arguments.protocols.enable, inputs).await?;
+    if wanted.cohort.is_none() {
+        wanted.cohort = protocols::cohort_of_channel(client, &target, inputs).await?;
     }
-    if !is_kept && (!wanted.manual || !wanted.selector.is_everybody()) {
-        preview.print_preview();
-    }
-    let documents = preview.plan.documents.drain(..).map(Document::try_from);
-    let documents: Vec<_> = documents.collect::<Result<_, _>>().map_err(anyhow::Error::new)?;
-    if arguments.dry_run {
-        print_dry_run(&preview, &documents, &contents);
-        return Created::of(preview);
-    }
-    // `--insert-unphased` is itself a confirmation.
-    if !arguments.yes.yes && !wanted.insert_unphased {
-        preview.confirm()?;
-    }
-    let mut bundle = None;
-    for document in &documents {
-        match &document.spec {
-            Spec::Product(product) => target.scheme = product.version_scheme,
-            Spec::Bundle(planned) => bundle = Some(planned.clone()),
-            _ => {} // The upload needs no other object.
+    let mut job = Job { client, output, arguments, caller, target, contents, shown: Vec::new(), is_confirmed: arguments.yes.yes };
+    let mut all: Option<Created> = None;
+    for request in boards::requests(&wanted) {
+        let mut created = job.run(request).await?;
+        if let Some(earlier) = all.take() {
+            created.boards.splice(0..0, earlier.boards);
+            created.skipped += earlier.skipped;
         }
+        all = Some(created);
     }
-    let stored = ObjectRef::Bundle(BundleId::new(&preview.plan.bundle).map_err(anyhow::Error::new)?);
-    let mut bundle = if let Some(bundle) = bundle { bundle } else { lookup::get(client, &stored).await? };
-    upload(client, arguments, &target, &contents, &mut bundle).await?;
-    wanted.artifacts = bundle.artifacts;
-
-    let done = operation::commit(client, &wanted.into(), &arguments.request).await?.map_err(operation::failure)?;
-    done.print_notices(&preview.plan.notices);
-    if !is_kept || !documents.is_empty() {
-        apply::report(output, &done.written, false);
-    } else if caller != Caller::ApprovedDeploy || output != Output::Table {
-        apply::print_effects(output, &done.written, false);
+    let created = all.expect("there is at least one request");
+    if !created.boards.is_empty() && !arguments.dry_run {
+        boards::report(output, &created.boards);
     }
-    let created = Created::of(done)?;
-    print_next_step(client, &created, preview.plan.action(), arguments, caller).await;
     Ok(created)
+}
+
+/// What the requests of one command share.
+struct Job<'a> {
+    client: &'a Client,
+    output: Output,
+    arguments: &'a ReleaseCreate,
+    caller: Caller,
+    target: Target,
+    contents: Contents,
+    shown: Vec<DeployNotice>,
+    is_confirmed: bool,
+}
+
+impl Job<'_> {
+    async fn run(&mut self, mut wanted: NewRelease) -> Outcome<Created> {
+        let Self { client, output, arguments, caller, .. } = *self;
+        // The dry run refuses a release before its files are signed and uploaded.
+        let mut preview = operation::preview(client, &wanted.clone().into(), arguments.signing.sign.is_some()).await?;
+        let (is_kept, is_one) = (preview.plan.action() == DeployAction::Keep, preview.plan.boards.is_empty());
+        preview.plan.notices.retain(|it| it.code == BOARD_SKIPPED || self.shown.iter().all(|shown| shown.code != it.code));
+        if caller != Caller::ApprovedDeploy {
+            preview.print_notices(&[]);
+        }
+        self.shown.extend(preview.plan.notices.iter().cloned());
+        if is_one && !is_kept && (!wanted.manual || !wanted.selector.is_everybody()) {
+            preview.print_preview();
+        }
+        let documents = preview.plan.documents.drain(..).map(Document::try_from);
+        let documents: Vec<_> = documents.collect::<Result<_, _>>().map_err(anyhow::Error::new)?;
+        if arguments.dry_run {
+            print_dry_run(&preview, &documents, &self.contents);
+            return Created::of(preview);
+        }
+        // `--insert-unphased` is itself a confirmation.
+        if !std::mem::replace(&mut self.is_confirmed, true) && !wanted.insert_unphased {
+            preview.confirm()?;
+        }
+        let mut bundles = self.bundles(&preview, &documents).await?;
+        self.upload(&bundles).await?;
+        if let [bundle] = &mut bundles[..]
+            && is_one
+        {
+            deltas::add(client, bundle, &self.contents.uploads, arguments.deltas.count).await?;
+            wanted.artifacts = std::mem::take(&mut bundle.artifacts);
+        }
+        let request = cli::RequestId { request_id: arguments.request.request_id.as_ref().map(|id| numbered(id, &wanted)) };
+        let done = operation::commit(client, &wanted.into(), &request).await?.map_err(operation::failure)?;
+        if !is_one {
+            apply::warn(&done.written);
+            return Created::of(done);
+        }
+        done.print_notices(&preview.plan.notices);
+        if !is_kept || !documents.is_empty() {
+            apply::report(output, &done.written, false);
+        } else if caller != Caller::ApprovedDeploy || output != Output::Table {
+            apply::print_effects(output, &done.written, false);
+        }
+        let created = Created::of(done)?;
+        print_next_step(client, &created, preview.plan.action(), arguments, caller).await;
+        Ok(created)
+    }
+
+    /// The planned or stored bundles of the plan's releases.
+    async fn bundles(&mut self, Planned { plan, .. }: &Planned, documents: &[Document]) -> Outcome<Vec<Bundle>> {
+        let mut planned = Vec::new();
+        for document in documents {
+            match &document.spec {
+                Spec::Product(product) => self.target.scheme = product.scheme(),
+                Spec::Bundle(bundle) => planned.push(bundle),
+                _ => {} // The upload needs no other object.
+            }
+        }
+        let mut bundles = Vec::new();
+        for id in plan.boards.iter().map(|board| &board.bundle).chain(plan.boards.is_empty().then_some(&plan.bundle)) {
+            bundles.push(match planned.iter().find(|bundle| bundle.id.as_str() == id) {
+                Some(bundle) => (*bundle).clone(),
+                None => lookup::get(self.client, &ObjectRef::Bundle(BundleId::new(id).map_err(anyhow::Error::new)?)).await?,
+            });
+        }
+        Ok(bundles)
+    }
+
+    /// Signs the files of the bundles if asked to, and uploads or repairs them.
+    async fn upload(&self, bundles: &[Bundle]) -> Outcome {
+        let Self { client, arguments, target, contents, .. } = self;
+        if let Sign { sign: Some(directory), signers } = &arguments.signing {
+            let signer = Signer::open(&target.product, directory, signers)?;
+            let typed = tidegate_planning::release::version(target.scheme, &arguments.number)?;
+            let stored = bundles.iter().find_map(|bundle| bundle.version.clone());
+            let version = stored.filter(|stored| target.scheme.is_same(stored.as_str(), typed.as_str())).unwrap_or(typed);
+            // The cluster has planned the bundles, and must not choose what is signed.
+            if let Some(other) = bundles.iter().find(|bundle| bundle.product != target.product) {
+                return Err(anyhow::anyhow!("the server returned a bundle of product {}", other.product).into());
+            }
+            let files = contents.artifacts.iter().map(|file| (file.size, file.sha256.clone())).collect();
+            let wanted = sign::Wanted { version: &version, scheme: target.scheme, files, security_epoch: None, revert_to: None };
+            sign::sign(client, &signer, bundles, &wanted).await?;
+        }
+        let digests =
+            std::collections::BTreeSet::from_iter(bundles.iter().flat_map(|bundle| &bundle.artifacts).map(|file| &file.sha256));
+        let files = contents.uploads.iter().filter(|file| digests.contains(&hex::encode(file.sha256)));
+        let at_once = if bundles.len() > 1 { UPLOADS_IN_FLIGHT_MAX } else { 1 };
+        stream::iter(files).map(|file| upload::upload(client, file)).buffered(at_once).try_collect().await
+    }
+}
+
+/// The requests of one command need different IDs.
+fn numbered(id: &str, wanted: &NewRelease) -> String {
+    let first = wanted.artifacts.iter().flat_map(|file| file.boards()).next().filter(|_| wanted.per_board);
+    first.map_or_else(|| id.to_owned(), |board| format!("{id}:{}", tidegate_model::board::id_part(board)))
 }
 
 impl Created {
@@ -124,7 +234,20 @@ impl Created {
             release: ReleaseId::new(&plan.release).map_err(anyhow::Error::new)?,
             until: plan.last_stage.map_or(Until::Finished, |index| Until::Passed(index as usize)),
             selector: Selector::try_from(plan.selector.unwrap_or_default()).map_err(anyhow::Error::new)?,
+            skipped: plan.notices.iter().filter(|notice| notice.code == BOARD_SKIPPED).count(),
+            boards: plan.boards,
         })
+    }
+
+    /// Fails if a board was skipped, so that a pipeline notices.
+    pub fn require_all_boards(&self) -> Outcome {
+        match self.skipped {
+            0 => Ok(()),
+            count => Err(Failure::Refused(format!(
+                "{BOARD_SKIPPED}: {} did not get this version; the others did",
+                plural(count, "stopped board")
+            ))),
+        }
     }
 }
 
@@ -151,34 +274,18 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         no_rollback: arguments.rollback.no_rollback.clone(),
         max_unavailable: max_unavailable.map_err(Failure::flag("--max-unavailable"))?,
         metrics: MetricLimit::parse_all(&arguments.limits.metric).map_err(Failure::flag("--metric"))?,
+        notes: arguments.offer.notes.as_deref().map(notes).transpose()?.unwrap_or_default(),
+        ask: arguments.offer.ask,
+        deadline: arguments.offer.deadline.as_deref().map(|text| time::parse_instant("deadline", text)).transpose()?,
+        replaces: arguments.offer.replaces.iter().cloned().collect(),
         ..NewRelease::new(target.product.clone(), &arguments.number, contents.artifacts.clone())
     })
 }
 
-/// Signs the files if asked to, uploads or repairs them, and adds their deltas to a new bundle.
-async fn upload(
-    client: &Client,
-    arguments: &ReleaseCreate,
-    target: &Target,
-    contents: &Contents,
-    bundle: &mut Bundle,
-) -> Outcome {
-    let Sign { sign: directory, signers } = &arguments.signing;
-    if let Some(directory) = directory {
-        let signer = Signer::open(&target.product, directory, signers)?;
-        let version = version(target.scheme, &arguments.number)?;
-        // The cluster has planned the bundle, and must not choose what is signed.
-        if bundle.product != target.product {
-            return Err(anyhow::anyhow!("the server returned a bundle of product {}", bundle.product).into());
-        }
-        let files = contents.artifacts.iter().map(|file| (file.size, file.sha256.clone())).collect();
-        let wanted = sign::Wanted { version: &version, scheme: target.scheme, files, security_epoch: None, revert_to: None };
-        sign::sign(client, &signer, std::slice::from_ref(bundle), &wanted).await?;
-    }
-    for file in &contents.uploads {
-        upload::upload(client, file).await?;
-    }
-    deltas::add(client, bundle, &contents.uploads, arguments.deltas.count).await
+fn notes(flag: &str) -> Outcome<String> {
+    let text =
+        flag.strip_prefix('@').map_or_else(|| Ok(flag.to_owned()), |path| files::read(path.as_ref()).map(|file| file.text))?;
+    Ok(text.trim().replace("\r\n", "\n"))
 }
 
 fn print_dry_run(preview: &Planned, documents: &[Document], contents: &Contents) {

@@ -13,7 +13,7 @@ use tidegate_model::{ObjectRef, Release, ReleaseId, RolloutState, Span};
 
 use self::progress::Progress;
 use super::rollout::wait;
-use super::{apply, change, release};
+use super::{apply, change, release, which};
 use crate::cli::Output;
 use crate::cli::rollback::Rollback;
 use crate::confirm;
@@ -26,6 +26,40 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs the command. Repeating it follows the same rollback.
 pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
+    let only = |release| Rollback { which: which::only(&arguments.which, release), ..arguments.clone() };
+    match &which::of_boards(client, &arguments.which, None).await?[..] {
+        [] => one(client, output, arguments).await,
+        [release] => one(client, output, &only(release)).await,
+        several => of_boards(client, output, arguments, several.iter().map(only).collect()).await,
+    }
+}
+
+/// Starts the rollbacks of all boards before it waits for any. One that is refused does not hold up the others.
+async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
+    if !arguments.yes && !arguments.dry_run && confirm::is_interactive() {
+        confirm::ask(&format!("Withdrawing is permanent. Roll back {} boards?", boards.len()))?;
+    }
+    let mut outcome = Ok(());
+    for no_wait in [true, false].into_iter().take(if arguments.no_wait || arguments.dry_run { 1 } else { 2 }) {
+        for board in &mut boards {
+            (board.yes, board.no_wait, board.which.request.request_id) = (true, no_wait, None);
+            match one(client, output, board).await {
+                Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
+                    if let Err(earlier) = std::mem::replace(&mut outcome, Err(failure)) {
+                        note(format!("error: {earlier}"));
+                    }
+                }
+                result => result?,
+            }
+        }
+        if outcome.is_err() {
+            break;
+        }
+    }
+    outcome
+}
+
+async fn one(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let timeout = wait::parse_timeout(arguments.max_wait.as_deref())?;
     let bake = arguments.bake.as_deref().map(|text| time::duration("--bake", text)).transpose()?;
     let mut request = request(arguments);

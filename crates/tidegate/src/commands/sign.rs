@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_client::Client;
 use tidegate_machine::retention::obsolete_bundles;
-use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, VersionScheme, VersionText};
+use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, Scheme, VersionText};
 use tidegate_planning::graph;
 use tidegate_planning::release::version;
 use tidegate_tuf::{Statement, Target, Targets};
@@ -19,7 +19,7 @@ use crate::signer::Signer;
 /// What the signer knows without the cluster. Only file names and platforms are taken from the bundle.
 pub struct Wanted<'a> {
     pub version: &'a VersionText,
-    pub scheme: VersionScheme,
+    pub scheme: Scheme,
     /// Size and SHA-256 of the local files.
     pub files: BTreeSet<(u64, String)>,
     pub security_epoch: Option<u64>,
@@ -77,7 +77,8 @@ fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: B
             bundle.product
         )));
     }
-    let statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };
+    let mut statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };
+    statement.sequence = statement.sequence.map(|_| targets.sequence(version, crate::time::now()));
     for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
         let (path, content) = ((version.to_owned(), file.name.clone()), (file.size, file.sha256.clone()));
         let is_signed = targets.files.get(&path).is_some_and(|signed| (signed.size, &signed.sha256) == (file.size, &file.sha256));
@@ -96,9 +97,17 @@ fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: B
 /// Signs the bundles of a version.
 pub async fn sign_bundle(client: &Client, arguments: &SignBundle) -> Outcome {
     let signer = Signer::of(&arguments.keys)?;
-    let scheme = lookup::get::<Product>(client, &ObjectRef::Product(signer.product.clone())).await?.version_scheme;
+    let scheme = lookup::get::<Product>(client, &ObjectRef::Product(signer.product.clone())).await?.scheme();
     let (number, mut bundles) =
         (version(scheme, &arguments.number)?, lookup::list::<Bundle>(client, ObjectKind::Bundle, Some(&signer.product)).await?);
+    let stored = Vec::from_iter(bundles.iter().filter_map(|bundle| bundle.version.clone()));
+    let spelled = |text: VersionText| {
+        let same = stored
+            .iter()
+            .find(|own| scheme == Scheme::Natural && !stored.contains(&text) && scheme.is_same(own.as_str(), text.as_str()));
+        same.cloned().unwrap_or(text)
+    };
+    let number = spelled(number);
     bundles.retain(|bundle| bundle.version.as_ref() == Some(&number) && !bundle.artifacts.is_empty());
     if bundles.is_empty() {
         return Err(Failure::Refused(format!(
@@ -110,7 +119,8 @@ pub async fn sign_bundle(client: &Client, arguments: &SignBundle) -> Outcome {
         .file
         .iter()
         .map(|path| LocalFile::read(path, &BTreeSet::new()).map(|file| (file.size, hex::encode(file.sha256))));
-    let reverts = arguments.revert_to.iter().filter(|text| *text != "none").map(|text| Ok(version(scheme, text)?.to_string()));
+    let reverts =
+        arguments.revert_to.iter().filter(|text| *text != "none").map(|text| Ok(spelled(version(scheme, text)?).to_string()));
     let revert_to = (!arguments.revert_to.is_empty()).then(|| reverts.collect::<Outcome<_>>()).transpose()?;
     let wanted = Wanted {
         version: &number,

@@ -28,8 +28,8 @@ impl Device<'_, '_> {
             return Ok(malformed(&format!("data: {bad}")));
         }
         let catalog = self.handler.with_snapshot(self.http, |view| view.catalog().clone()).await?;
-        let scheme = catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body.version_scheme;
-        let lost = self.change(|device| {
+        let scheme = catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body.scheme();
+        let lost = self.register.change(|device| {
             let before = device.attributes.clone();
             reported.clone().apply(device);
             let installed = device.installed.as_ref().and_then(|action| version_of(&catalog, &action.release, &action.bundle));

@@ -6,11 +6,13 @@ use tidegate_dialects::ddi::action::{self, CurrentOffer};
 use tidegate_dialects::ddi::{self, DdiDevice, Deployment, Fact};
 use tidegate_dialects::usable;
 use tidegate_eligibility::Reason;
-use tidegate_model::{Artifact, Bundle, BundleId, Protocol};
+use tidegate_model::hardware::has_several_boards;
+use tidegate_model::{Artifact, Bundle, Protocol, Span, Updater};
 
-use super::{ATTEMPTS_MAX, BUSY, Device};
+use super::Device;
 use crate::device_state::{DeviceStateView, ReadConsistency};
 use crate::problem::Refusal;
+use crate::protocols::register::{self, ATTEMPTS_MAX, BUSY};
 use crate::snapshot_view::SnapshotView;
 
 /// The request that causes a decision.
@@ -28,12 +30,13 @@ pub(super) enum Trigger {
 /// The state of a device after a decision.
 pub(super) struct Reconciled {
     pub(super) device: DdiDevice,
-    /// The requested action, if the device may read it.
+    /// The requested action, if the device may read it. After a poll, one that it may only download.
     pub(super) deployment: Option<Deployment>,
     /// An update may follow once the device has sent its attributes.
     pub(super) is_deferred: bool,
     /// The stored attributes may be what excludes the device, so the response requests them again.
     pub(super) needs_attributes: bool,
+    pub(super) check_within: Option<Span>,
 }
 
 impl Device<'_, '_> {
@@ -42,7 +45,7 @@ impl Device<'_, '_> {
         // A fetch must see the action and the `configData` that another node has just stored.
         let mut consistency = if trigger == Trigger::Poll { ReadConsistency::Recent } else { ReadConsistency::Linearizable };
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, mut before, state) = match self.load(consistency).await {
+            let (revision, mut before, state) = match self.register.load(consistency).await {
                 // The quick read times out on a node that is merely busy.
                 Err(_)
                     if consistency == ReadConsistency::Recent
@@ -61,7 +64,7 @@ impl Device<'_, '_> {
                 let mut after = self.handler.with_snapshot(self.http, decide).await??;
                 let is_unchanged = after.device == before;
                 after.device.attributes = attributes;
-                if is_unchanged || self.write(revision, &after.device).await? {
+                if is_unchanged || self.register.write(revision, &after.device).await? {
                     return Ok(after);
                 }
             }
@@ -83,13 +86,20 @@ impl Device<'_, '_> {
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
         let runs = || state.running_release(&self.product, &self.key);
         let request = ddi::check_request(catalog, product, self.key.as_str(), before, attributes, runs)?;
-        let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false, needs_attributes: false };
+        let mut after = Reconciled {
+            device: before.clone(),
+            deployment: None,
+            is_deferred: false,
+            needs_attributes: false,
+            check_within: None,
+        };
         if let Trigger::Start(id) = trigger {
             action::restart(&mut after.device, id);
         }
         if let Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) = trigger {
             after.deployment = Deployment::started(&after.device, id, catalog, |files| view.files_for(&request, files));
-            if after.deployment.is_some() || action::open(before).is_none_or(|action| action.id != id) {
+            let is_current = action::open(before).is_some_and(|action| action.id == id) || action::is_download_only(before, id);
+            if after.deployment.is_some() || !is_current {
                 return Ok(after);
             }
         }
@@ -98,11 +108,18 @@ impl Device<'_, '_> {
             required: RequiredReleases::Install,
             can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
         };
-        let verdict = view.decide(&request, query);
+        let abilities = Updater::Ddi.abilities();
+        let mut verdict = view.decide(&request, query, abilities);
+        // A client installs every file of its action.
+        if verdict.offer.take_if(|offer| has_several_boards(offer.artifacts())).is_some() {
+            verdict.reason = Reason::IncompatibleHardware;
+        }
+        after.check_within = verdict.check_within;
         if attributes.is_empty() && *before == DdiDevice::default() {
             // The first poll only asks for `configData`, which holds and requirements depend on. Refused devices take no space.
             after.device.has_polled = !matches!(verdict.reason, Reason::UnknownDevice | Reason::DeviceDecommissioned);
-            after.is_deferred = verdict.offer.is_some() || verdict.reason == Reason::IncompatibleHardware;
+            after.is_deferred =
+                verdict.offer.is_some() || verdict.download.is_some() || verdict.reason == Reason::IncompatibleHardware;
             view.record(&request, &Verdict { offer: None, ..verdict });
             return Ok(after);
         }
@@ -116,16 +133,17 @@ impl Device<'_, '_> {
 
         let needs_consent = verdict.reason == Reason::HoldConsent;
         // What the device would get once its user agrees.
-        let verdict =
-            if needs_consent { view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query) } else { verdict };
-        let offer = verdict.offer.filter(|offer| is_installable(offer.artifacts()));
-        let has_failed = |bundle| BundleId::new(bundle).is_ok_and(|bundle| state.has_failed(&self.product, &self.key, &bundle));
+        let verdict = if needs_consent {
+            view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query, abilities)
+        } else {
+            verdict
+        };
+        let is_for_one_board = |files: &[Artifact]| is_installable(files) && !has_several_boards(files);
+        let offer = verdict.offer.filter(|offer| is_for_one_board(offer.artifacts()));
+        let device = (product, &self.key, before);
         let wanted = offer.as_ref().map(|offer| CurrentOffer {
-            offer,
-            needs_consent,
-            // Attempts are not tracked for overrides, so their failures are never cleared.
-            has_failed: action::failed(before).is_some() && (offer.release().is_none() || has_failed(offer.bundle())),
-            is_retried: product.retry.is_some(),
+            needs_consent: needs_consent || offer.asks_user(),
+            ..register::current_offer(state, device, offer)
         });
         action::decide(&mut after.device, wanted.as_ref());
         // A new action requests `configData`, and SWUpdate installs only at the poll after that.
@@ -142,6 +160,13 @@ impl Device<'_, '_> {
         if let Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) = trigger {
             let action = action::open(&after.device).filter(|action| action.id == id);
             after.deployment = action.zip(offer.as_ref()).and_then(|(action, offer)| Deployment::offered(action, offer));
+        }
+        let is_requested = match trigger {
+            Trigger::Poll => true,
+            Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) => action::is_download_only(&after.device, id),
+        };
+        if let Some(download) = verdict.download.filter(|download| is_requested && is_for_one_board(&download.artifacts)) {
+            after.deployment = Deployment::ahead(&after.device, &download);
         }
         Ok(after)
     }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use tidegate_model::{Document, InstallMode, ProductId, Spec, Urgency, VersionScheme, VersionText};
+use tidegate_model::{Document, InstallMode, ProductId, Scheme, Spec, Urgency, VersionScheme, VersionText};
 
 use crate::edit::Edit;
 use crate::settings::NORMALIZED_VERSIONS;
@@ -27,13 +27,16 @@ pub(super) fn normalize<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [
     normalized
 }
 
-/// The product's scheme after the apply.
+/// The product's scheme after the apply, unless it stores versions as they are written.
 fn scheme_of(edit: &Edit, documents: &[Document], product: &ProductId) -> Option<VersionScheme> {
     let wanted = documents.iter().find_map(|document| match &document.spec {
-        Spec::Product(spec) if spec.id == *product => Some(spec.version_scheme),
+        Spec::Product(spec) if spec.id == *product => Some(spec),
         _ => None, // Other kinds have none.
     });
-    wanted.or_else(|| edit.product(product).map(|stored| stored.body.version_scheme))
+    let stored = edit.product(product);
+    let mut both = wanted.into_iter().chain(stored.as_ref().map(|stored| &stored.body));
+    let scheme = both.clone().next()?.version_scheme;
+    (scheme != VersionScheme::SemVer || both.all(|product| product.scheme() != Scheme::Natural)).then_some(scheme)
 }
 
 fn rewrite(spec: &mut Spec, scheme: VersionScheme) {

@@ -1,7 +1,7 @@
 //! Copies a COMPLETED release into a following cohort, with that cohort's default policy. Without one, the copy goes to all
 //! devices and auto-completes, so that chains of followers work.
 
-use tidegate_model::{CohortId, ObjectRef, Policy, Release, ReleaseId, RolloutState, Version};
+use tidegate_model::{CohortId, Created, ObjectRef, Policy, Release, ReleaseId, RolloutState, VersionText};
 
 use super::{StepContext, fire};
 use crate::default_policy;
@@ -47,16 +47,15 @@ pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) 
 
 /// True if the follower has no latest release, or one of a lower version. Versions that are not known are not compared.
 fn is_newer(edit: &Edit, source: &Release, target: &CohortKey) -> bool {
-    let Some(version) = version_of(edit, source) else { return false };
-    match edit.index().latest(target).and_then(|latest| edit.release(latest)) {
-        None => true,
-        Some(latest) => version_of(edit, &latest.body).is_some_and(|latest| latest.is_below(&version)),
-    }
+    let Some(((version, created), product)) = software(edit, source).zip(edit.product(&source.product)) else { return false };
+    let precedes =
+        |(own, since): (VersionText, Created)| product.body.scheme().precedes((own.as_str(), since), (version.as_str(), created));
+    let latest = edit.index().latest(target).and_then(|latest| edit.release(latest));
+    latest.is_none_or(|latest| software(edit, &latest.body).is_some_and(precedes))
 }
 
-/// The version of a release: its own, else its bundle's.
-fn version_of(edit: &Edit, release: &Release) -> Option<Version> {
-    let scheme = edit.product(&release.product)?.body.version_scheme;
-    let text = release.version.clone().or_else(|| edit.bundle(&release.bundle)?.body.version.clone())?;
-    Version::parse(scheme, text.as_str()).ok()
+/// The version of a release, its own or else its bundle's, and the creation of that bundle.
+fn software(edit: &Edit, release: &Release) -> Option<(VersionText, Created)> {
+    let bundle = edit.bundle(&release.bundle)?;
+    Some((release.version.clone().or_else(|| bundle.body.version.clone())?, bundle.created))
 }

@@ -1,8 +1,6 @@
 //! Promotion: drafts a release of the same bundle in another cohort, so that exactly what was tested is shipped.
 
-use tidegate_model::{
-    CohortId, GraphPlacement, ObjectRef, Release, ReleaseId, RolloutState, Version, VersionScheme, VersionText,
-};
+use tidegate_model::{CohortId, GraphPlacement, ObjectRef, Release, ReleaseId, RolloutState, VersionScheme, VersionText};
 
 use super::TransitionRequest;
 use crate::default_policy;
@@ -72,11 +70,6 @@ fn next_number(edit: &Edit, request: &TransitionRequest, target: &CohortKey) -> 
     next.ok_or_else(|| request.invalid("keep_version", "false", "must be given: the cohort's version numbers are exhausted"))
 }
 
-fn version_of(edit: &Edit, id: &ReleaseId, scheme: VersionScheme) -> Option<Version> {
-    let release = edit.release(id)?;
-    Version::parse(scheme, release.body.version.as_ref()?.as_str()).ok()
-}
-
 fn default_id(request: &TransitionRequest, to: &CohortId, version: Option<&VersionText>) -> Result<ReleaseId, Cause> {
     let text = promotion::default_id(request.body(), to, version);
     ReleaseId::new(&text).map_err(|invalid| request.invalid("as", &text, format!("must be given: {}", invalid.rule)))
@@ -105,9 +98,13 @@ fn refuse_used_version(
     target: &CohortKey,
     version: Option<&VersionText>,
 ) -> Result<(), Cause> {
-    let scheme = edit.product(&target.0).map_or(VersionScheme::Dotted, |product| product.body.version_scheme);
-    let Some(wanted) = version.and_then(|text| Version::parse(scheme, text.as_str()).ok()) else { return Ok(()) };
-    match edit.index().releases(target).find(|id| version_of(edit, id, scheme).is_some_and(|used| used == wanted)) {
+    let Some((wanted, product)) = version.zip(edit.product(&target.0)) else { return Ok(()) };
+    let is_same = |used: &VersionText| product.body.scheme().is_same(used.as_str(), wanted.as_str());
+    match edit
+        .index()
+        .releases(target)
+        .find(|id| edit.release(id).is_some_and(|it| it.body.version.as_ref().is_some_and(is_same)))
+    {
         Some(id) => {
             let rule = format!(
                 "version {} is already used by release {id} in cohort {}",

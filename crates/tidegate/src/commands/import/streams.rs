@@ -88,7 +88,7 @@ fn enable(plan: &mut Plan, target: &Target, protocol: Protocol, objects: &[Objec
     });
     let Some(stored) = objects.iter().filter_map(Product::of).find(|stored| stored.body.id == target.product) else {
         let first = applied.and_then(|documents| documents.first_mut());
-        let Some(Spec::Product(new)) = first.map(|document| &mut document.spec) else { return target.scheme };
+        let Some(Spec::Product(new)) = first.map(|document| &mut document.spec) else { return target.scheme.released() };
         plan.summary.extend(product::enable(new, target, protocol));
         return new.version_scheme;
     };

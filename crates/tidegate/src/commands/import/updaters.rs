@@ -6,7 +6,7 @@ use tidegate_client::Client;
 use tidegate_manifest::print as manifest_print;
 use tidegate_manifest::updaters::{self, Found, FoundVersion, Updater};
 use tidegate_model::{
-    Catalog, Cohort, CohortId, Command, Document, ObjectRef, Product, Spec, Version, VersionScheme, VersionText,
+    Catalog, Cohort, CohortId, Command, Document, ObjectRef, Product, Scheme, Spec, VersionScheme, VersionText,
 };
 use tidegate_planning::release::{Target, version};
 
@@ -46,7 +46,7 @@ pub async fn import(client: &Client, output: Output, arguments: &ImportFiles, op
     let mut wanted = stored.as_ref().map_or_else(|| new_product(&target), |stored| stored.body.clone());
     if catalog.bundles().is_empty() && needs_dotted_versions(target.scheme, &found) {
         note(format!("product {} gets dotted versions, which the input needs", target.product));
-        (target.scheme, wanted.version_scheme) = (VersionScheme::Dotted, VersionScheme::Dotted);
+        (target.scheme, wanted.version_scheme) = (Scheme::Dotted, VersionScheme::Dotted);
     }
     let if_published = if arguments.new_release { IfPublished::NewRelease } else { IfPublished::Keep };
     let (releases, rows) = plan(Planner::new(&catalog, if_published), &target, &wanted, &found.versions, options);
@@ -127,11 +127,11 @@ fn plan(
 }
 
 /// Whether dotted numbers accept more of the versions, such as `1.0.0.17`.
-fn needs_dotted_versions(scheme: VersionScheme, found: &Found) -> bool {
+fn needs_dotted_versions(scheme: Scheme, found: &Found) -> bool {
     let installed = found.devices.iter().filter_map(|device| Some(device.installed_version.as_ref()?.as_str()));
     let all: BTreeSet<&str> = found.versions.iter().map(|found| found.version.as_str()).chain(installed).collect();
     let accepted = |scheme| all.iter().filter(|text| version(scheme, text).is_ok()).count();
-    accepted(VersionScheme::Dotted) > accepted(scheme)
+    accepted(Scheme::Dotted) > accepted(scheme)
 }
 
 fn new_product(target: &Target) -> Product {
@@ -180,8 +180,8 @@ fn show(commands: &[Command], records: &[Document]) {
 }
 
 /// Lists the drafts oldest first, which is the order to publish them in.
-fn report_drafts(mut releases: Vec<Planned>, scheme: VersionScheme) {
-    let parse = |planned: &Planned| Version::parse(scheme, planned.release.version.as_ref()?.as_str()).ok();
+fn report_drafts(mut releases: Vec<Planned>, scheme: Scheme) {
+    let parse = |planned: &Planned| scheme.version(planned.release.version.as_ref()?.as_str());
     releases.sort_by(|a, b| parse(a).zip(parse(b)).and_then(|(a, b)| a.precedence(&b)).unwrap_or(std::cmp::Ordering::Equal));
     for Planned { effect, release, .. } in releases {
         let (id, action) = match effect {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use tidegate_check::path_segment;
+use tidegate_model::hardware::has_several_boards;
 use tidegate_model::limits::ARTIFACTS_MAX;
-use tidegate_model::{Artifact, Digests, Protocol};
+use tidegate_model::{Artifact, Digests, Protocol, Updater, board};
 
 use super::inputs::{Input, invalid};
 use crate::cli::release::ReleaseCreate;
@@ -18,6 +19,27 @@ pub struct Contents {
     pub uploads: Vec<LocalFile>,
 }
 
+impl Contents {
+    /// For a cluster that cannot store what images say about themselves.
+    pub fn drop_metadata(&mut self, inputs: &[Input]) -> Outcome {
+        let advice = format!(
+            "needs cluster version {0}: tidegate cluster settings cluster_version={0}",
+            tidegate_machine::settings::OS_IMAGES
+        );
+        let is_unlabeled = |input: &Input| input.platform.is_none();
+        if self.artifacts.iter().any(Artifact::is_incremental)
+            || has_several_boards(&self.artifacts) && inputs.iter().any(is_unlabeled)
+        {
+            return Err(Failure::Refused(format!("CLUSTER_TOO_OLD: choosing among these files {advice}")));
+        }
+        for file in &mut self.artifacts {
+            file.platform = inputs.iter().find(|input| input.name == file.file_name()).and_then(|input| input.platform.clone());
+        }
+        note(format!("warning: the boards that the files state are ignored, because that {advice}"));
+        Ok(())
+    }
+}
+
 /// Hashes the files, with the digests that `protocols` need.
 pub fn read(arguments: &ReleaseCreate, inputs: &[Input], protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
     let is_web = |url: &str| {
@@ -28,7 +50,7 @@ pub fn read(arguments: &ReleaseCreate, inputs: &[Input], protocols: &BTreeSet<Pr
         return Err(Failure::usage(format!("--url: {url:?} must begin with http:// or https://")));
     }
     let Some((sha256, size)) = arguments.sha256.as_ref().zip(arguments.size) else {
-        return of_files(inputs, arguments.url.as_deref(), protocols);
+        return of_files(inputs, (arguments.url.as_deref(), arguments.number.trim()), protocols);
     };
     let sha256 = sha256.trim().to_ascii_lowercase();
     let sha256 = sha256.strip_prefix("sha256:").unwrap_or(&sha256).to_owned();
@@ -38,10 +60,11 @@ pub fn read(arguments: &ReleaseCreate, inputs: &[Input], protocols: &BTreeSet<Pr
     Ok(Contents { artifacts: vec![artifact], uploads: Vec::new() })
 }
 
-fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
+fn of_files(inputs: &[Input], (url, version): (Option<&str>, &str), protocols: &BTreeSet<Protocol>) -> Outcome<Contents> {
     let (mut artifacts, mut uploads) = (Vec::<Artifact>::new(), Vec::<LocalFile>::new());
     for input in inputs {
-        let protocols = protocols.iter().copied().chain(input.protocol.filter(|_| input.is_found)).collect();
+        let protocols =
+            protocols.iter().copied().chain(input.protocol.filter(|_| input.is_found).and_then(Updater::protocol)).collect();
         let file = LocalFile::read(&input.path, &protocols).map_err(|error| Failure::usage(format!("{error:#}")))?;
         let is_one = inputs.len() == 1 && !input.is_found;
         let own_url =
@@ -52,6 +75,7 @@ fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>)
             );
         let (name, platform, signature) = (input.name.clone(), input.platform.clone(), input.signature.clone());
         let mut artifact = Artifact { name, platform, signature, ..file.artifact(own_url) };
+        super::images::describe(&mut artifact, input, version)?;
         if !input.sha512.is_empty() && artifact.digests.sha512.as_ref() != Some(&input.sha512) {
             return Err(invalid(
                 &input.path,
@@ -60,19 +84,26 @@ fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>)
         }
         let namesakes = || artifacts.iter().filter(|other| other.file_name() == artifact.name);
         // Several channel files may list it.
-        if namesakes().any(|other| other.sha256 == artifact.sha256 && other.target() == artifact.target()) {
+        if namesakes().any(|other| other.sha256 == artifact.sha256 && other.audience() == artifact.audience()) {
             continue;
         }
-        if namesakes().any(|other| other.target() == artifact.target() || (url.is_some() && other.sha256 != artifact.sha256)) {
+        if namesakes().any(|other| other.audience() == artifact.audience() || (url.is_some() && other.sha256 != artifact.sha256))
+        {
             return Err(invalid(
                 &input.path,
                 "another file has the same name; rename it, or host both and set PATH,platform=OS-ARCH",
             ));
         }
         if namesakes().next().is_some() {
-            artifact.name = format!("{}/{}", artifact.target(), artifact.name);
+            artifact.name = format!(
+                "{}/{}",
+                artifact.boards().next().map_or_else(|| artifact.target().to_string(), board::id_part),
+                artifact.name
+            );
         }
-        if artifacts.len() == ARTIFACTS_MAX {
+        if artifact.boards().next().is_none()
+            && artifacts.iter().filter(|it| it.boards().next().is_none()).count() == ARTIFACTS_MAX
+        {
             return Err(invalid(&input.path, format!("a release has at most {ARTIFACTS_MAX} files")));
         }
         artifacts.push(artifact);
@@ -88,13 +119,15 @@ fn of_files(inputs: &[Input], url: Option<&str>, protocols: &BTreeSet<Protocol>)
 fn describe(artifacts: &[Artifact]) {
     let is_notable = |file: &&Artifact| artifacts.len() > 1 || file.platform.is_some() || file.signature.is_some();
     for file in artifacts.iter().filter(|file| !file.is_block_map()).filter(is_notable) {
-        let (target, signed) = (file.target(), if file.signature.is_some() { " (signed)" } else { "" });
-        note(format!("{:<24} {}{signed}", target.to_string(), file.name));
-        if let Some(os) = target.os.filter(|_| target.is_custom()) {
-            note(format!(
-                "warning: {os} is not a known operating system; it fits devices that report platform={os}, or no platform"
-            ));
-        }
+        let signed = if file.signature.is_some() { " (signed)" } else { "" };
+        note(format!("{:<24} {}{signed}", file.audience(), file.name));
+    }
+    let custom = BTreeSet::from_iter(artifacts.iter().map(Artifact::target).filter(|it| it.is_custom()).filter_map(|it| it.os));
+    if let Some(os) = custom.first() {
+        let others = if custom.len() > 1 { ", and likewise for the other boards" } else { "" };
+        note(format!(
+            "{os} is not a known operating system, so it names a board: it fits devices that report board={os} or platform={os}{others}"
+        ));
     }
 }
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use tidegate_manifest::tree;
-use tidegate_model::Protocol;
 use tidegate_model::limits::TEXT_BYTES_MAX;
 use tidegate_model::platform::Platform;
+use tidegate_model::{Protocol, Updater};
 use tidegate_planning::build_output::{self, Listed};
 
 use crate::exit::{Failure, Outcome};
@@ -23,23 +23,31 @@ pub struct Input {
     pub name: String,
     pub platform: Option<String>,
     pub signature: Option<String>,
+    /// The options `board=` and `from=`.
+    pub boards: Option<String>,
+    pub from: Option<String>,
+    /// Its metadata, if it is an OS image.
+    pub image: Option<tidegate_images::Image>,
+    /// The Electron channel that lists it, unless that is `latest`.
+    pub channel: Option<String>,
     /// The SHA-512 that its channel file states; empty if there is none.
     pub sha512: String,
     /// The updater that it was built or signed for.
-    pub protocol: Option<Protocol>,
+    pub protocol: Option<Updater>,
     /// Whether it was found in a directory.
     pub is_found: bool,
 }
 
-/// Resolves the values of `--file`.
-pub fn find(values: &[PathBuf], version: &str) -> Outcome<Vec<Input>> {
+/// Resolves the values of `--file`. Only a directory needs the version.
+pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
     let mut inputs = Vec::new();
     for value in values {
-        let (path, platform, signature) = split_options(value);
+        let (path, [platform, signature, boards, from]) = split_options(value);
         if path.is_dir() {
-            if signature.is_some() {
-                return Err(invalid(&path, "is a directory, so it cannot have a signature"));
+            if signature.or(boards).or(from).is_some() {
+                return Err(invalid(&path, "is a directory, so it cannot have a signature, board or source build"));
             }
+            let version = version.ok_or_else(|| invalid(&path, "is a directory, so --version is required"))?;
             inputs.extend(of_directory(&path, platform, version)?);
             continue;
         }
@@ -57,22 +65,36 @@ pub fn find(values: &[PathBuf], version: &str) -> Outcome<Vec<Input>> {
                 .with_parameters(&[])
                 .filter(|_| values.len() > 1 || protocol == Some(Protocol::Tauri))
         };
-        let platform = platform.map(str::to_owned).or_else(implied);
-        let is_image = path.extension().is_some_and(|extension| extension == "swu" || extension == "raucb");
-        let protocol = is_image.then_some(Protocol::Ddi).or(protocol);
-        inputs.push(Input { name: name_of(&path), path, platform, signature, protocol, ..Input::default() });
+        let image = super::images::read(&path).unwrap_or_else(|error| {
+            if platform.or(boards).is_none() {
+                note(format!(
+                    "warning: {}: {error}, so it is offered to every board; to limit that, append ,board=NAME",
+                    path.display()
+                ));
+            }
+            None
+        });
+        let names_board = boards.is_some() || image.as_ref().is_some_and(|image| !image.boards.is_empty());
+        let platform = platform.map(str::to_owned).or_else(|| implied().filter(|_| !names_board));
+        let by_name = match path.extension().and_then(|extension| extension.to_str()) {
+            Some("swu" | "raucb") => Some(Updater::Ddi),
+            Some("mender") => Some(Updater::Mender),
+            _ => protocol.map(Updater::from),
+        };
+        let protocol = image.as_ref().and_then(|image| super::images::updater(image, &name_of(&path))).or(by_name);
+        let (boards, from) = (boards.map(str::to_owned), from.map(str::to_owned));
+        inputs.push(Input { name: name_of(&path), path, platform, signature, protocol, boards, from, image, ..Input::default() });
     }
     Ok(inputs)
 }
 
-/// Splits `PATH,platform=P,signature=S`, unless a file has that name.
-fn split_options(value: &Path) -> (PathBuf, Option<&str>, Option<&str>) {
-    const KEYS: [&str; 2] = [",platform=", ",signature="];
-    let Some(text) = value.to_str().filter(|_| !value.exists()) else { return (value.to_owned(), None, None) };
+/// Splits `PATH,platform=P,signature=S,board=B,from=F`, unless a file has that name.
+fn split_options(value: &Path) -> (PathBuf, [Option<&str>; 4]) {
+    const KEYS: [&str; 4] = [",platform=", ",signature=", ",board=", ",from="];
+    let Some(text) = value.to_str().filter(|_| !value.exists()) else { return (value.to_owned(), [None; 4]) };
     let until_key =
         |from: usize| &text[from..KEYS.iter().filter_map(|key| text[from..].find(key)).min().map_or(text.len(), |at| from + at)];
-    let [platform, signature] = KEYS.map(|key| text.find(key).map(|at| until_key(at + key.len())));
-    (until_key(0).into(), platform, signature)
+    (until_key(0).into(), KEYS.map(|key| text.find(key).map(|at| until_key(at + key.len()))))
 }
 
 fn of_directory(directory: &Path, platform: Option<&str>, version: &str) -> Outcome<Vec<Input>> {
@@ -122,17 +144,19 @@ fn of_electron(channel: &Path, version: &str) -> Outcome<Vec<Input>> {
     let ignored: Vec<_> = documents.iter().flatten().flat_map(build_output::ignored_fields).collect();
     if !ignored.is_empty() {
         note(format!(
-            "warning: {name}: not carried over: {}; set stages with --stages, and notes in the release's manifest",
+            "warning: {name}: not carried over: {}; set stages with --stages, and notes with --notes",
             ignored.join(", ")
         ));
     }
+    let own_channel = tidegate_dialects::electron::channel(&name).map(str::to_owned);
     let (siblings, mut inputs) = (files::entries(channel.parent().unwrap_or(channel))?, Vec::new());
     for Listed { name, platform, sha512 } in files {
         // For some publishers, electron-builder lists a name without its spaces.
         let path = siblings.iter().find(|path| [" ", "-", "%20"].iter().any(|space| name_of(path).replace(' ', space) == name));
         let path = path.ok_or_else(|| invalid(channel, format!("lists {name}, which is not in its directory")))?.clone();
         let (name, block_map) = (name.replace("%20", " "), beside(&path, ".blockmap"));
-        let found = || Input { protocol: Some(Protocol::Electron), is_found: true, ..Input::default() };
+        let found =
+            || Input { protocol: Some(Updater::Electron), channel: own_channel.clone(), is_found: true, ..Input::default() };
         if block_map.is_file() {
             let platform = platform.as_deref().map(|platform| Platform::parse(platform).to_string());
             inputs.push(Input { path: block_map, name: format!("{name}.blockmap"), platform, ..found() });
@@ -163,7 +187,7 @@ fn of_tauri(paths: &[PathBuf], given: Platform<'_>, version: &str) -> Outcome<Ve
         let platform = if given.is_any() { build_output::tauri_platform(text, &texts) } else { Ok(own.or(given)) };
         let hint = "append it to the directory, e.g. DIR,platform=aarch64 or DIR,platform=macos-universal";
         let platform = platform.map_err(|cause| invalid(path, format!("{cause}; {hint}")))?.with_parameters(&[]);
-        let (signature, protocol) = Some(read_signature(&signature)?).unzip();
+        let (signature, protocol) = read_signature(&signature).map(|(text, protocol)| (Some(text), Some(protocol.into())))?;
         inputs.push(Input { path: path.clone(), name, platform, signature, protocol, is_found: true, ..Input::default() });
     }
     Ok(inputs)

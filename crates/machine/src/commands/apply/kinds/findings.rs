@@ -1,6 +1,6 @@
 //! Collects the reference errors of a spec.
 
-use tidegate_model::{BundleId, CohortId, Invalid, ObjectSpec, ProductId};
+use tidegate_model::{BundleId, CohortId, Invalid, ObjectSpec, ProductId, ReleaseSpec, Scheme};
 
 use crate::edit::Edit;
 
@@ -48,8 +48,18 @@ impl<'a> Findings<'a> {
 
     /// The versions of the object must be readable under the scheme of its product.
     pub(super) fn versions(&mut self, spec: &impl ObjectSpec, product: &ProductId) {
-        if let Some(product) = self.edit.product(product) {
+        if let Some(product) = self.edit.product(product).filter(|product| product.body.scheme() != Scheme::Natural) {
             self.errors.extend(spec.validate_versions(product.body.version_scheme));
+        }
+    }
+
+    /// Any text is a natural version, but a release can only compare with those that have an order.
+    pub(super) fn natural_bounds(&mut self, release: &ReleaseSpec) {
+        if self.edit.product(&release.product).is_some_and(|product| product.body.scheme() == Scheme::Natural) {
+            self.errors.extend(release.version_requirement.iter().filter_map(|text| Scheme::Natural.requirement(text).err()));
+            for bound in release.versions().skip(release.version.iter().len()).map(|bound| bound.as_str()) {
+                self.rule(Scheme::Natural.version(bound).is_some(), "version", bound, "must begin with a number to be compared");
+            }
         }
     }
 }

@@ -49,6 +49,7 @@ impl Rules for ReleaseSpec {
             }
         }
         found.versions(self, &self.product);
+        found.natural_bounds(self);
     }
 
     fn check_change(&self, _edit: &Edit, before: &Release, after: &Release) -> Result<(), ImmutableField> {

@@ -1,0 +1,228 @@
+//! The stored state of a Mender device: its key, its attributes and its deployment.
+
+use std::collections::BTreeMap;
+
+use tidegate_check::{BadRequest, CheckRequest};
+use tidegate_model::limits::{ATTRIBUTE_BYTES_MAX, ATTRIBUTES_MAX};
+use tidegate_proto::device::v1::InstallEventKind;
+
+use super::text;
+use crate::ddi::action::{self, CurrentOffer};
+use crate::ddi::fallback::attribute;
+use crate::ddi::{DdiActionState as State, DdiDevice, Fact, read_json};
+
+/// The attributes of every poll.
+pub(super) const REQUIRED: [&str; 2] = ["artifact_name", "device_type"];
+/// Hashes of the device's public key and of its session's proof. They are stored as attributes, but no check has them.
+const KEY: &str = "tidegate.mender.key";
+const PROOF: &str = "tidegate.mender.proof";
+
+/// The device has authenticated with another key before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OtherKey;
+
+/// Starts a session. The first key of a device stays its key, unless it `may_change`.
+///
+/// # Errors
+/// It has another key.
+pub fn authenticate(device: &mut DdiDevice, key_hash: &str, proof_hash: &str, may_change: bool) -> Result<(), OtherKey> {
+    if attribute(&device.attributes, KEY).is_some_and(|known| known != key_hash) && !may_change {
+        return Err(OtherKey);
+    }
+    device.attributes.retain(|fact| !is_reserved(&fact.name));
+    let facts =
+        [(KEY, key_hash), (PROOF, proof_hash)].map(|(name, value)| Fact { name: name.to_owned(), value: value.to_owned() });
+    device.attributes.extend(facts);
+    device.attributes.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(())
+}
+
+/// Whether this is the proof of the device's session.
+#[must_use]
+pub fn has_session(device: &DdiDevice, proof_hash: &str) -> bool {
+    attribute(&device.attributes, PROOF) == Some(proof_hash)
+}
+
+fn is_reserved(name: &str) -> bool {
+    [KEY, PROOF].contains(&name)
+}
+
+/// Whether a poll reports the attribute. An artifact's provides have a dot in their name.
+fn is_provided(name: &str) -> bool {
+    name.contains('.') || name == "artifact_group" || REQUIRED.contains(&name)
+}
+
+/// Whether the device's stored attributes have all of these.
+#[must_use]
+pub fn has_attributes(device: &DdiDevice, pairs: &[(String, String)]) -> bool {
+    pairs.iter().filter(|pair| is_storable(pair)).all(|(name, value)| attribute(&device.attributes, name) == Some(value))
+}
+
+fn is_storable((name, value): &(String, String)) -> bool {
+    !is_reserved(name) && [name, value].iter().all(|text| (1..=ATTRIBUTE_BYTES_MAX).contains(&text.len()))
+}
+
+/// Stores attributes. With `replaces`, those of an earlier inventory are removed. The client cannot act on a refusal, so a value that is
+/// too long is left out, and so are the last inventory attributes of more than a check may have.
+pub fn set_attributes(device: &mut DdiDevice, pairs: &[(String, String)], replaces: bool) {
+    let earlier = std::mem::take(&mut device.attributes).into_iter().filter(|fact| !replaces || is_provided(&fact.name));
+    let mut all: BTreeMap<_, _> = earlier.map(|fact| (fact.name, fact.value)).collect();
+    all.extend(pairs.iter().filter(|pair| is_storable(pair)).cloned());
+    let mut facts = Vec::from_iter(all.into_iter().map(|(name, value)| Fact { name, value }));
+    facts.sort_by_key(|fact| (!is_reserved(&fact.name) && !REQUIRED.contains(&fact.name.as_str()), !is_provided(&fact.name)));
+    facts.truncate(ATTRIBUTES_MAX);
+    facts.sort_by(|a, b| a.name.cmp(&b.name));
+    device.attributes = facts;
+}
+
+/// The check of a device. The name of its artifact is its version.
+///
+/// # Errors
+/// That name is too long.
+pub fn check_request(product: &str, key: &str, attributes: &[Fact]) -> Result<CheckRequest, BadRequest> {
+    let others = attributes.iter().filter(|fact| !is_reserved(&fact.name) && fact.name != REQUIRED[0]);
+    CheckRequest {
+        product: product.to_owned(),
+        device: Some(key.to_owned()),
+        version: attribute(attributes, REQUIRED[0]).map(str::to_owned),
+        attributes: others.map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
+        ..CheckRequest::default()
+    }
+    .finish()
+}
+
+/// Applies the decision of a poll, and returns the action to describe. A client polls only between deployments, so one that it has
+/// begun is over.
+pub fn poll(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) -> Option<u32> {
+    let has_begun = |state| !matches!(state, State::Offered);
+    if let Some(action) = device.action.as_mut().filter(|action| action::is_open(action) && has_begun(action.state())) {
+        action.set_state(State::Canceled);
+    }
+    action::decide(device, wanted);
+    action::open(device).map(|action| action.id)
+}
+
+/// A status report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Status {
+    kind: InstallEventKind,
+    /// The client's detail, if any.
+    pub substate: String,
+}
+
+/// The response to a status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    /// The client goes on.
+    Continue,
+    /// It must stop the deployment.
+    Abort,
+    /// There is no such deployment.
+    Unknown,
+}
+
+impl Status {
+    /// Parses a request body.
+    ///
+    /// # Errors
+    /// The status is missing or unknown.
+    pub fn read(body: &[u8]) -> Result<Self, String> {
+        let body = read_json(body)?;
+        let kind = match text(&body["status"]).as_str() {
+            "downloading" | "pause_before_installing" => InstallEventKind::Downloading,
+            "installing" | "pause_before_rebooting" | "pause_before_committing" => InstallEventKind::Installing,
+            "rebooting" => InstallEventKind::Rebooting,
+            "success" | "already-installed" => InstallEventKind::Succeeded,
+            "failure" => InstallEventKind::Failed,
+            other => return Err(format!("status: {other:?} is unknown")),
+        };
+        Ok(Self { kind, substate: text(&body["substate"]) })
+    }
+
+    /// Whether the deployment may go on only if it is still offered. That ends when its installation has begun.
+    #[must_use]
+    pub fn needs_offer(&self, device: &DdiDevice) -> bool {
+        matches!(self.kind, InstallEventKind::Downloading | InstallEventKind::Installing)
+            && action::open(device).is_some_and(action::is_cancelable)
+    }
+
+    /// Applies it, and returns the event to record. `offer` is the current one, if it [needs one](Self::needs_offer).
+    pub fn apply(&self, device: &mut DdiDevice, id: u32, offer: Option<&crate::Offer<'_>>) -> (Reply, Option<InstallEventKind>) {
+        let needs_offer = self.needs_offer(device);
+        let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return (Reply::Unknown, None) };
+        let (before, is_final) = (action.state(), matches!(self.kind, InstallEventKind::Succeeded | InstallEventKind::Failed));
+        let (state, reply, event) = match (before, self.kind) {
+            // A client that missed the abort has installed the update anyway.
+            (State::Canceled, InstallEventKind::Succeeded) => (State::Finished, Reply::Continue, Some(self.kind)),
+            // After an abort the client reports a failure, which says nothing about the release.
+            (State::Canceled | State::Failed, _) if !is_final => (before, Reply::Abort, None),
+            _ if !action::is_open(action) => (before, Reply::Continue, None),
+            _ if needs_offer && !offer.is_some_and(|offer| action::is_for(action, offer)) => {
+                (State::Canceled, Reply::Abort, Some(InstallEventKind::Deferred))
+            }
+            (_, InstallEventKind::Succeeded) => (State::Finished, Reply::Continue, Some(self.kind)),
+            (_, InstallEventKind::Failed) => (State::Failed, Reply::Continue, Some(self.kind)),
+            (State::Offered, InstallEventKind::Downloading) => (State::Downloading, Reply::Continue, Some(self.kind)),
+            (_, InstallEventKind::Downloading) | (State::Installing, InstallEventKind::Installing) => {
+                (before, Reply::Continue, None)
+            }
+            _ => (State::Installing, Reply::Continue, Some(self.kind)),
+        };
+        action.set_state(state);
+        (reply, event)
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+    use crate::artifact::testing::offer;
+
+    /// Reports each status of a new deployment, and returns the replies and events. After `|`, it is no longer offered.
+    fn report(statuses: &str) -> String {
+        let (offered, mut device) = (offer(&[]), DdiDevice::default());
+        let wanted = CurrentOffer { offer: &offered, needs_consent: false, has_failed: false, is_retried: false };
+        let (id, mut current, mut results) = (poll(&mut device, Some(&wanted)).unwrap(), Some(&offered), Vec::new());
+        for status in statuses.split(' ') {
+            let Ok(status) = Status::read(format!(r#"{{"status":"{status}"}}"#).as_bytes()) else {
+                current = None;
+                continue;
+            };
+            let (reply, event) = status.apply(&mut device, id, current);
+            results.extend(
+                (reply != Reply::Continue).then(|| format!("{reply:?}")).into_iter().chain(event.map(|it| format!("{it:?}"))),
+            );
+        }
+        results.join(" ")
+    }
+
+    #[test]
+    fn a_stop_aborts_a_deployment_until_its_installation_has_begun() {
+        assert_eq!(
+            report("downloading downloading installing rebooting success success"),
+            "Downloading Installing Rebooting Succeeded"
+        );
+        assert_eq!(report("downloading | installing installing failure"), "Downloading Abort Deferred Abort");
+        assert_eq!(report("downloading installing | installing failure failure"), "Downloading Installing Failed");
+        assert_eq!(report("| downloading success"), "Abort Deferred Succeeded");
+    }
+
+    #[test]
+    fn an_inventory_replaces_the_last_one_and_cannot_change_the_session() {
+        let pairs =
+            |pairs: &[(&str, &str)]| Vec::from_iter(pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())));
+        let mut device = DdiDevice::default();
+        authenticate(&mut device, "key", "proof", false).unwrap();
+        set_attributes(&mut device, &pairs(&[("artifact_name", "r1"), ("device_type", "pi"), ("env", "prod")]), false);
+        let many = Vec::from_iter((0..99).map(|number| (format!("a{number}"), "1".to_owned())));
+        set_attributes(&mut device, &[pairs(&[(PROOF, "other")]), many].concat(), true);
+        let request = check_request("os", "d1", &device.attributes).unwrap();
+        assert_eq!(
+            (request.version.as_deref(), request.attribute("device_type"), request.attribute("env")),
+            (Some("r1"), Some("pi"), None)
+        );
+        assert!(has_session(&device, "proof") && request.attribute(KEY).is_none());
+        assert_eq!(authenticate(&mut device, "other", "proof", false), Err(OtherKey));
+    }
+}

@@ -1,0 +1,100 @@
+//! The replicated state of one device, for hawkBit and Mender clients.
+
+use prost::Message as _;
+use tidegate_check::Offer;
+use tidegate_dialects::ddi::action::{self, CurrentOffer};
+use tidegate_dialects::ddi::{DdiAction, DdiDevice};
+use tidegate_model::{BundleId, DeviceKey, Product, ProductId};
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+
+use super::{ProtocolHandler, event_id};
+use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
+use crate::problem::Refusal;
+use crate::source::EventLogError;
+
+/// Compare-and-set attempts per request; then 429.
+pub(super) const ATTEMPTS_MAX: usize = 8;
+/// Both kinds of client retry after a 429.
+pub(super) const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
+
+/// An event about an action. `protocol` begins its ID.
+pub(super) fn event(
+    protocol: &str,
+    (product, key): (&str, &str),
+    action: &DdiAction,
+    kind: InstallEventKind,
+    message: &str,
+) -> InstallEvent {
+    let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+    InstallEvent {
+        event_id: event_id(protocol, &[product, key, &action.id.to_string(), kind.as_str_name()]),
+        product: product.to_owned(),
+        device: key.to_owned(),
+        release: text(&action.release),
+        bundle: text(&action.bundle).filter(|_| action.release.is_empty()),
+        kind: kind.into(),
+        code: if kind == InstallEventKind::Failed { protocol.to_owned() } else { String::new() },
+        message: message[..message.floor_char_boundary(crate::limits::EVENT_TEXT_BYTES_MAX)].to_owned(),
+        ..InstallEvent::default()
+    }
+}
+
+/// An offer, with whether the device's earlier failure keeps it from becoming an action.
+pub(super) fn current_offer<'o>(
+    state: &dyn DeviceStateView,
+    (product, key, device): (&Product, &DeviceKey, &DdiDevice),
+    offer: &'o Offer<'o>,
+) -> CurrentOffer<'o> {
+    let is_recorded = || BundleId::new(offer.bundle()).is_ok_and(|bundle| state.has_failed(&product.id, key, &bundle));
+    // Attempts are not tracked for overrides, so their failures are never cleared.
+    let has_failed = action::failed(device).is_some() && (offer.release().is_none() || is_recorded());
+    CurrentOffer { offer, needs_consent: false, has_failed, is_retried: product.retry.is_some() }
+}
+
+pub(super) struct Register<'r, 's> {
+    handler: &'r ProtocolHandler<'s>,
+    key: String,
+    /// The product does not serve the device.
+    is_unknown: bool,
+}
+
+impl<'r, 's> Register<'r, 's> {
+    pub(super) fn new(handler: &'r ProtocolHandler<'s>, product: &ProductId, device: &DeviceKey, is_unknown: bool) -> Self {
+        Self { handler, key: ["ddi/", product.as_str(), "/", device.as_str()].concat(), is_unknown }
+    }
+
+    pub(super) async fn load(&self, consistency: ReadConsistency) -> Result<(u64, DdiDevice, Box<dyn DeviceStateView>), Refusal> {
+        let state = self.handler.checks.source().device_state(consistency).await.ok_or(BUSY)?;
+        let (revision, value) = state.register(&self.key).ok_or(BUSY)?;
+        // Fields of newer builds are ignored.
+        let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
+        Ok((revision, device, state))
+    }
+
+    pub(super) async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
+        // An unknown device gets no register. Its first poll after a registration asks for `configData` again.
+        if self.is_unknown && expected_revision == 0 {
+            return Ok(true);
+        }
+        let write = RegisterWrite { key: self.key.clone(), expected_revision, value: device.encode_to_vec().into() };
+        self.handler.checks.source().write_register(write).await.map_err(|error| match error {
+            EventLogError::QuotaFull { product } => self.handler.events.quota_full(product),
+            EventLogError::Invalid { .. } | EventLogError::Busy | EventLogError::Unavailable | EventLogError::Unsupported => BUSY,
+        })
+    }
+
+    /// Updates the device's state with compare-and-set, and returns the last result of `work`.
+    pub(super) async fn change<T>(&self, work: impl Fn(&mut DdiDevice) -> T) -> Result<T, Refusal> {
+        let mut consistency = ReadConsistency::Recent;
+        for _ in 0..ATTEMPTS_MAX {
+            let (revision, before, _) = self.load(consistency).await?;
+            let mut device = before.clone();
+            let done = work(&mut device);
+            if device == before || self.write(revision, &device).await? {
+                return Ok(done);
+            }
+            consistency = ReadConsistency::Linearizable;
+        }
+        Err(BUSY)
+    }
+}

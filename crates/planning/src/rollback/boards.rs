@@ -1,0 +1,57 @@
+//! Finds the releases that an operator means by a product whose boards have their own.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, board};
+
+use super::{Selection, is_named};
+use crate::graph;
+
+impl Selection {
+    /// The release of one `board`, or else those of all boards that have the version. Without a version, that is the newest one, and
+    /// the latest release of a board that lags behind if it is in the state `lagging`. `None` if no board has a release of its own there.
+    pub fn resolve_boards<'c>(
+        &self,
+        catalog: &'c Catalog,
+        board: Option<&str>,
+        lagging: Option<RolloutState>,
+    ) -> Result<Option<Vec<&'c Release>>, Invalid> {
+        let split = |release: &'c Release| board::split(catalog, &self.product, &release.cohort);
+        let parent = |release: &'c Release| split(release).map_or(&release.cohort, |(parent, _)| parent);
+        let cohort = self.cohort.clone().or_else(|| self.cohort_of_environment(catalog));
+        let mut found: Vec<&Stored<Release>> = catalog.releases().values().map(|stored| &**stored).collect();
+        found.retain(|it| it.body.linked && it.body.product == self.product && cohort.iter().all(|own| parent(&it.body) == own));
+        if board.is_none() && found.iter().all(|it| split(&it.body).is_none()) {
+            return Ok(None);
+        }
+        // Whatever stops a release stops its copies too.
+        found.retain(|it| board.is_some() || !it.body.id.as_str().ends_with(&format!("@{}", it.body.cohort)));
+        if let Some(name) = board.map(board::id_part) {
+            let has_own = found.iter().any(|it| split(&it.body).is_some_and(|(_, own)| own == name));
+            found.retain(|it| {
+                split(&it.body).map_or_else(|| !has_own && is_only_for(catalog, &it.body, &name), |(_, own)| own == name)
+            });
+        }
+        let newest = found.iter().filter(|it| it.body.next.is_none()).max_by_key(|it| it.created);
+        let Some(version) = self.version.as_deref().or_else(|| Some(graph::version_of(catalog, &newest?.body)?.as_str())) else {
+            return Err(Invalid::new("board", board.unwrap_or_default(), "has no release of its own"));
+        };
+        // Cohorts may be on different versions, so the newest of one does not decide for all.
+        let is_open = |it: &&&'c Stored<Release>| self.version.is_none() || is_named(catalog, &it.body, version);
+        let parents: BTreeSet<&CohortId> = found.iter().filter(is_open).map(|it| parent(&it.body)).collect();
+        if parents.len() > 1 {
+            let names = Vec::from_iter(parents.iter().map(|cohort| cohort.as_str())).join(", ");
+            let rule = format!("has releases in several cohorts ({names}): choose one with --env or --cohort");
+            return Err(Invalid::new("product", self.product.as_str(), rule));
+        }
+        let lags = |it: &Release| self.version.is_none() && it.next.is_none() && Some(it.rollout.state) == lagging;
+        let named: Vec<_> = found.iter().map(|it| &it.body).filter(|it| is_named(catalog, it, version) || lags(it)).collect();
+        named.iter().try_for_each(|release| self.require_own_environment(catalog, release))?;
+        if named.is_empty() { Err(Invalid::new("version", version, "is no published release there")) } else { Ok(Some(named)) }
+    }
+}
+
+fn is_only_for(catalog: &Catalog, release: &Release, name: &str) -> bool {
+    let files = catalog.bundles().get(&release.bundle).map_or(&[][..], |bundle| &bundle.body.artifacts);
+    !files.is_empty() && files.iter().all(|file| file.boards().map(board::id_part).eq([name]))
+}

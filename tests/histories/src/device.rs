@@ -7,11 +7,16 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::history::{Env, Feature, Group, History, Ring, Tick};
 
+const CODE_NAME: &str = "heron";
+pub const BOARDS: [&str; 3] = ["pi4", "pi4-64", "gw100"];
+
 /// `1.MINOR.PATCH`. All devices start on the default, 1.0.0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Version {
     pub minor: u32,
     pub patch: u32,
+    /// It is written as a code name, whose text gives it no order.
+    pub is_named: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -96,9 +101,13 @@ pub fn fleet(history: &History) -> Vec<Device> {
 }
 
 impl Device {
-    pub fn attributes(&self) -> [(&'static str, &'static str); 4] {
+    pub fn board(&self) -> &'static str {
+        BOARDS[self.index % BOARDS.len()]
+    }
+
+    pub fn attributes(&self) -> [(&'static str, &'static str); 5] {
         let arch = if self.is_arm { "aarch64" } else { "x86_64" };
-        [("arch", arch), ("env", self.env.name()), ("ring", self.ring.name()), ("site", self.site)]
+        [("arch", arch), ("board", self.board()), ("env", self.env.name()), ("ring", self.ring.name()), ("site", self.site)]
     }
 
     /// The attributes of its checks.
@@ -136,12 +145,12 @@ impl Response {
 impl Version {
     pub fn parse(text: &str) -> Self {
         let mut parts = text.split('.').skip(1).map(|part| part.parse().expect("the test wrote this version"));
-        Self { minor: parts.next().unwrap_or(0), patch: parts.next().unwrap_or(0) }
+        Self { minor: parts.next().unwrap_or(0), patch: parts.next().unwrap_or(0), is_named: text.starts_with(CODE_NAME) }
     }
 }
 
 impl fmt::Display for Version {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "1.{}.{}", self.minor, self.patch)
+        write!(f, "{}.{}.{}", if self.is_named { CODE_NAME } else { "1" }, self.minor, self.patch)
     }
 }

@@ -16,6 +16,7 @@ pub fn history(seed: u64) -> History {
         let at = dice.0.random_range(deploy + 1..=history.steps.len());
         history.steps.splice(at..at, [Step::Wait(16), Step::Spoil(quality), Step::Arrive, Step::Wait(16)]);
     }
+    history.features.extend(dice.percent(50).then_some(Feature::Images));
     history
 }
 

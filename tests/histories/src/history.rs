@@ -51,10 +51,12 @@ pub enum Feature {
     Limits,
     /// Devices report their memory, and some releases multiply it.
     Metrics,
+    /// Versions follow the natural scheme, and files name their boards.
+    Images,
 }
 
 impl Feature {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Environments,
         Self::Promotion,
         Self::Followers,
@@ -71,6 +73,7 @@ impl Feature {
         Self::Queries,
         Self::Limits,
         Self::Metrics,
+        Self::Images,
     ];
 }
 

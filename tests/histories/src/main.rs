@@ -5,6 +5,8 @@
 
 #![allow(clippy::print_stdout, reason = "a command-line tool")]
 
+#[cfg(test)]
+mod boards;
 mod breakage;
 mod capacity;
 mod cluster;

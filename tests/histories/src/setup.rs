@@ -2,8 +2,8 @@
 
 use tidegate_manifest::Source;
 use tidegate_model::{
-    Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, PrometheusQuery, Role, Span, Spec, Threshold,
-    TokenGrant, TokenTerms, TrustChange,
+    Artifact, Command, Digest, Document, IdentityMode, Owner, ProductChange, ProductId, PrometheusQuery, Role, Span, Spec,
+    Threshold, TokenGrant, TokenTerms, TrustChange,
 };
 use tidegate_planning::staging::built_in;
 
@@ -54,8 +54,9 @@ pub fn configure(cluster: &mut Cluster, history: &History) {
 
 /// The product and its cohorts, as they would be kept in git.
 pub fn repository(history: &History) -> Vec<Document> {
+    let scheme = if history.has(Feature::Images) { "natural" } else { "semver" };
     let mut objects =
-        vec!["kind: product, id: app, version_scheme: semver, default_cohort: stable, allow_unregistered: true".to_owned()];
+        vec![format!("kind: product, id: app, version_scheme: {scheme}, default_cohort: stable, allow_unregistered: true")];
     for ring in history.rings() {
         let rules = format!(", rules: [{{attributes: {{ring: [{}]}}}}]", ring.name());
         let fields = match ring {
@@ -94,6 +95,19 @@ pub fn documents(objects: &[String]) -> Vec<Document> {
     let parsed =
         tidegate_manifest::parse(&[Source { name: "history".to_owned(), text }]).expect("the test writes valid manifests");
     parsed.into_iter().map(|located| located.value).collect()
+}
+
+pub fn file(number: usize, platform: Option<&str>) -> Artifact {
+    Artifact {
+        name: format!("app-{number}.bin"),
+        size: 1,
+        sha256: format!("{number:064}"),
+        base_sha256: None,
+        url: Some(format!("https://downloads.example/app-{number}.bin")),
+        digests: Default::default(),
+        signature: None,
+        platform: platform.map(str::to_owned),
+    }
 }
 
 fn token(name: &str, scope: Option<ProductId>) -> Command {

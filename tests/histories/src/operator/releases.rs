@@ -5,11 +5,11 @@ use tidegate_planning::deployment::{Intent, NewRelease, Notice, Plan};
 use tidegate_planning::staging::parse_selector;
 
 use crate::cluster::{product, release_id};
-use crate::device::Version;
+use crate::device::{BOARDS, Version};
 use crate::history::{Build, Env, Feature, MAX_UNAVAILABLE, Ring, Which};
 use crate::journal::Released;
 use crate::oracle::Verdict;
-use crate::setup::BAKE;
+use crate::setup::{self, BAKE};
 use crate::world::World;
 
 /// The arguments of `deploy`.
@@ -24,7 +24,7 @@ struct Deployment {
 
 impl World<'_> {
     pub fn deploy(&mut self, ring: Ring, to: Option<Env>, build: Build, supersede: bool) -> Verdict {
-        let version = Version { minor: self.builds.len() as u32, patch: 0 };
+        let version = Version { minor: self.builds.len() as u32, ..Version::default() };
         self.release(if supersede { "deploy --supersede" } else { "deploy" }, Deployment { ring, to, version, build, supersede })
     }
 
@@ -37,7 +37,7 @@ impl World<'_> {
     pub fn hotfix(&mut self, build: Build) -> Verdict {
         let Some(index) = self.find(Which::NEWEST_STABLE) else { return Ok(()) };
         let newest = &self.oracle.journal.releases[index];
-        let version = Version { minor: newest.version.minor.saturating_sub(1), patch: self.builds.len() as u32 };
+        let version = Version { minor: newest.version.minor.saturating_sub(1), patch: self.builds.len() as u32, is_named: false };
         let to = Some(newest.envs[0]).filter(|_| newest.envs.len() == 1);
         self.release("hotfix", Deployment { ring: Ring::Stable, to, version, build, supersede: true })
     }
@@ -139,15 +139,11 @@ impl World<'_> {
             (true, false) => &[Some("linux-x86_64")],
             (true, true) => &[Some("linux-x86_64"), Some("linux-aarch64")],
         };
-        let file = |(index, platform): (usize, &Option<&str>)| Artifact {
-            name: format!("app-{index}.bin"),
-            size: 1,
-            sha256: format!("{index:064}"),
-            base_sha256: None,
-            url: Some(format!("https://downloads.example/app-{index}.bin")),
-            digests: Default::default(),
-            signature: None,
-            platform: platform.map(str::to_owned),
+        let boards = self.history.has(Feature::Images).then(|| BOARDS.join("|"));
+        let file = |(index, platform): (usize, &Option<&str>)| {
+            let mut file = setup::file(index, *platform);
+            boards.iter().for_each(|boards| file.set_parameter("board", boards));
+            file
         };
         platforms.iter().enumerate().map(file).collect()
     }

@@ -1,5 +1,7 @@
 //! Throughput of each device protocol, compared with a plain check of the same product on the same node.
 
+mod images;
+
 use anyhow::Context as _;
 use serde_json::json;
 use tidegate_harness::cluster::Cluster;
@@ -137,6 +139,7 @@ pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -
             Err(error) => skipped.push(format!("{}: {error:#}", protocol.row_name())),
         }
     }
+    rows.extend(images::compare(plan, cluster).await?);
     Ok(rows)
 }
 

@@ -85,7 +85,7 @@ impl Connection {
         self.send(&requests[request]).await
     }
 
-    /// Sends a complete request and reads the response. Any status but 200 and 202 is an error.
+    /// Sends a complete request and reads the response. Any status but 200, 202 and 204 is an error.
     pub async fn send(&mut self, request: &[u8]) -> anyhow::Result<()> {
         exchange(&mut self.stream, request, &mut self.buffer).await
     }
@@ -103,7 +103,7 @@ impl Client for Connection {
     }
 }
 
-/// Sends a complete request and reads the response into `response`. Any status but 200 and 202 is an error.
+/// Sends a complete request and reads the response into `response`. Any status but 200, 202 and 204 is an error.
 pub async fn exchange(stream: &mut impl Io, request: &[u8], response: &mut Vec<u8>) -> anyhow::Result<()> {
     stream.write_all(request).await?;
     stream.flush().await?;
@@ -139,6 +139,9 @@ fn response_length(bytes: &[u8]) -> anyhow::Result<Option<usize>> {
     let text = std::str::from_utf8(&bytes[..head]).context("the response head is not UTF-8")?;
     let mut lines = text.lines();
     let status = lines.next().unwrap_or_default();
+    if status.starts_with("HTTP/1.1 204") {
+        return Ok(Some(head));
+    }
     if !status.starts_with("HTTP/1.1 200") && !status.starts_with("HTTP/1.1 202") {
         bail!("unexpected response {status:?}: {:?}", String::from_utf8_lossy(&bytes[head..]));
     }

@@ -4,6 +4,7 @@
 //! with [`read`]; each format has a file.
 
 mod android;
+mod ends;
 mod input;
 pub mod limits;
 mod mender;
@@ -15,6 +16,7 @@ mod tests;
 
 use std::io::{self, Read, Seek};
 
+pub use self::ends::Ends;
 use self::input::Bounded;
 
 /// The format of an update.

@@ -8,3 +8,5 @@ pub const PART_BYTES_MAX: u64 = 4 << 20;
 pub const WINDOW_LOG_MAX: u32 = 27;
 /// Nesting of a description.
 pub const DEPTH_MAX: usize = 32;
+/// Bytes that are kept of each end of a stream.
+pub const END_BYTES: usize = 8 << 20;

@@ -94,6 +94,15 @@ fn reading_stops_at_the_limits() {
     assert_eq!(summary("a.swu", &swu(&deep)), "its sw-description is malformed");
 }
 
+#[test]
+fn the_ends_of_a_stream_are_enough() {
+    for gap in [0, limits::END_BYTES, 3 * limits::END_BYTES] {
+        let (mut ends, bundle) = (Ends::default(), raucb(MANIFEST));
+        [&bundle[..4], &vec![0; gap], &bundle[4..]].concat().chunks(100_000).for_each(|part| ends.push(part));
+        assert_eq!(read("a.raucb", ends).unwrap().unwrap().boards, ["Acme Gateway"]);
+    }
+}
+
 proptest::proptest! {
     #[test]
     fn no_damage_causes_a_panic(format in 0..4_usize, edits: Vec<(proptest::sample::Index, u8)>, end: proptest::sample::Index, is_cut: bool) {

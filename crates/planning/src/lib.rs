@@ -15,6 +15,7 @@ mod fixtures;
 #[cfg(test)]
 mod git_tests;
 pub mod graph;
+pub mod images;
 mod inventory;
 pub mod machines;
 mod plural;

@@ -1,20 +1,21 @@
 //! A new release from uploaded files.
 
-use tidegate_model::{Artifact, CohortId, MaxUnavailable, MetricLimit, ObjectRef, ProductId};
+use tidegate_model::{Artifact, CohortId, MaxUnavailable, MetricLimit, ObjectRef, ProductId, Updater};
 use tidegate_planning::Size;
 use tidegate_planning::deployment::{NewRelease, Notice};
 use tidegate_planning::staging::DEFAULT_BAKE;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 
-use super::plan::{Dialog, Plan, duration};
+use super::plan::{Dialog, Plan, duration, instant};
 use super::upload::{PLATFORM, UPLOAD_ERROR, UPLOADED};
 use super::{deployment, ticket};
 use crate::context::Context;
+use crate::limits::SUMMARY_ROWS;
 use crate::pages::summary::rollout_link;
 use crate::params::invalid;
 use crate::text::{flag, quoted, switch};
-use crate::widgets::Form;
+use crate::widgets::{Form, choices};
 
 pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     dialog.title = "New release".to_owned();
@@ -22,7 +23,7 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
     let only = products.keys().next().filter(|_| products.len() == 1).map_or("", ProductId::as_str);
     let product = form.text("product", "Product", only, "A new name creates the product.");
     let cohort = form.text("cohort", "Cohort", "", "Leave it empty for the product's default cohort.");
-    let number = form.text("version", "Version", "", "For example 1.4.0.");
+    let number = form.text("version", "Version", "", "For example 1.4.0. An OS image states its own.");
     let artifacts = files(form);
     let stages = form.text(
         "stages",
@@ -40,6 +41,11 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         form.text("max_unavailable", "Max unavailable", "", "How many devices may update at a time, such as 2 or 25%.");
     let metrics =
         form.text("metrics", "Metric limits", "", "Changes that stop the rollout, such as latency_ms=+20%, uptime=-10%.");
+    let updater =
+        form.select("protocol", "Also serve it to", &choices(Some("The product's updaters"), Updater::ALL.map(Updater::as_str)));
+    let notes = form.area("notes", "Release notes", "", "Shown by updaters that can.");
+    let ask = form.checkbox("ask", "Ask the user before installing");
+    let deadline = form.text("deadline", "Stop asking at", "", "A time such as 2030-01-31T00:00:00Z.");
     let publishes =
         form.select("then", "After creating it", &[("publish", "Publish it"), ("draft", "Keep it as a draft")]) == "publish";
     if !dialog.is_submitted {
@@ -58,6 +64,10 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         stages: Some(stages).filter(|stages| !stages.is_empty()),
         bake: duration("bake", &bake)?,
         draft: !publishes,
+        protocols: Updater::parse(&updater).into_iter().collect(),
+        notes: notes.trim().to_owned(),
+        ask,
+        deadline: Some(deadline).filter(|text| !text.is_empty()).map(|text| instant("deadline", &text)).transpose()?,
         ..NewRelease::new(id, &number, artifacts)
     };
     plan(cx, &wanted).map(Some)
@@ -85,12 +95,20 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         artifacts.iter().map(file).collect(),
         flag("stages", wanted.stages.as_deref().unwrap_or_default()),
         flag("bake", &bake),
+        wanted.protocols.iter().map(|updater| flag("protocol", updater.as_str())).collect(),
+        flag("notes", &wanted.notes),
+        switch("ask", wanted.ask),
+        wanted.deadline.iter().map(|at| flag("deadline", &at.to_string())).collect(),
         wanted.max_unavailable.iter().map(|limit| flag("max-unavailable", &limit.to_string())).collect(),
         MetricLimit::print_all(&wanted.metrics).iter().map(|limit| flag("metric", limit)).collect(),
     ]
     .concat();
     let switches = [switch("new-product", is_new), switch("publish", publishes), switch("supersede", supersede)].concat();
-    let created = format!("Release {} is created in cohort {}.", plan.release, plan.cohort);
+    let created = match plan.boards.len() {
+        0 => format!("Release {} is created in cohort {}.", plan.release, plan.cohort),
+        boards => format!("Each of {boards} boards gets a release of its own, such as {}.", plan.release),
+    };
+    let audiences = artifacts.iter().filter(|file| file.boards().next().is_some()).take(SUMMARY_ROWS);
     Ok(Plan {
         verb: if supersede {
             "Supersede and publish"
@@ -102,6 +120,7 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         effects: [is_new.then(|| format!("Product {product} does not exist, and is created.")), Some(created)]
             .into_iter()
             .flatten()
+            .chain(audiences.map(|file| format!("{} is for {}.", file.name, file.audience())))
             .chain(deployment::effects(&plan))
             .collect(),
         command_line: format!("tidegate release create {}{flags}{switches}", quoted(version)),
@@ -126,8 +145,8 @@ fn files(form: &mut Form<'_>) -> Vec<Artifact> {
     );
     for (index, file) in artifacts.iter_mut().enumerate() {
         let label = format!("Platform of {} ({})", file.name, Size(file.size));
-        let platform =
-            form.text(&format!("{PLATFORM}{index}"), &label, "", "For example linux-arm64. Leave it empty for all devices.");
+        let (name, stated) = (format!("{PLATFORM}{index}"), file.platform.as_deref().unwrap_or_default());
+        let platform = form.text(&name, &label, stated, "For example linux-arm64, or a board. Leave it empty for all devices.");
         file.platform = Some(platform).filter(|platform| !platform.is_empty());
     }
     artifacts

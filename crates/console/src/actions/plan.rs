@@ -1,7 +1,7 @@
 //! What an action asks for, and what it intends.
 
 use tidegate_manifest::print;
-use tidegate_model::{Command, DeviceKey, Document, ObjectRef, ProductId, Span, Spec};
+use tidegate_model::{Command, DeviceKey, Document, ObjectRef, ProductId, Span, Spec, Timestamp};
 use tidegate_replica::{RequestError, Result};
 
 use crate::context::Context;
@@ -68,6 +68,11 @@ pub fn duration(field: &str, text: &str) -> Result<Option<Span>> {
     } else {
         Ok(span)
     }
+}
+
+/// An RFC 3339 time.
+pub fn instant(field: &str, text: &str) -> Result<Timestamp> {
+    tidegate_manifest::instant(text).ok_or_else(|| RequestError::field(field, text, "must be a time, e.g. 2030-01-31T00:00:00Z"))
 }
 
 /// The equivalent command of an action that has no plan yet.

@@ -175,7 +175,7 @@ fn files(cx: &Context<'_>, release: &Release) -> Table {
             &file.name,
             [
                 Cell::text(&file.name).note(format!("SHA-256 {}", file.sha256)),
-                Cell::text(file.target()),
+                Cell::text(file.audience()),
                 Cell::short(Size(file.size)),
             ],
         );

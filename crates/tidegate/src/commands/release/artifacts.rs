@@ -6,6 +6,7 @@ use tidegate_check::path_segment;
 use tidegate_model::hardware::has_several_boards;
 use tidegate_model::limits::ARTIFACTS_MAX;
 use tidegate_model::{Artifact, Digests, Protocol, Updater, board};
+use tidegate_planning::images;
 
 use super::inputs::{Input, invalid};
 use crate::cli::release::ReleaseCreate;
@@ -75,7 +76,8 @@ fn of_files(inputs: &[Input], (url, version): (Option<&str>, &str), protocols: &
             );
         let (name, platform, signature) = (input.name.clone(), input.platform.clone(), input.signature.clone());
         let mut artifact = Artifact { name, platform, signature, ..file.artifact(own_url) };
-        super::images::describe(&mut artifact, input, version)?;
+        let options = images::Options { boards: input.boards.as_deref(), from: input.from.as_deref() };
+        images::describe(&mut artifact, input.image.as_ref(), options, version).map_err(|error| invalid(&input.path, error))?;
         if !input.sha512.is_empty() && artifact.digests.sha512.as_ref() != Some(&input.sha512) {
             return Err(invalid(
                 &input.path,

@@ -1,5 +1,7 @@
 //! Finds the files that `--file` names: single ones, or the output directory of electron-builder or Tauri.
 
+use std::fs::File;
+use std::io::BufReader;
 use std::path::{Path, PathBuf};
 
 use tidegate_manifest::tree;
@@ -65,7 +67,7 @@ pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
                 .with_parameters(&[])
                 .filter(|_| values.len() > 1 || protocol == Some(Protocol::Tauri))
         };
-        let image = super::images::read(&path).unwrap_or_else(|error| {
+        let image = read_image(&path).unwrap_or_else(|error| {
             if platform.or(boards).is_none() {
                 note(format!(
                     "warning: {}: {error}, so it is offered to every board; to limit that, append ,board=NAME",
@@ -81,11 +83,18 @@ pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
             Some("mender") => Some(Updater::Mender),
             _ => protocol.map(Updater::from),
         };
-        let protocol = image.as_ref().and_then(|image| super::images::updater(image, &name_of(&path))).or(by_name);
+        let protocol = image.as_ref().and_then(|image| tidegate_planning::images::updater(image, &name_of(&path))).or(by_name);
         let (boards, from) = (boards.map(str::to_owned), from.map(str::to_owned));
         inputs.push(Input { name: name_of(&path), path, platform, signature, protocol, boards, from, image, ..Input::default() });
     }
     Ok(inputs)
+}
+
+/// The metadata of a file; the error says why it has none. A file that cannot be opened is reported when it is hashed.
+fn read_image(path: &Path) -> Result<Option<tidegate_images::Image>, tidegate_images::Error> {
+    // A pipe can be read only once.
+    let file = path.is_file().then(|| File::open(path).ok()).flatten();
+    file.map_or(Ok(None), |file| tidegate_images::read(&path.to_string_lossy(), BufReader::new(file)))
 }
 
 /// Splits `PATH,platform=P,signature=S,board=B,from=F`, unless a file has that name.

@@ -6,8 +6,8 @@ use tidegate_eligibility::{Decision, InstallMode, Premises, Query, Reason, Reque
 use tidegate_model::updater::Abilities;
 use tidegate_model::{Artifact, ReleaseId, Timestamp, VersionText};
 
-use crate::decide::SnapshotGuard;
 use crate::files;
+use crate::guard::SnapshotGuard;
 use crate::limits::DOWNLOAD_AHEAD_MAX;
 
 /// Files that a device may fetch, but not install. It is no [`Offer`](crate::Offer), so no protocol can write it as one.

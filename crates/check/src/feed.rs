@@ -3,7 +3,8 @@
 use tidegate_eligibility::{FeedCandidate, FeedKind, Phasing, Reason, Snapshot, needs_monitoring};
 use tidegate_model::{Bundle, Cohort, Release, Timestamp};
 
-use crate::decide::{SnapshotGuard, exceeds, lacks_monitoring, staleness_bound};
+use crate::decide::{exceeds, lacks_monitoring, staleness_bound};
+use crate::guard::SnapshotGuard;
 
 /// The releases that a cohort offers to any reader. As with [`crate::Offer`], only a decision creates one.
 #[derive(Clone, Debug)]

@@ -8,7 +8,7 @@ use tidegate_eligibility::{Request, Snapshot, Target, hardware_of};
 use tidegate_model::updater::Abilities;
 use tidegate_model::{Artifact, PAYLOADS, hardware};
 
-use crate::decide::SnapshotGuard;
+use crate::guard::SnapshotGuard;
 
 /// Characters to escape in a path segment.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

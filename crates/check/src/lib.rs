@@ -11,6 +11,7 @@ mod decide;
 mod download;
 mod feed;
 mod files;
+mod guard;
 mod json_request;
 pub mod json_writer;
 pub mod limits;
@@ -28,12 +29,12 @@ mod value;
 mod tests;
 
 pub use decide::{
-    Decided, NoDecision, SnapshotGuard, Stop, Verdict, apply_update_slots, ceil_ms, decide, decide_query, limited,
-    public_decision, retry_delay,
+    Decided, NoDecision, Verdict, apply_update_slots, ceil_ms, decide, decide_query, limited, public_decision, retry_delay,
 };
 pub use download::Download;
 pub use feed::{Feed, FeedEntry};
 pub use files::{absolute_urls, named_urls, path_segment};
+pub use guard::{SnapshotGuard, Stop};
 pub use json_request::request_from_json;
 pub use monitoring::{MonitoringGap, is_monitored};
 pub use offer::Offer;

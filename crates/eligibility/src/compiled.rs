@@ -15,7 +15,6 @@ mod version_names;
 
 pub use self::release::counts_as_required;
 pub(crate) use bundle::BundleView;
-#[cfg(any(test, feature = "testing"))]
 pub use bundle::deadline;
 pub(crate) use graph::{Graph, Node, SearchNext};
 pub(crate) use hold::{HoldIndex, HoldView};

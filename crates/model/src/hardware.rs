@@ -125,6 +125,20 @@ impl<'a, F: Fn(&str) -> Option<&'a str>> Hardware<F> {
     }
 }
 
+impl Platform<'_> {
+    /// The files that suit a device of this platform, the best first, and otherwise in their order.
+    #[must_use]
+    pub fn select(self, artifacts: &[Artifact]) -> Cow<'_, [Artifact]> {
+        Hardware(|name: &str| self.attribute(name)).select(artifacts)
+    }
+
+    /// Whether a device of this platform can use a bundle with these files. One without files suits every device.
+    #[must_use]
+    pub fn can_install(self, artifacts: &[Artifact]) -> bool {
+        Hardware(|name: &str| self.attribute(name)).can_install(artifacts)
+    }
+}
+
 /// Of the files that suit a device, keeps one package: the incremental one, or the full one if that `has_failed`.
 pub fn one_package(files: Cow<'_, [Artifact]>, has_failed: impl FnOnce() -> bool) -> Cow<'_, [Artifact]> {
     let Some(incremental) = files.first().filter(|file| file.is_incremental()) else { return files };

@@ -8,12 +8,10 @@ mod names;
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
 use std::fmt;
 
 use self::names::{ARCHITECTURES, INSTALLERS, SYSTEMS, WILDCARDS, canonical};
 use crate::Artifact;
-use crate::hardware::Hardware;
 
 /// The attribute in which the agent reports the platform that it was built for. Explicit attributes take precedence.
 pub const AGENT_ATTRIBUTE: &str = "agent.platform";
@@ -124,20 +122,8 @@ impl<'a> Platform<'a> {
         })
     }
 
-    /// The files that suit a device of this platform, the best first, and otherwise in their order.
-    #[must_use]
-    pub fn select(self, artifacts: &[Artifact]) -> Cow<'_, [Artifact]> {
-        Hardware(|name: &str| self.attribute(name)).select(artifacts)
-    }
-
-    /// Whether a device of this platform can use a bundle with these files. One without files suits every device.
-    #[must_use]
-    pub fn can_install(self, artifacts: &[Artifact]) -> bool {
-        Hardware(|name: &str| self.attribute(name)).can_install(artifacts)
-    }
-
     /// The inverse of [`Self::of_device`].
-    fn attribute(self, name: &str) -> Option<&'a str> {
+    pub(crate) fn attribute(self, name: &str) -> Option<&'a str> {
         match name {
             "platform" => self.os,
             "arch" => self.arch,

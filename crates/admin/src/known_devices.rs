@@ -165,11 +165,12 @@ fn device_out(device: KnownDevice) -> admin::KnownDevice {
     }
 }
 
-/// The check that a device would send. `version` applies if it runs no known release.
+/// The check that a device would send. `version` replaces the one that it reported, if it runs no known release.
 pub(crate) fn last_check(catalog: &Catalog, product: &ProductId, mut device: KnownDevice, version: Option<&str>) -> CheckRequest {
+    let reported = device.version.take();
     let cohort = std::mem::replace(&mut device.cohort, device.reported_cohort.take());
     let check = tidegate_planning::comparison::likely_check(catalog, product, cohort.as_ref(), device_out(device));
-    let version = version.filter(|_| check.bundle.is_none()).map(str::to_owned);
+    let version = version.map(str::to_owned).or(reported).filter(|_| check.bundle.is_none());
     CheckRequest { version: version.or(check.version), ..check }
 }
 

@@ -23,6 +23,8 @@ pub struct KnownDevice {
     pub reported_cohort: Option<CohortId>,
     /// The installed release, if reported.
     pub runs: Option<ReleaseId>,
+    /// The reported version, if it is that of no release.
+    pub version: Option<String>,
     /// When it was seen last.
     pub seen_at: Option<Timestamp>,
     /// Its attributes, as decisions see them.
@@ -154,6 +156,12 @@ pub(crate) fn value_of<'a>(
     value.unwrap_or_default()
 }
 
+impl<'a> Known<'a> {
+    pub(crate) fn unreleased_version(&self) -> Option<&'a str> {
+        self.seen.filter(|seen| seen.runs.is_none())?.unreleased_version()
+    }
+}
+
 pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
     let recorded = known.record.iter().flat_map(|record| record.attributes().map(|(name, _)| name));
     let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes().map(|(name, _)| name));
@@ -165,6 +173,7 @@ pub(crate) fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> K
         cohort: cohort.cloned(),
         reported_cohort: known.seen.and_then(|seen| CohortId::new(seen.facts.attribute("cohort")?).ok()),
         runs: known.seen.and_then(|seen| seen.runs.clone()),
+        version: known.unreleased_version().map(str::to_owned),
         seen_at: known.seen.map(|seen| seen.at),
         attributes: names
             .into_iter()

@@ -96,6 +96,7 @@ impl Matcher {
         let runs = |known: &Known<'_>, wanted: &str| {
             let version = |id: &ReleaseId| Some(inputs.catalog.releases().get(id)?.body.version.as_ref()?.as_str());
             known.seen.and_then(|seen| seen.runs.as_ref()).is_some_and(|id| id.as_str() == wanted || version(id) == Some(wanted))
+                || known.unreleased_version() == Some(wanted)
         };
         cursor.advance(inputs, &query.filter, |product, known, cohort| {
             if !mentions(known, &query.text) || query.version.as_ref().is_some_and(|wanted| !runs(known, wanted)) {

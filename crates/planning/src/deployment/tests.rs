@@ -43,6 +43,7 @@ fn known(key: &str, env: &str, runs: Option<ReleaseId>) -> KnownDevice {
         cohort: None,
         reported_cohort: None,
         runs,
+        version: None,
         seen_at: None,
         attributes: [("env".to_owned(), env.to_owned())].into(),
         tags: [].into(),

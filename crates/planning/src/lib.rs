@@ -15,10 +15,15 @@ mod fixtures;
 #[cfg(test)]
 mod git_tests;
 pub mod graph;
+pub mod holds;
 pub mod images;
 mod inventory;
+pub mod later_stages;
+pub mod local_time;
 pub mod machines;
+pub mod overview;
 mod plural;
+pub mod promotion;
 pub mod protocol_gaps;
 pub mod prune;
 pub mod publication;

@@ -30,26 +30,10 @@ pub fn policy(interval: Span, selector: Selector) -> Result<DefaultPolicy, Inval
 /// # Errors
 /// Why the policy cannot be converted without dropping a restriction.
 pub fn convert(view: &RolloutView<'_>, ramp: &DefaultPolicy) -> Result<Policy, &'static str> {
-    let mut policy = view.policy().into_owned();
-    let (current, kept) = match view.release.rollout.state {
-        RolloutState::Draft => (0, 0),
-        RolloutState::Active => (view.stage_index(), view.stage_index() + 1),
-        RolloutState::Paused | RolloutState::Completed | RolloutState::RolledBack => {
-            return Err("it is neither a draft nor active");
-        }
-    };
-    let remaining = policy.stages.get(current..).unwrap_or_default();
-    let selector = remaining.first().map(|stage| stage.selector.clone()).unwrap_or_default();
-    let needs_approval = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.approvals > 0);
-    if remaining.iter().any(|stage| stage.selector != selector || stage.domains.is_some() || needs_approval(stage)) {
-        return Err("its stages have approvals, domains or different selectors; edit its policy with `tidegate apply`");
+    if view.release.rollout.state == RolloutState::Paused {
+        return Err("it is neither a draft nor active");
     }
-    if kept >= policy.stages.len() {
-        return Err("its last stage is already open; `rollout pause` stops it, and `rollout complete` offers it to all devices");
-    }
-    policy.stages.truncate(kept);
-    policy.stages.extend(ramp.stages.iter().map(|stage| Stage { selector: selector.clone(), ..stage.clone() }));
-    Ok(Policy { auto_complete: true, ..policy })
+    Ok(Policy { auto_complete: true, ..crate::later_stages::replace(view, &ramp.stages)? })
 }
 
 /// Whether only the stages of `ramp` remain.

@@ -4,7 +4,7 @@ use tidegate_machine::promotion::{self, admits_all_at_once};
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{
     CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
-    Scheme, Span, Spec, Stored, Transition, Verb, environment,
+    Scheme, Span, Spec, Stored, Transition, Verb, VersionText, environment,
 };
 
 use super::order::{self, Allowed};
@@ -34,7 +34,8 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
             let taken = releases.filter(|other| other.product == source.product && other.cohort == *to);
             let taken = taken.filter_map(|other| other.version.clone());
             let version = if keep_version { source.version.clone() } else { promotion::next_number(taken) };
-            let usual = promotion::default_id(source, to, version.as_ref());
+            let spelled = version.as_ref().and_then(|version| VersionText::new(&target.scheme.id_part(version)).ok());
+            let usual = promotion::default_id(source, to, spelled.as_ref().or(version.as_ref()));
             let is_taken = cx.catalog.releases().get(usual.as_str()).is_some_and(|other| other.body.product != source.product);
             let derived = || ReleaseId::new(&if is_taken { format!("{}-{usual}", source.product) } else { usual });
             plan.release = new_id.clone().map_or_else(derived, Ok).map_err(|invalid| invalid.at("as"))?;
@@ -43,7 +44,7 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
             order::place(cx, &target, version.as_ref(), allowed, &mut plan)?;
             let gated = promoted_policy(cx, source, &policy, to);
             // The policy must go to this draft, even if another release takes the number first.
-            let new_id = (new_id.is_some() || gated.is_some() || is_taken).then(|| plan.release.clone());
+            let new_id = (new_id.is_some() || gated.is_some() || is_taken || spelled != version).then(|| plan.release.clone());
             step.verb = Verb::Promote { to: to.clone(), new_id, keep_version };
             plan.push(Command::Transition(step));
             if let Some(gated) = gated {

@@ -1,0 +1,61 @@
+//! Changes the stages of a rollout that have not opened. The others are immutable.
+
+use tidegate_model::{Basis, Exposure, Gate, Policy, Ppm, RolloutState, Span, Stage};
+
+use crate::RolloutView;
+
+/// The number of stages that have opened.
+pub fn opened(view: &RolloutView<'_>) -> usize {
+    if view.release.rollout.state == RolloutState::Draft { 0 } else { view.stage_index() + 1 }
+}
+
+/// The policy with `stages` in place of those that have not opened.
+///
+/// # Errors
+/// Why that would drop a restriction, or is too late.
+pub fn replace(view: &RolloutView<'_>, stages: &[Stage]) -> Result<Policy, &'static str> {
+    let (mut policy, kept) = (view.policy().into_owned(), opened(view));
+    if matches!(view.release.rollout.state, RolloutState::Completed | RolloutState::RolledBack) {
+        return Err("it is neither a draft nor active");
+    }
+    let remaining = policy.stages.get(kept.saturating_sub(1)..).unwrap_or_default();
+    let selector = remaining.first().map(|stage| stage.selector.clone()).unwrap_or_default();
+    let needs_approval = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.approvals > 0);
+    if remaining.iter().any(|stage| stage.selector != selector || stage.domains.is_some() || needs_approval(stage)) {
+        return Err("its stages have approvals, domains or different selectors; edit its policy with `tidegate apply`");
+    }
+    if kept >= policy.stages.len() {
+        return Err("its last stage is already open; `rollout pause` stops it, and `rollout complete` offers it to all devices");
+    }
+    policy.stages.truncate(kept);
+    policy.stages.extend(stages.iter().map(|stage| Stage { selector: selector.clone(), ..stage.clone() }));
+    Ok(policy)
+}
+
+/// The policy with percentage stages from the next one on. They keep that stage's gate, with another `bake` if one is given.
+///
+/// # Errors
+/// As for [`replace`].
+pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Option<Span>) -> Result<Policy, &'static str> {
+    let policy = view.policy();
+    let gate = policy.stages.get(opened(view)).and_then(|stage| stage.gate.clone());
+    let gate = gate
+        .map(|gate| Gate { bake: bake.unwrap_or(gate.bake), ..gate })
+        .or_else(|| crate::staging::built_in(bake?).stages.remove(0).gate);
+    let stage = |(name, share): &(String, Ppm)| {
+        let exposure =
+            if *share == Ppm::EVERYBODY { Exposure::All } else { Exposure::Percent { share: *share, basis: Basis::Hash } };
+        Stage { name: name.clone(), exposure, gate: gate.clone(), ..Stage::everybody() }
+    };
+    replace(view, &Vec::from_iter(shares.iter().map(stage)))
+}
+
+/// The stages that have not opened, as `pilot=10,all=100`; `None` unless all are percentages.
+pub fn shares(view: &RolloutView<'_>) -> Option<String> {
+    let text = |stage: &Stage| match stage.exposure {
+        Exposure::Percent { share, .. } => Some(format!("{}={share}", stage.name)),
+        Exposure::All => Some(format!("{}=100", stage.name)),
+        _ => None, // Rosters, tags and ramps have no fixed share.
+    };
+    Some(view.policy().stages.iter().skip(opened(view)).map(text).collect::<Option<Vec<_>>>()?.join(","))
+}

@@ -1,0 +1,59 @@
+//! What each cohort of a product runs and is being offered.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use tidegate_model::{Catalog, CohortId, Release, RolloutState, board};
+
+use crate::graph;
+
+/// The releases of one version in one cohort: one, or those of the boards that are in the same state.
+pub struct Line<'c> {
+    /// Without the board.
+    pub cohort: &'c CohortId,
+    /// The version, or else the release's ID.
+    pub version: &'c str,
+    /// At least one.
+    pub releases: Vec<&'c Release>,
+    /// The devices that run them.
+    pub devices: u64,
+}
+
+/// By cohort, the newest version first: the published releases that are the latest, are in progress, or run on a device.
+/// `releases` are those of one product, and `state` tells which of its boards share a line.
+pub fn lines<'c, S: Ord>(
+    catalog: &'c Catalog,
+    releases: impl Iterator<Item = &'c Release>,
+    devices: impl Fn(&Release) -> u64,
+    state: impl Fn(&'c Release) -> S,
+) -> Vec<Line<'c>> {
+    let mut lines = BTreeMap::new();
+    for release in releases.filter(|release| release.linked) {
+        let (devices, is_open) = (devices(release), matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));
+        if devices > 0 || is_open || release.next.is_none() {
+            let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+            let version = graph::version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
+            let line = lines.entry((cohort, version, state(release))).or_insert(Line {
+                cohort,
+                version,
+                releases: Vec::new(),
+                devices: 0,
+            });
+            line.releases.push(release);
+            line.devices += devices;
+        }
+    }
+    let mut lines = Vec::from_iter(lines.into_values());
+    lines.sort_by_key(|line| (line.cohort, Reverse((line.releases[0].next.is_none(), line.releases[0].rollout.activated_at))));
+    lines
+}
+
+impl Line<'_> {
+    /// The cohort, with the board or the number of boards.
+    pub fn place(&self) -> String {
+        match self.releases[..] {
+            [one] => one.cohort.to_string(),
+            _ => format!("{} ({} boards)", self.cohort, self.releases.len()),
+        }
+    }
+}

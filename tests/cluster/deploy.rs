@@ -1,5 +1,6 @@
 //! `deploy` and the policy that it chooses, against devices that speak HTTP.
 
+mod everyday;
 mod explanations;
 mod interventions;
 

@@ -167,7 +167,7 @@ impl Backends {
             digest: published.snapshot.digest().to_string(),
             staleness_ms: self.replica.staleness().map(ceil_ms),
             ready: self.replica.is_ready(),
-            build: env!("CARGO_PKG_VERSION").to_owned(),
+            build: tidegate_platform::build::get().to_owned(),
             has_diverged: self.replica.snapshots.has_diverged(),
             poison: self.replica.snapshots.poison_reason().unwrap_or_default().to_owned(),
             unready: self.replica.not_ready_reason().unwrap_or_default(),

@@ -54,6 +54,8 @@ impl Metrics {
     /// Creates and registers the metrics.
     #[must_use]
     pub fn register(registry: &mut Registry) -> Self {
+        let build = prometheus_client::metrics::info::Info::new(vec![("version", tidegate_platform::build::get())]);
+        registry.register("tidegate_build", "The version and commit of this process", build);
         let this = Self::default();
         registry.register(
             "tidegate_gateway_checks",

@@ -6,6 +6,7 @@
 pub mod access;
 pub mod backoff;
 mod blocking_threads;
+pub mod build;
 pub mod causes;
 pub mod clock;
 pub mod connection_workers;

@@ -32,7 +32,7 @@ pub fn encode_chunks(replica: &Replica, state: State, fleet_state: Option<Box<dy
         config_version: state.config_version(),
         applied_index: state.applied_index(),
         taken_at_ms: u64::try_from(replica.platform.clock.wall_ms()).unwrap_or(0),
-        build: env!("CARGO_PKG_VERSION").to_owned(),
+        build: tidegate_platform::build::get().to_owned(),
         has_fleet_state: fleet_state.is_some(),
     };
     let (sender, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);

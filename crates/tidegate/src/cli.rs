@@ -8,9 +8,13 @@ pub mod credential;
 pub mod device;
 pub mod edge;
 pub mod events;
+pub mod everyday;
 pub mod fleet;
+pub mod help;
 pub mod import;
 pub mod reboot;
+#[cfg(test)]
+mod reference;
 pub mod release;
 pub mod rollback;
 pub mod rollout;
@@ -36,12 +40,14 @@ use self::reboot::Reboot;
 pub use self::release::Release;
 pub use self::rollout::{Rollout, TransitionArgs};
 pub use self::shared::{Global, Output, RequestId, Yes};
-use crate::complete;
 use crate::settings::NodeSettings;
+
+/// Scripts read the second word of `--version`, so the build follows it.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (build ", env!("TIDEGATE_BUILD"), ")");
 
 /// Staged over-the-air updates: server, device agent and command-line client
 #[derive(Debug, Parser)]
-#[command(name = "tidegate", version, about, max_term_width = 100, after_help = crate::exit::CODES)]
+#[command(name = "tidegate", version = VERSION, about, max_term_width = 100, after_help = crate::exit::CODES)]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -95,15 +101,23 @@ pub enum Command {
     Pause(rollback::Which),
     /// Offer a paused release again
     Resume(rollback::Resume),
-    /// Stop a product's newest release, send its devices back to the last healthy version, and wait until they are back
+    /// Send the devices of a product's newest release back to the last healthy version
     Rollback(rollback::Rollback),
+    /// Show what runs where, and what needs attention
+    Status(everyday::Status),
+    /// Roll a version out to another cohort or environment
+    Promote(everyday::Promote),
+    /// Stop all updates of a product, except rollbacks, until a date
+    Freeze(everyday::Freeze),
+    /// End the freezes of a product
+    Unfreeze(everyday::Scope),
     /// Upload and manage the files that devices install
     #[command(subcommand)]
     Bundle(Bundle),
     /// Manage ownership of the S3 bucket that stores the files
     #[command(subcommand)]
     Bucket(Bucket),
-    /// Create releases without writing a manifest
+    /// Delete old releases
     #[command(subcommand)]
     Release(Release),
     /// Show which update a device would be offered, and why
@@ -169,6 +183,7 @@ pub enum Command {
         to: Option<PathBuf>,
     },
     /// Print the version of this binary
+    #[command(hide = true)]
     Version,
 }
 
@@ -305,10 +320,8 @@ pub struct Export {
 #[derive(Debug, Args)]
 pub struct Get {
     /// Object kind: product, cohort, bundle, release, policy, device, hold, override, exclusion or attestation
-    #[arg(add = complete::kinds())]
     pub kind: String,
     /// Object ID; omit it to list all. Cohorts and devices also accept PRODUCT/ID
-    #[arg(add = complete::ids_of_typed_kind())]
     pub id: Option<String>,
     /// Filter by product; ID is then taken literally
     #[arg(long, value_name = "PRODUCT")]
@@ -329,10 +342,8 @@ pub enum Consistency {
 #[derive(Debug, Args)]
 pub struct ObjectName {
     /// Object kind
-    #[arg(add = complete::kinds())]
     pub kind: String,
     /// Object ID; cohorts and devices also accept PRODUCT/ID
-    #[arg(add = complete::ids_of_typed_kind())]
     pub id: String,
     /// Product of the cohort or device; ID is then taken literally
     #[arg(long, value_name = "PRODUCT")]
@@ -359,7 +370,7 @@ pub struct Delete {
 #[derive(Debug, Args)]
 pub struct Check {
     /// Product ID; optional if there is only one
-    #[arg(long, add = complete::products())]
+    #[arg(long)]
     pub product: Option<String>,
     /// Device key. Without other device flags, its last reported state is used
     #[arg(long)]
@@ -409,7 +420,6 @@ pub struct Test {
 #[derive(Debug, Args)]
 pub struct Explain {
     /// Object kind, field (e.g. policy.stages.gate), code or runbook page; omit it to list all topics
-    #[arg(add = complete::topics())]
     pub topic: Option<String>,
 }
 

@@ -16,42 +16,27 @@ use crate::connect;
 const TIMEOUT: Duration = Duration::from_millis(800);
 const IDS_MAX: usize = 1_000;
 
-/// Releases, each with its state.
-pub fn releases() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| ids(ObjectKind::Release))
+/// Adds the candidates of each argument that names an object, a kind or a topic.
+pub fn attach(command: Command) -> Command {
+    let has_kind = command.get_arguments().any(|argument| argument.get_id() == "kind" && argument.is_positional());
+    let of_kind = |kind| ArgValueCandidates::new(move || ids(kind));
+    let command = command.mut_args(|argument| match argument.get_id().as_str() {
+        "release" => argument.add(of_kind(ObjectKind::Release)),
+        "bundle" => argument.add(of_kind(ObjectKind::Bundle)),
+        "product" | "product_name" => argument.add(of_kind(ObjectKind::Product)),
+        "cohort" => argument.add(of_kind(ObjectKind::Cohort)),
+        "kind" if has_kind => argument.add(words(|| ObjectKind::ALL.map(|kind| kind.as_str().to_owned()).into())),
+        "id" if has_kind => argument.add(ArgValueCandidates::new(|| {
+            std::env::args().find_map(|word| crate::names::kind(&word).ok()).map(ids).unwrap_or_default()
+        })),
+        "topic" => argument.add(words(|| crate::commands::explain::names().into_iter().map(Into::into).collect())),
+        _ => argument,
+    });
+    command.mut_subcommands(attach)
 }
 
-/// Bundles.
-pub fn bundles() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| ids(ObjectKind::Bundle))
-}
-
-/// Products.
-pub fn products() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| ids(ObjectKind::Product))
-}
-
-/// Cohorts, without their product.
-pub fn cohorts() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| ids(ObjectKind::Cohort))
-}
-
-/// Kinds of objects.
-pub fn kinds() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| ObjectKind::ALL.into_iter().map(|kind| CompletionCandidate::new(kind.as_str())).collect())
-}
-
-/// IDs of the kind given earlier on the command line.
-pub fn ids_of_typed_kind() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| {
-        let typed = std::env::args().find_map(|word| crate::names::kind(&word).ok());
-        typed.map(ids).unwrap_or_default()
-    })
-}
-
-/// Topics of `explain`.
-pub fn topics() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| crate::commands::explain::names().into_iter().map(CompletionCandidate::new).collect())
+fn words(all: fn() -> Vec<String>) -> ArgValueCandidates {
+    ArgValueCandidates::new(move || all().into_iter().map(CompletionCandidate::new).collect())
 }
 
 /// Writes the registration script, which makes the shell call this binary for each completion.

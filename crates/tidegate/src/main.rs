@@ -47,8 +47,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     // Exits here if the shell called the binary for completion.
-    clap_complete::CompleteEnv::with_factory(Cli::command).complete();
-    let matches = Cli::command().get_matches();
+    clap_complete::CompleteEnv::with_factory(|| complete::attach(Cli::command())).complete();
+    if std::env::args_os().skip(1).eq(["help", "--all"]) {
+        output::print_text(&Cli::command().render_help().to_string());
+        return ExitCode::SUCCESS;
+    }
+    tidegate_platform::build::set(env!("TIDEGATE_BUILD"));
+    let matches = cli::help::short(Cli::command()).get_matches();
     let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut Cli::command()).exit());
     if let Err(failure) = context_use::apply(&mut cli.global, &matches) {
         return fail(&failure);
@@ -104,6 +109,10 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Pause(which) => commands::pause::pause(&client()?, output, which).await,
         Command::Resume(arguments) => commands::pause::resume(&client()?, output, arguments).await,
         Command::Rollback(arguments) => commands::rollback::rollback(&client()?, output, arguments).await,
+        Command::Status(arguments) => commands::status::status(&client()?, output, arguments).await,
+        Command::Promote(arguments) => commands::promote::promote(&client()?, output, arguments).await,
+        Command::Freeze(arguments) => commands::freeze::freeze(&client()?, output, arguments).await,
+        Command::Unfreeze(scope) => commands::freeze::unfreeze(&client()?, output, scope).await,
         Command::Bucket(command) => commands::bucket::bucket(&client()?, output, command).await,
         Command::Bundle(command) => commands::bundle::bundle(&client()?, output, command).await,
         Command::Release(command) => commands::release::release(&client()?, output, command).await,
@@ -132,9 +141,14 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Version => {
             match output {
                 cli::Output::Table => output::print_text(&Cli::command().render_version()),
-                cli::Output::Json | cli::Output::Yaml => {
-                    output::print(output, &output::map([("version", output::text(env!("CARGO_PKG_VERSION")))]), &[])
-                }
+                cli::Output::Json | cli::Output::Yaml => output::print(
+                    output,
+                    &output::map([
+                        ("version", output::text(env!("CARGO_PKG_VERSION"))),
+                        ("build", output::text(env!("TIDEGATE_BUILD"))),
+                    ]),
+                    &[],
+                ),
             }
             Ok(())
         }

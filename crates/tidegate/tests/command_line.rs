@@ -38,9 +38,18 @@ fn the_help_command_matches_the_help_flag() {
 #[test]
 fn the_version_command_matches_the_version_flag() {
     let version = env!("CARGO_PKG_VERSION");
-    assert_eq!(run(&["version"]), (Some(0), format!("tidegate {version}\n"), String::new()));
+    let build = env!("TIDEGATE_BUILD");
+    assert_eq!(run(&["version"]), (Some(0), format!("tidegate {version} (build {build})\n"), String::new()));
     assert_eq!(run(&["version"]), run(&["--version"]));
-    assert_eq!(run(&["version", "-o", "json"]).1, format!("{{\"version\":\"{version}\"}}\n"));
+    assert_eq!(run(&["version", "-o", "json"]).1, format!("{{\"version\":\"{version}\",\"build\":\"{build}\"}}\n"));
+}
+
+#[test]
+fn the_help_fits_one_screen_and_leads_to_the_rest() {
+    let help = run(&["--help"]).1;
+    assert!(help.lines().count() <= 30 && help.lines().all(|line| line.len() <= 100), "{help}");
+    let all = run(&["help", "--all"]).1;
+    assert!(all.contains("Exit codes:") && all.contains("--token-file") && all.contains("  reboot "), "{all}");
 }
 
 #[test]

@@ -84,7 +84,7 @@ pub const SETTINGS: &[Setting] = &[
         "listen.status",
         Kind::SocketAddress,
         None,
-        "separate listen address for the dashboard and metrics; default: served on listen.device",
+        "separate listen address for the status page and metrics; default: served on listen.device",
     ),
     setting("listen.console", Kind::SocketAddress, None, "listen address for the web console; default: no console"),
     setting(

@@ -7,7 +7,6 @@ use clap::{Args, Subcommand};
 use super::release::{Deltas, InsertUnphased, Targets};
 use super::trust::{Keys, Sign, SignBundle};
 use super::{RequestId, Yes};
-use crate::complete;
 
 #[derive(Debug, Subcommand)]
 pub enum Bundle {
@@ -26,19 +25,17 @@ pub enum Bundle {
     /// List bundles and the nodes that store their files
     List {
         /// Filter by product
-        #[arg(long, value_name = "PRODUCT", add = complete::products())]
+        #[arg(long, value_name = "PRODUCT")]
         product: Option<String>,
     },
     /// Show a bundle and the nodes that store its files
     Get {
         /// Bundle ID
-        #[arg(add = complete::bundles())]
         bundle: String,
     },
     /// Download a file of a bundle and verify its SHA-256
     Pull {
         /// Bundle ID
-        #[arg(add = complete::bundles())]
         bundle: String,
         /// File to download, if the bundle has several
         #[arg(long, value_name = "NAME")]
@@ -50,16 +47,15 @@ pub enum Bundle {
     /// Print the versions, files and digests of a cohort's latest releases, to pin an image build
     Lock {
         /// Cohort to look up in every product
-        #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+        #[arg(long, value_name = "COHORT")]
         cohort: String,
         /// Filter by products
-        #[arg(long, value_name = "PRODUCT,...", value_delimiter = ',', add = complete::products())]
+        #[arg(long, value_name = "PRODUCT,...", value_delimiter = ',')]
         product: Vec<String>,
     },
     /// Stop offering a bundle and serving its files; cannot be undone
     Recall {
         /// Bundle ID
-        #[arg(add = complete::bundles())]
         bundle: String,
         /// Show the effect and the warnings, and change nothing
         #[arg(long)]
@@ -70,7 +66,6 @@ pub enum Bundle {
     /// Check that every piece of a bundle's files is in the bucket, or on a majority of the nodes
     Verify {
         /// Bundle ID
-        #[arg(add = complete::bundles())]
         bundle: String,
     },
 }
@@ -95,7 +90,7 @@ pub struct Push {
     /// File that devices install
     pub file: PathBuf,
     /// Product ID; optional if there is only one
-    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
     /// Version of the bundle, e.g. 1.3.0
     #[arg(long = "version", value_name = "VERSION")]
@@ -120,7 +115,7 @@ pub struct Deploy {
     #[command(flatten)]
     pub offer: super::release::Offer,
     /// Product ID; created if it does not exist
-    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    #[arg(long, value_name = "PRODUCT")]
     pub product: String,
     /// Version of the release, e.g. 1.3.0; by default the one that the files state
     #[arg(long = "version", value_name = "VERSION")]
@@ -128,7 +123,7 @@ pub struct Deploy {
     #[command(flatten)]
     pub targets: Targets,
     /// Target cohort; defaults to the cohort of the environment in --to, or else the product's default cohort
-    #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+    #[arg(long, value_name = "COHORT")]
     pub cohort: Option<String>,
     /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
     /// the built-in policy, which adapts to the size of the fleet

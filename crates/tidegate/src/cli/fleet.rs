@@ -2,14 +2,12 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 
-use crate::complete;
-
 #[derive(Debug, Subcommand)]
 pub enum FleetCommand {
     /// Show how much of its quota each product uses, and what it refuses
     Usage {
         /// Show only this product
-        #[arg(long, value_name = "PRODUCT", add = complete::products())]
+        #[arg(long, value_name = "PRODUCT")]
         product: Option<String>,
     },
     /// Show or change quotas and retention; changes need the role admin
@@ -20,7 +18,7 @@ pub enum FleetCommand {
 #[command(group = ArgGroup::new("scope").args(["product", "cluster_default"]))]
 pub struct Limits {
     /// Show or change the limits of this product
-    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
     /// Show or change the limits that products inherit
     #[arg(long)]

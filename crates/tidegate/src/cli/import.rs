@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::cli::RequestId;
-use crate::complete;
 
 #[derive(Debug, Subcommand)]
 pub enum Import {
@@ -81,10 +80,10 @@ pub struct ImportFiles {
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Target product; created if it does not exist
-    #[arg(long, add = complete::products())]
+    #[arg(long)]
     pub product: String,
     /// Target cohort; defaults to the product's default cohort
-    #[arg(long, add = complete::cohorts())]
+    #[arg(long)]
     pub cohort: Option<String>,
     /// Base download URL for files that have no absolute URL
     #[arg(long, value_name = "URL")]

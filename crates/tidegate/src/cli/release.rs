@@ -8,11 +8,11 @@ use tidegate_model::{Span, Updater};
 
 use super::trust::Sign;
 use super::{RequestId, Yes};
-use crate::complete;
 
 #[derive(Debug, Subcommand)]
 pub enum Release {
     /// Create the bundle, release and policy of a new version atomically
+    #[command(hide = true)]
     Create(Box<ReleaseCreate>),
     /// Delete old releases and their files, except those that devices run, must pass through or would roll back to
     Prune(Prune),
@@ -128,13 +128,13 @@ pub struct ReleaseCreate {
     #[arg(value_name = "VERSION")]
     pub number: String,
     /// Product ID; optional if there is only one
-    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
     /// Also create the product, with the default cohort `stable`
     #[arg(long, requires = "product")]
     pub new_product: bool,
     /// Target cohort; defaults to the product's default cohort
-    #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+    #[arg(long, value_name = "COHORT")]
     pub cohort: Option<String>,
     /// File that devices install, as `PATH[,platform=OS-ARCH][,board=NAME][,from=BUILD][,signature=PATH]`, or the output directory of electron-builder or Tauri
     /// (repeatable); uploaded to the cluster unless --url is set

@@ -3,23 +3,22 @@
 use clap::Args;
 
 use super::RequestId;
-use crate::complete;
 
 /// The release that a command acts on.
 #[derive(Clone, Debug, Args)]
 #[command(group = clap::ArgGroup::new("which_product").required(true))]
 pub struct Which {
     /// Product ID
-    #[arg(id = "product_name", value_name = "PRODUCT", group = "which_product", add = complete::products())]
+    #[arg(id = "product_name", value_name = "PRODUCT", group = "which_product")]
     name: Option<String>,
     /// Product ID, instead of the argument
-    #[arg(long, value_name = "PRODUCT", group = "which_product", add = complete::products())]
+    #[arg(long, value_name = "PRODUCT", group = "which_product")]
     product: Option<String>,
     /// Environment, if several have releases of their own
     #[arg(long, value_name = "NAME")]
     pub env: Option<String>,
     /// Cohort, if several have releases of their own
-    #[arg(long, value_name = "COHORT", conflicts_with = "env", add = complete::cohorts())]
+    #[arg(long, value_name = "COHORT", conflicts_with = "env")]
     pub cohort: Option<String>,
     /// Only this board, if each has a release of its own
     #[arg(long, value_name = "NAME")]
@@ -95,7 +94,7 @@ pub struct RollbackTerms {
 #[derive(Debug, Args)]
 pub struct Settings {
     /// Product
-    #[arg(long, add = complete::products())]
+    #[arg(long)]
     pub product: String,
     /// Whether a failed gate rolls a release back; needs device identity for reports, or --trust-anonymous-reports
     #[arg(long, value_name = "STATE", value_parser = ["on", "off"])]

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::{RequestId, Yes};
-use crate::complete;
 
 #[derive(Debug, Subcommand)]
 pub enum Rollout {
@@ -25,6 +24,7 @@ pub enum Rollout {
         repeat: IfNeeded,
     },
     /// Pause a rollout: stop offering the release until it is resumed
+    #[command(hide = true)]
     Pause {
         #[command(flatten)]
         on: TransitionArgs,
@@ -32,6 +32,7 @@ pub enum Rollout {
         repeat: IfNeeded,
     },
     /// Resume a paused rollout
+    #[command(hide = true)]
     Resume {
         #[command(flatten)]
         on: TransitionArgs,
@@ -58,6 +59,7 @@ pub enum Rollout {
         open_barrier: bool,
     },
     /// Withdraw a release, and optionally revert its devices to the previous one
+    #[command(hide = true)]
     Undo {
         #[command(flatten)]
         on: TransitionArgs,
@@ -87,7 +89,6 @@ pub enum Rollout {
     /// Replace the remaining stages and their gates with a time-based ramp; for clients that cannot report, such as Sparkle
     Ramp {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
         /// Admit another seventh of the devices after each such period, e.g. 1d
         #[arg(long, value_name = "DURATION")]
@@ -121,6 +122,7 @@ pub enum Rollout {
         device: String,
     },
     /// Create a release of the same bundle in another cohort
+    #[command(hide = true)]
     Promote {
         #[command(flatten)]
         on: TransitionArgs,
@@ -137,7 +139,7 @@ pub enum Rollout {
     /// List active and paused rollouts
     List {
         /// Filter by product
-        #[arg(long, value_name = "PRODUCT", add = complete::products())]
+        #[arg(long, value_name = "PRODUCT")]
         product: Option<String>,
         /// Include drafts and finished rollouts
         #[arg(long)]
@@ -146,7 +148,6 @@ pub enum Rollout {
     /// Wait until a rollout reaches a state or stage; exits with 1 if it is paused or withdrawn
     Wait {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
         /// Condition to wait for: `completed`, `stage=NAME` or `stage=NUMBER`
         #[arg(long, value_name = "CONDITION", default_value = "completed")]
@@ -158,13 +159,11 @@ pub enum Rollout {
     /// Show the state and progress of a rollout
     Status {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
     },
     /// Show installation results by stage and previously installed release
     Outcomes {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
         /// Group by this attribute, or by `cohort`
         #[arg(long, value_name = "ATTRIBUTE")]
@@ -173,7 +172,6 @@ pub enum Rollout {
     /// Replay a release's install events against a policy, to see if it would have stopped the rollout
     Replay {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
         /// Manifest containing the policy; defaults to the release's own policy
         #[arg(long, value_name = "FILE")]
@@ -182,7 +180,6 @@ pub enum Rollout {
     /// Watch a rollout: live progress bars on a terminal, otherwise one line per change
     Watch {
         /// Release ID
-        #[arg(add = complete::releases())]
         release: String,
     },
 }
@@ -199,7 +196,6 @@ pub struct IfNeeded {
 #[derive(Debug, Args)]
 pub struct TransitionArgs {
     /// Release ID
-    #[arg(add = complete::releases())]
     pub release: String,
     /// Require this revision of the release (compare-and-set)
     #[arg(long, value_name = "N")]

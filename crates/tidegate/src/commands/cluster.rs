@@ -78,13 +78,14 @@ async fn status(client: &Client, output: Output) -> Outcome {
     if output == Output::Table {
         print_members(output, &status.members);
         note(format!(
-            "node {} answers: leader {}, term {}, applied {}, config version {}, staleness {}",
+            "node {} answers: leader {}, term {}, applied {}, config version {}, staleness {}, build {}",
             status.node,
             status.leader.map_or("unknown".to_owned(), |id| id.to_string()),
             status.term,
             status.applied_index,
             status.config_version,
             status.staleness_ms.map_or("unknown".to_owned(), |ms| format!("{ms} ms")),
+            status.build,
         ));
         if !status.unready.is_empty() {
             note(format!("node {} is not serving checks: {}", status.node, status.unready));

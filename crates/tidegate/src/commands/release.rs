@@ -1,7 +1,7 @@
 //! `release create`: uploads the files, and has the cluster plan and create the release.
 
 mod artifacts;
-mod boards;
+pub mod boards;
 pub mod images;
 pub mod inputs;
 pub mod operation;

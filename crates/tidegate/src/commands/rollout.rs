@@ -4,7 +4,7 @@ pub mod fetch;
 mod list;
 mod narrator;
 pub mod ramp;
-mod render;
+pub mod render;
 pub mod status;
 pub mod wait;
 

@@ -9,8 +9,8 @@ use clap::Parser;
 use tidegate_agent::agent::{self, Control};
 use tidegate_client::{Client, Run};
 use tidegate_manifest::Source;
-use tidegate_model::{Artifact, Document, PAYLOADS, Spec};
-use tidegate_planning::plural;
+use tidegate_model::{Artifact, Document, PAYLOADS, Span, Spec};
+use tidegate_planning::{plural, staging};
 use tidegate_platform::Platform;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -21,6 +21,8 @@ use crate::exit::Outcome;
 use crate::local_file::LocalFile;
 
 const MANIFESTS: &str = include_str!("../../sample/hello.yaml");
+/// The agents of the sample judge a version within two seconds.
+const BAKE: Span = Span::from_secs(5);
 /// The sample service. It exits with its parent process.
 const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/null; do sleep 5; done\n";
 /// A version that crashes at startup.
@@ -111,6 +113,8 @@ async fn release(client: &Client, path: &Path) -> Outcome {
         if let Spec::Bundle(bundle) = &mut document.spec {
             bundle.artifacts = vec![Artifact { name: "hello".to_owned(), ..file.artifact(None) }];
             debug_assert!(bundle.artifacts[0].url.as_ref().is_some_and(|url| url.starts_with(PAYLOADS)));
+        } else if let Spec::Cohort(cohort) = &mut document.spec {
+            cohort.default_policy = Some(staging::built_in(BAKE));
         }
     }
     client.apply(&documents, &client.request_id(), Run::Commit).await?;
@@ -121,8 +125,8 @@ async fn release(client: &Client, path: &Path) -> Outcome {
 pub fn suggest(binary: &str, directory: &Path, count: u16) {
     let directory = directory.display();
     println!("\nThe service hello 1.0.0 runs on {}. Roll out a new version, canaries first:", plural(count, "device"));
-    println!("  {binary} deploy {directory}/hello-2.0.0 --product hello --version 2.0.0 --bake 5s");
+    println!("  {binary} deploy {directory}/hello-2.0.0 --product hello --version 2.0.0");
     println!("Then deploy one that crashes: the first devices roll back, and the rollout pauses:");
-    println!("  {binary} deploy {directory}/hello-3.0.0 --product hello --version 3.0.0 --bake 5s");
-    println!("  {binary} rollout outcomes hello-3.0.0");
+    println!("  {binary} deploy {directory}/hello-3.0.0 --product hello --version 3.0.0");
+    println!("  {binary} status hello");
 }

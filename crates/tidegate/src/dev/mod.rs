@@ -92,7 +92,6 @@ async fn ready(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut O
         let client = client(ports, 1..=arguments.nodes)?;
         *agents = Some(agents::start(&client, arguments.agents, &arguments.data_dir, ports, arguments.nodes).await?);
     }
-    println!("dashboard  http://{}/", ports.device(1));
     println!("console    http://{}/", ports.console(1));
     println!("ready");
     let endpoint = if arguments.port_offset > 0 { format!(" --endpoint http://{}", ports.admin(1)) } else { String::new() };

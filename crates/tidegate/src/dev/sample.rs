@@ -35,6 +35,8 @@ pub fn suggest(binary: &str, has_sample: bool, device: &str) {
     println!("\nTry (in another terminal, in this directory):");
     println!("  # fill the console with a simulated fleet, a good rollout and a bad one");
     println!("  {binary} demo");
+    println!("  # what runs where, and what needs attention");
+    println!("  {binary} status");
     if has_sample {
         println!("  # a phone on 1.0.0 checks for an update: it must install 1.5.0 first");
         println!(
@@ -43,7 +45,7 @@ pub fn suggest(binary: &str, has_sample: bool, device: &str) {
         println!("  # is a phone on 2.0.0 offered the active rollout, and why?");
         println!("  {binary} check --product phone-os --device dev-0007 --release stable-2.0.0 --attr model=akita --explain");
         println!("  # pause the rollout on all nodes");
-        println!("  {binary} rollout pause {RELEASE} --reason \"looks bad\"");
+        println!("  {binary} pause phone-os --cohort stable --reason \"looks bad\"");
         println!("\nThe same node also serves existing updaters (docs/reference/device-protocols.md):");
         updaters::lines(device).for_each(|line| println!("  {line}"));
     } else {

@@ -92,6 +92,6 @@ async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {
         Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {SUGGESTED_INTERVAL}"),
         Err(_) => format!("to pass a stage without evidence: tidegate rollout advance {release}"),
     });
-    lines.push(format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy` or `release create`"));
+    lines.push(format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy`"));
     Ok(lines)
 }

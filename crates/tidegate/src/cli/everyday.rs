@@ -1,0 +1,56 @@
+//! Arguments of `status`, `promote`, `freeze` and `unfreeze`.
+
+use clap::Args;
+
+use super::rollback::Which;
+use super::{RequestId, Yes};
+
+#[derive(Debug, Args)]
+pub struct Status {
+    /// Show only this product
+    #[arg(id = "product_name", value_name = "PRODUCT", conflicts_with = "product")]
+    pub name: Option<String>,
+    #[arg(long, hide = true)]
+    pub product: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Promote {
+    #[command(flatten)]
+    pub which: Which,
+    /// Cohort that gets the version, or an environment such as env=prod
+    #[arg(long, value_name = "TARGET")]
+    pub to: String,
+    /// Also withdraw the target's releases that are paused or only partly rolled out
+    #[arg(long)]
+    pub supersede: bool,
+    #[command(flatten)]
+    pub yes: Yes,
+}
+
+#[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("which_product").required(true))]
+pub struct Scope {
+    /// Product ID
+    #[arg(id = "product_name", value_name = "PRODUCT", group = "which_product")]
+    pub name: Option<String>,
+    #[arg(long, hide = true, group = "which_product")]
+    pub product: Option<String>,
+    /// Only this cohort
+    #[arg(long)]
+    pub cohort: Option<String>,
+    #[command(flatten)]
+    pub request: RequestId,
+}
+
+#[derive(Debug, Args)]
+pub struct Freeze {
+    #[command(flatten)]
+    pub scope: Scope,
+    /// When it ends: a duration such as 3d, a date such as 2030-01-31 (at 00:00 UTC), or an RFC 3339 time; by default at `unfreeze`
+    #[arg(long, value_name = "WHEN")]
+    pub until: Option<String>,
+    /// Reason to show with the freeze
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+}

@@ -1,0 +1,58 @@
+//! `freeze` and `unfreeze`.
+
+use tidegate_client::{Client, Run};
+use tidegate_model::{CohortId, Command, Delete, Document, Hold, HoldSpec, ObjectKind, ObjectRef, Product, ProductId, Spec};
+use tidegate_planning::holds;
+use tidegate_planning::local_time::Zone;
+
+use super::apply;
+use crate::cli::Output;
+use crate::cli::everyday::{Freeze, Scope};
+use crate::connect::request_id;
+use crate::exit::{Failure, Outcome};
+use crate::output::note;
+use crate::{lookup, time};
+
+pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reason }: &Freeze) -> Outcome {
+    let ((product, cohort), now) = (resolve(client, scope).await?, time::now());
+    let until =
+        until.as_ref().map(|text| Zone::default().parse("until", text, now)).transpose().map_err(Failure::flag("--until"))?;
+    let spec = holds::freeze(&product, cohort, until, now).map_err(Failure::flag("--until"))?;
+    let spec = Spec::Hold(HoldSpec { reason: reason.clone().unwrap_or_default(), ..spec });
+    let written =
+        client.apply(&[Document { spec, expected_version: None }], &request_id(client, &scope.request)?, Run::Commit).await?;
+    apply::report(output, &written, false);
+    let what = scope.cohort.iter().fold(product.to_string(), |product, cohort| format!("cohort {cohort} of {product}"));
+    note(format!(
+        "{what} is frozen until {}",
+        until.map_or_else(|| format!("`tidegate unfreeze {product}`"), |at| at.to_string())
+    ));
+    Ok(())
+}
+
+pub async fn unfreeze(client: &Client, output: Output, scope: &Scope) -> Outcome {
+    let (product, cohort) = resolve(client, scope).await?;
+    let all: Vec<Hold> = lookup::list(client, ObjectKind::Hold, Some(&product)).await?;
+    let (own, others): (Vec<_>, Vec<_>) = all.iter().partition(|hold| holds::is_freeze_of(hold, cohort.as_ref()));
+    let delete = |hold: &&Hold| Command::Delete(Delete { object: ObjectRef::Hold(hold.id.clone()), expected_version: None });
+    if own.is_empty() {
+        note("there is no such freeze; nothing was changed");
+    } else {
+        let commands = Vec::from_iter(own.iter().map(delete));
+        apply::report(output, &client.submit(&commands, &request_id(client, &scope.request)?, Run::Commit).await?, false);
+    }
+    own.iter()
+        .filter(|hold| !hold.reason.is_empty())
+        .for_each(|hold| note(format!("{} was set because: {}", hold.id, hold.reason)));
+    for hold in others.iter().filter(|hold| hold.kind == tidegate_model::HoldKind::Freeze && hold.is_in_force(time::now())) {
+        note(format!("warning: a freeze of {} remains; to end it: tidegate delete hold {}", holds::audience(hold), hold.id));
+    }
+    Ok(())
+}
+
+async fn resolve(client: &Client, scope: &Scope) -> Outcome<(ProductId, Option<CohortId>)> {
+    let product = ProductId::new(scope.name.as_deref().or(scope.product.as_deref()).unwrap_or_default())
+        .map_err(Failure::flag("PRODUCT"))?;
+    lookup::get::<Product>(client, &ObjectRef::Product(product.clone())).await?;
+    Ok((product, scope.cohort.as_deref().map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?))
+}

@@ -1,0 +1,144 @@
+//! `status`: what runs where, and what needs attention.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tidegate_client::admin::v1::RolloutSummary;
+use tidegate_client::{Client, Consistency};
+use tidegate_controller::status::{Cause, State};
+use tidegate_manifest::print::Value;
+use tidegate_model::{Catalog, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, RolloutState};
+use tidegate_planning::{diagnosis, holds, overview};
+
+use super::rollout::{fetch, render};
+use super::which;
+use crate::cli::Output;
+use crate::cli::everyday::Status;
+use crate::exit::{Failure, Outcome};
+use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::{drawing, lookup, time};
+
+const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
+/// Lines about what needs attention in a table. JSON has all.
+const ATTENTION_MAX: usize = 20;
+const BAR_WIDTH: usize = 20;
+
+#[derive(Default)]
+struct Report {
+    rows: Vec<Value>,
+    attention: Vec<String>,
+}
+
+pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outcome {
+    let named = arguments
+        .name
+        .as_deref()
+        .or(arguments.product.as_deref())
+        .map(ProductId::new)
+        .transpose()
+        .map_err(Failure::flag("PRODUCT"))?;
+    let products = match named {
+        Some(one) => vec![one],
+        None => lookup::list::<Product>(client, ObjectKind::Product, None).await?.into_iter().map(|product| product.id).collect(),
+    };
+    let mut all = Report { attention: of_cluster(client).await, ..Report::default() };
+    let reports = stream::iter(&products).map(|product| of_product(client, output, product)).buffered(PRODUCTS_IN_FLIGHT_MAX);
+    for report in reports.try_collect::<Vec<_>>().await? {
+        all.rows.extend(report.rows);
+        all.attention.extend(report.attention);
+    }
+    if output != Output::Table {
+        print(
+            output,
+            &map([("versions", Value::List(all.rows)), ("attention", Value::List(all.attention.iter().map(text).collect()))]),
+            &[],
+        );
+        return Ok(());
+    }
+    if all.rows.is_empty() {
+        note("no release is published; create one with `tidegate deploy`");
+    } else {
+        let columns = ["product", "cohort", "version", "state", "stage", "devices", "share"].map(|name| (name, name));
+        print_documents(output, all.rows, &columns);
+    }
+    print_line("");
+    print_line(if all.attention.is_empty() { "Nothing needs attention." } else { "Needs attention:" });
+    all.attention.iter().take(ATTENTION_MAX).for_each(|line| print_line(format!("  {line}")));
+    if all.attention.len() > ATTENTION_MAX {
+        print_line(format!("  and {} more; see `tidegate status -o yaml`", all.attention.len() - ATTENTION_MAX));
+    }
+    Ok(())
+}
+
+/// A token for one product may not read these.
+async fn of_cluster(client: &Client) -> Vec<String> {
+    let (status, proposals) = tokio::join!(client.cluster_status(), client.proposals());
+    let open =
+        proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
+    let reviews = open.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
+    status.iter().flat_map(diagnosis::alarms).chain(reviews).collect()
+}
+
+async fn of_product(client: &Client, output: Output, product: &ProductId) -> Outcome<Report> {
+    let (catalog, counts, rollouts) = tokio::join!(
+        which::catalog(client, product),
+        lookup::installed_versions(client, product),
+        fetch::many(client, Some(product), true, Consistency::Linearizable)
+    );
+    let (catalog, rollouts, mut report) = (catalog?, rollouts?, Report::default());
+    let counts = counts.unwrap_or_else(|failure| {
+        report.attention.push(format!("{product}: its devices cannot be counted: {failure}"));
+        Vec::new()
+    });
+    let rollouts = BTreeMap::from_iter(rollouts.iter().map(|rollout| (rollout.release.as_str(), rollout)));
+    let counts = BTreeMap::from_iter(counts.iter().map(|count| (count.release.as_str(), count.devices)));
+    let (devices, total) = (|id: &str| counts.get(id).copied().unwrap_or(0), counts.values().sum());
+    let row = |[cohort, version, state, stage]: [&str; 4], devices: u64| {
+        let mut row = vec![("product", text(product.as_str())), ("cohort", text(cohort)), ("version", text(version))];
+        row.extend([("state", text(state)), ("stage", text(stage)), ("devices", number(devices))]);
+        row.extend((output == Output::Table).then(|| ("share", text(drawing::bar('█', devices, total, BAR_WIDTH)))));
+        Value::Map(row.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    };
+    let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| rollout.state.as_str());
+    let releases = catalog.releases().values().map(|stored| &stored.body);
+    for line in overview::lines(&catalog, releases, |release| devices(release.id.as_str()), state) {
+        let own =
+            Vec::from_iter(line.releases.iter().filter_map(|release| Some((*release, *rollouts.get(release.id.as_str())?))));
+        let stage = match own[..] {
+            [(release, it)] if !release.rollout.was_completed && release.rollout.state != RolloutState::RolledBack => {
+                format!("{}/{} {}", it.stage_number, it.stage_count, it.stage)
+            }
+            _ => String::new(),
+        };
+        report.rows.push(row([&line.place(), line.version, state(line.releases[0]), &stage], line.devices));
+        let stuck = own.iter().filter(|(release, rollout)| needs_attention(release, rollout));
+        report.attention.extend(
+            stuck.map(|(release, rollout)| {
+                format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(rollout))
+            }),
+        );
+    }
+    report.rows.extend((devices("") > 0).then(|| row(["", "other", "", ""], devices(""))));
+    report.attention.extend(freezes(&catalog));
+    Ok(report)
+}
+
+fn needs_attention(release: &Release, rollout: &RolloutSummary) -> bool {
+    let has = |cause: Cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+    match State::parse(&rollout.state) {
+        Some(State::Withdrawn) => has(Cause::RollbackIncomplete),
+        // A freeze has a line of its own.
+        _ if has(Cause::Frozen) && release.rollout.state != RolloutState::Paused => false,
+        Some(State::Paused) => true,
+        _ => release.next.is_none() && (render::obstacle(rollout).is_some() || has(Cause::AwaitingApproval)),
+    }
+}
+
+fn freezes(catalog: &Catalog) -> impl Iterator<Item = String> {
+    let all = catalog.holds().values().map(|stored| &stored.body);
+    all.filter(|hold| hold.kind == HoldKind::Freeze && hold.is_in_force(time::now())).map(|hold| {
+        let until = hold.until.map_or_else(|| "it is lifted".to_owned(), |at| at.to_string());
+        let reason = if hold.reason.is_empty() { String::new() } else { format!(": {}", hold.reason) };
+        format!("{} is frozen for {} until {until}{reason}", hold.product, holds::audience(hold))
+    })
+}

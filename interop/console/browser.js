@@ -1,5 +1,6 @@
 // Chromium sessions, and the checks that apply to every page.
 const assert = require("node:assert/strict");
+const { execFileSync } = require("node:child_process");
 const fs = require("node:fs");
 const axe = require("axe-core");
 const { chromium } = require("playwright-core");
@@ -8,6 +9,18 @@ const screenshots = `${process.env.INTEROP_CACHE}/screenshots`;
 const DESKTOP = { width: 1400, height: 900 };
 const problems = [];
 let browser;
+
+const tidegate = (...args) => execFileSync(process.env.TIDEGATE_BIN, ["-o", "json", ...args], { encoding: "utf8", stdio: "pipe" });
+const pass = (what) => console.log(`  ok  ${what}`);
+const see = (page, text) => page.getByText(text).first().waitFor();
+const button = (page, name) => page.getByRole("button", { name, exact: true }).first();
+const link = (page, name) => page.getByRole("link", { name, exact: true }).first();
+
+async function confirm(page, label) {
+  await page.getByLabel("Reason").fill("tested by the interop suite");
+  await button(page, label).click();
+  await see(page, "Done: ");
+}
 
 // A new browser profile, signed in with the token in a file.
 async function signIn(baseURL, tokenFile, options = {}) {
@@ -50,4 +63,4 @@ async function tabTo(locator) {
   }
 }
 
-module.exports = { DESKTOP, inspect, problems, screenshots, signIn, tabTo };
+module.exports = { DESKTOP, button, confirm, inspect, link, pass, problems, screenshots, see, signIn, tabTo, tidegate };

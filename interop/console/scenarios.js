@@ -1,28 +1,17 @@
 // What a release manager does in the console. Usage: scenarios.js URL NODE_PID...
 const assert = require("node:assert/strict");
-const { execFileSync } = require("node:child_process");
 const fs = require("node:fs");
-const { DESKTOP, inspect, problems, screenshots, signIn, tabTo } = require("./browser.js");
+const { DESKTOP, button, confirm, inspect, link, pass, problems, screenshots, see, signIn, tabTo, tidegate } = require("./browser.js");
+const { week } = require("./week.js");
 
 const [url, ...pids] = process.argv.slice(2);
 const [GOOD, BAD] = ["demo-thermostat-2.0.0", "demo-gateway-2.0.0"];
-const tidegate = (...args) => execFileSync(process.env.TIDEGATE_BIN, ["-o", "json", ...args], { encoding: "utf8", stdio: "pipe" });
 const stateOf = (release) => JSON.parse(tidegate("rollout", "status", release)).state;
-const pass = (what) => console.log(`  ok  ${what}`);
-const see = (page, text) => page.getByText(text).first().waitFor();
-const button = (page, name) => page.getByRole("button", { name, exact: true }).first();
-const link = (page, name) => page.getByRole("link", { name, exact: true }).first();
 const servingNode = async (page) => /node (\d)/.exec(await page.locator("footer").textContent())[1];
 
 async function search(page, text) {
   await page.getByRole("searchbox").fill(text);
   await page.keyboard.press("Enter");
-}
-
-async function confirm(page, label) {
-  await page.getByLabel("Reason").fill("tested by the interop suite");
-  await button(page, label).click();
-  await see(page, "Done: ");
 }
 
 async function watchAndPause(page) {
@@ -174,6 +163,7 @@ async function main() {
   await findDevice(page);
   await inspectOtherPages(page);
   await otherUsers();
+  await week(url);
   const killed = await revert(page);
   await publish(page);
   await page.goto("/");

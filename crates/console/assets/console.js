@@ -88,7 +88,7 @@ async function refresh() {
 async function poll() {
   const began = performance.now();
   if (!document.hidden) {
-    await refresh().catch(() => show(`Cannot reach the server. This is the state of ${updatedAt.toISOString().slice(11, 19)} UTC. Retrying.`));
+    await refresh().catch(() => show(`Cannot reach the server. This is the state of ${updatedAt.toLocaleTimeString()}. Retrying.`));
   }
   // A busy node is polled less often.
   setTimeout(poll, Math.max(find("progress") ? 1000 : REFRESH_MS, Math.min(10 * (performance.now() - began), 10000)));
@@ -161,5 +161,11 @@ addEventListener("input", ({ target }) => {
 addEventListener("pageshow", () => find("[aria-busy]")?.removeAttribute("aria-busy"));
 addEventListener("pointermove", () => (pointerMovedAt = performance.now()));
 addEventListener("pointerdown", () => find("[aria-busy]") || showForForm(""));
+// The server formats and reads times in this zone. The first page of a browser is loaded again, unless cookies are blocked.
+const zone = `tidegate-zone=${encodeURIComponent(Intl.DateTimeFormat().resolvedOptions().timeZone)}`;
+if (!document.cookie.split("; ").includes(zone)) {
+  document.cookie = `${zone}; Path=/; SameSite=Lax; Max-Age=31536000`;
+  if (find("#zone") && document.cookie.includes(zone) && !zone.endsWith(`=${find("#zone").textContent}`)) location.reload();
+}
 find("#live")?.removeAttribute("hidden");
 setTimeout(poll, 1000);

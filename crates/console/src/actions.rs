@@ -6,14 +6,17 @@
 mod create;
 mod deployment;
 mod devices;
+mod holds;
 mod manifest;
 mod nodes;
 mod pause;
 mod plan;
 mod preview;
 mod prune;
+mod register;
 mod rollback;
 mod rollout;
+mod stages;
 mod ticket;
 mod upload;
 
@@ -31,8 +34,8 @@ use self::ticket::Ticket;
 pub use self::upload::read_upload;
 use crate::context::Context;
 use crate::response::{Page, Reply, status_of};
-use crate::text;
 use crate::widgets::Form;
+use crate::{pages, text};
 
 #[derive(Template)]
 #[template(path = "action.html")]
@@ -59,12 +62,16 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "rollback" => (rollback::plan, "/rollouts"),
         "recall" => (rollout::recall, "/releases"),
         "create" => (create::release, "/releases"),
+        "stages" => (stages::edit, "/rollouts"),
+        "freeze" => (holds::freeze, "/holds"),
+        "window" => (holds::window, "/holds"),
+        "register" => (register::devices, "/devices"),
         "hold" => (devices::hold, "/devices"),
         "unhold" => (devices::unhold, "/devices"),
         "move" => (devices::move_to_cohort, "/devices"),
         "override" => (devices::override_bundle, "/devices"),
         "clear" => (devices::clear, "/devices"),
-        "delete" => (devices::delete_rule, "/devices"),
+        "delete" => (devices::delete_rule, "/holds"),
         "edit" => (manifest::edit, "/edit"),
         "transfer" | "drain" | "undrain" => (nodes::plan, "/cluster"),
         _ => return Err(RequestError::NotFound("this action".to_owned(), None)),
@@ -77,6 +84,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         state: String::new(),
         back: section.to_owned(),
         form: Form::new(cx.params),
+        matches: Vec::new(),
     };
     let mut page = ActionPage {
         cx,
@@ -109,7 +117,15 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         }
         page.retry = (page.status == StatusCode::SERVICE_UNAVAILABLE).then(|| cx.params.get("ticket"));
     }
-    let planned = if name == "prune" { prune::plan(cx, &mut page.dialog).await } else { planner(cx, &mut page.dialog) };
+    let planned = match name {
+        "prune" => prune::plan(cx, &mut page.dialog).await,
+        _ if section == "/devices" && cx.params.optional("all").is_some() => {
+            let found = pages::devices::matches(cx, cx.params.get("filter")).await.map(|found| page.dialog.matches = found);
+            let planned = planner(cx, &mut page.dialog);
+            found.and(planned)
+        }
+        _ => planner(cx, &mut page.dialog),
+    };
     let previewed = match planned {
         _ if page.retry.is_some() => Ok(None),
         Ok(Some(plan)) => Preview::of(cx, &page.dialog, plan).await.map(Some),

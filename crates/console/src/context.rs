@@ -7,6 +7,7 @@ use tidegate_controller::status::Status;
 use tidegate_model::{CohortId, ObjectRef, Product, ProductId, Release, ReleaseId, Stored, Timestamp};
 use tidegate_replica::{RequestError, Result};
 
+use crate::clock::Clock;
 use crate::options::Console;
 use crate::params::{Params, invalid};
 use crate::release_index::ReleaseIndex;
@@ -22,6 +23,7 @@ pub struct Context<'a> {
     pub csrf: &'a str,
     pub demand: Demand,
     pub view: &'a View,
+    pub clock: &'a Clock,
 }
 
 impl<'a> Context<'a> {
@@ -76,6 +78,6 @@ impl<'a> Context<'a> {
 
     /// A time relative to now, and on the clock.
     pub fn when(&self, at: Timestamp) -> String {
-        format!("{} ({} UTC)", self.ago(at), text::clock(at, self.view.now))
+        format!("{} ({})", self.ago(at), self.clock.with_zone(at))
     }
 }

@@ -76,6 +76,8 @@ pub enum Cookie {
     Notice,
     /// A sign-in at an identity provider that is in progress.
     Login,
+    /// The browser's time zone, which the script sets.
+    Zone,
 }
 
 impl Cookie {
@@ -104,6 +106,7 @@ impl Cookie {
             Self::Session => "session",
             Self::Notice => "notice",
             Self::Login => "login",
+            Self::Zone => return "tidegate-zone".to_owned(),
         };
         format!("{}tidegate-{name}", if options.is_secure() { "__Host-" } else { "" })
     }

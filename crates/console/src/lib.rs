@@ -4,7 +4,9 @@
 //! `guards`, and becomes one of the `pages` or `actions`. All markup is in `templates/`, which escape every value.
 
 mod actions;
+mod clock;
 mod context;
+mod device_rules;
 mod guards;
 mod limits;
 mod listen;

@@ -8,8 +8,10 @@ use http::request::Parts;
 use http::{HeaderValue, Method, Request, StatusCode};
 use hyper::body::Incoming;
 use tidegate_admin::{Action, Caller, Demand};
+use tidegate_planning::local_time::Zone;
 use tidegate_replica::{RequestError, Result};
 
+use crate::clock::Clock;
 use crate::context::Context;
 use crate::guards::{self, Cookie, header};
 use crate::limits::{FORM_BYTES_MAX, SIGN_IN_BYTES_MAX};
@@ -23,11 +25,11 @@ use crate::{actions, pages, sign_in, text};
 const SCRIPT: &str = "tidegate-request";
 
 const SECTIONS: [(&str, &str); 8] = [
-    ("/", "Home"),
+    ("/", "Overview"),
+    ("/releases", "Products"),
     ("/rollouts", "Rollouts"),
     ("/devices", "Devices"),
-    ("/releases", "Releases"),
-    ("/edit", "Edit"),
+    ("/holds", "Holds"),
     ("/changes", "Changes"),
     ("/audit", "Audit"),
     ("/cluster", "Cluster"),
@@ -52,6 +54,7 @@ struct Exchange<'a> {
     csrf: String,
     demand: Demand,
     params: Params,
+    zone: Zone,
     /// Why the page may not show the current state.
     warnings: Vec<String>,
 }
@@ -83,6 +86,7 @@ async fn exchange(console: &Console, request: Request<Incoming>) -> Response {
         has_session: !session.is_empty(),
         csrf: guards::csrf_token(new_browser.as_ref().unwrap_or(&browser), &session),
         demand: if header(&head.headers, SCRIPT) == "refresh" { Demand::Refresh } else { Demand::User },
+        zone: Zone::named(&Cookie::Zone.get(&console.options, &head.headers)).unwrap_or_default(),
         head,
         params: Params::default(),
         warnings: Vec::new(),
@@ -126,7 +130,8 @@ impl Exchange<'_> {
             (_, _, Some(caller)) => caller,
         };
         let view = console.admin.view(caller, self.demand).await?;
-        let cx = Context { console, admin: &console.admin, caller, path, params, csrf, demand: self.demand, view: &view };
+        let clock = &Clock { now: view.now, zone: self.zone.clone() };
+        let cx = Context { console, admin: &console.admin, caller, path, params, csrf, demand: self.demand, view: &view, clock };
         self.warnings.extend(view.stale_since.map(|since| {
             format!("This node cannot reach a majority. You see the last known state, from {}. Changes fail, and it offers devices no updates.", cx.when(since))
         }));
@@ -215,6 +220,7 @@ async fn route(cx: &Context<'_>, is_post: bool) -> Result<Reply> {
         (false, ["device"]) => pages::device::page(cx).await?,
         (false, ["releases"]) => pages::releases::products(cx),
         (false, ["releases", product]) => pages::releases::page(cx, product)?,
+        (false, ["holds"]) => pages::holds::page(cx),
         (false, ["changes"]) => pages::changes::list(cx)?,
         (false, ["changes", id]) => pages::changes::page(cx, id).await?,
         (true, ["changes", id, verb @ ("approve" | "reject")]) => {

@@ -32,32 +32,9 @@ pub fn relative(at: Timestamp, now: Timestamp) -> String {
     if at > now { format!("in {span}") } else { format!("{span} ago") }
 }
 
-/// `2026-01-31 14:05:09`, in UTC.
-pub fn date(at: Timestamp) -> String {
-    Timestamp::from_secs(at.as_millis().div_euclid(1_000)).to_string().replace('T', " ").replace('Z', "")
-}
-
-/// `14:05`, with the date unless it is that of `now`.
-pub fn clock(at: Timestamp, now: Timestamp) -> String {
-    let (text, today) = (date(at), date(now));
-    let minutes = &text[..text.len() - 3];
-    minutes.strip_prefix(&today[..today.len() - 8]).unwrap_or(minutes).to_owned()
-}
-
 /// A message as a sentence.
 pub fn sentence(message: &str) -> String {
     format!("{}.", capitalized(message.trim_end_matches('.')))
-}
-
-/// A message that was written for the terminal, as a sentence with short times and without the path of its runbook page.
-pub fn message(line: &str, now: Timestamp) -> String {
-    let word = |word: &str| {
-        let time = word.trim_end_matches([':', ';', ',', '.']);
-        let at = time.ends_with('Z').then(|| tidegate_manifest::instant(time)).flatten();
-        at.map_or_else(|| word.to_owned(), |at| format!("{} UTC{}", clock(at, now), &word[time.len()..]))
-    };
-    let words: Vec<String> = line.split(' ').filter(|word| !word.starts_with("docs/runbook/")).map(word).collect();
-    sentence(words.join(" ").trim_end_matches([':', ';']))
 }
 
 pub fn capitalized(text: &str) -> String {
@@ -94,12 +71,7 @@ mod tests {
             ["<0.1%", ">99.9%", "12.5%", "0%"]
         );
         let at = Timestamp::from_secs;
-        assert_eq!(
-            message("away since 1970-01-01T00:12:00Z: refused; docs/runbook/x.md", at(0)),
-            "Away since 00:12 UTC: refused."
-        );
         assert_eq!([relative(at(720), at(0)), relative(at(0), at(5))], ["in 12 min", "5 s ago"]);
-        assert_eq!([clock(at(720), at(0)), clock(at(720), at(86_400))], ["00:12", "1970-01-01 00:12"]);
     }
 
     #[test]

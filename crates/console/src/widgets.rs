@@ -17,7 +17,7 @@ pub use self::diff::Diff;
 pub use self::form::{Form, choices};
 pub use self::graph::{Node, layout};
 pub use self::table::{Cell, Table};
-pub use self::timeline::TimelineChart;
+pub use self::timeline::{TimelineChart, VERSION_TONES};
 use crate::text;
 pub use crate::tone::Tone;
 

@@ -3,7 +3,7 @@
 use tidegate_model::{Artifact, CohortId, MaxUnavailable, MetricLimit, ObjectRef, ProductId, Updater};
 use tidegate_planning::Size;
 use tidegate_planning::deployment::{NewRelease, Notice};
-use tidegate_planning::staging::DEFAULT_BAKE;
+use tidegate_planning::staging::{DEFAULT_BAKE, parse_selector};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 
@@ -25,12 +25,17 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
     let cohort = form.text("cohort", "Cohort", "", "Leave it empty for the product's default cohort.");
     let number = form.text("version", "Version", "", "For example 1.4.0. An OS image states its own.");
     let artifacts = files(form);
+    let notes = form.area("notes", "Release notes", "", "Shown by updaters that can.");
     let stages = form.text(
         "stages",
         "Stages",
         "",
         "For example canary=1,pilot=10,all=100. Leave it empty for the cohort's default policy, or else a growing canary.",
     );
+    let publishes =
+        form.select("then", "After creating it", &[("publish", "Publish it"), ("draft", "Keep it as a draft")]) == "publish";
+    form.more_options();
+    let only_to = form.text("to", "Only devices with", "", "Attributes such as env=test.");
     let bake = form.text(
         "bake",
         "Bake time",
@@ -43,11 +48,8 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         form.text("metrics", "Metric limits", "", "Changes that stop the rollout, such as latency_ms=+20%, uptime=-10%.");
     let updater =
         form.select("protocol", "Also serve it to", &choices(Some("The product's updaters"), Updater::ALL.map(Updater::as_str)));
-    let notes = form.area("notes", "Release notes", "", "Shown by updaters that can.");
     let ask = form.checkbox("ask", "Ask the user before installing");
-    let deadline = form.text("deadline", "Stop asking at", "", "A time such as 2030-01-31T00:00:00Z.");
-    let publishes =
-        form.select("then", "After creating it", &[("publish", "Publish it"), ("draft", "Keep it as a draft")]) == "publish";
+    let deadline = form.picker("datetime-local", "deadline", "Stop asking at", "", "In your time zone.");
     if !dialog.is_submitted {
         return Ok(None);
     }
@@ -64,10 +66,11 @@ pub fn release(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
         stages: Some(stages).filter(|stages| !stages.is_empty()),
         bake: duration("bake", &bake)?,
         draft: !publishes,
+        selector: parse_selector(&Vec::from_iter(Some(only_to).filter(|text| !text.is_empty()))).map_err(invalid("to"))?,
         protocols: Updater::parse(&updater).into_iter().collect(),
         notes: notes.trim().to_owned(),
         ask,
-        deadline: Some(deadline).filter(|text| !text.is_empty()).map(|text| instant("deadline", &text)).transpose()?,
+        deadline: instant(cx, "deadline", &deadline)?,
         ..NewRelease::new(id, &number, artifacts)
     };
     plan(cx, &wanted).map(Some)
@@ -87,13 +90,15 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
     }
     let (supersede, is_new) = (plan.superseded.is_some(), cx.product(product.as_str()).is_err());
     let file = |file: &Artifact| {
-        flag("file", &file.platform.iter().fold(file.name.clone(), |name, platform| format!("{name},platform={platform}")))
+        let path = file.platform.iter().fold(file.name.clone(), |name, platform| format!("{name},platform={platform}"));
+        if publishes { format!(" {}", quoted(&path)) } else { flag("file", &path) }
     };
+    let files: String = artifacts.iter().map(file).collect();
     let flags = [
         flag("product", product.as_str()),
         flag("cohort", wanted.cohort.as_ref().map_or("", CohortId::as_str)),
-        artifacts.iter().map(file).collect(),
         flag("stages", wanted.stages.as_deref().unwrap_or_default()),
+        flag("to", cx.params.get("to")),
         flag("bake", &bake),
         wanted.protocols.iter().map(|updater| flag("protocol", updater.as_str())).collect(),
         flag("notes", &wanted.notes),
@@ -103,7 +108,11 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
         MetricLimit::print_all(&wanted.metrics).iter().map(|limit| flag("metric", limit)).collect(),
     ]
     .concat();
-    let switches = [switch("new-product", is_new), switch("publish", publishes), switch("supersede", supersede)].concat();
+    let command_line = if publishes {
+        format!("tidegate deploy{files}{}{flags}{}", flag("version", version), switch("supersede", supersede))
+    } else {
+        format!("tidegate release create {}{files}{flags}{}", quoted(version), switch("new-product", is_new))
+    };
     let created = match plan.boards.len() {
         0 => format!("Release {} is created in cohort {}.", plan.release, plan.cohort),
         boards => format!("Each of {boards} boards gets a release of its own, such as {}.", plan.release),
@@ -123,7 +132,7 @@ fn plan(cx: &Context<'_>, wanted: &NewRelease) -> Result<Plan> {
             .chain(audiences.map(|file| format!("{} is for {}.", file.name, file.audience())))
             .chain(deployment::effects(&plan))
             .collect(),
-        command_line: format!("tidegate release create {}{flags}{switches}", quoted(version)),
+        command_line,
         depends_on: vec![ObjectRef::Cohort(product.clone(), plan.cohort)],
         command: plan.command,
         next: Some(rollout_link(&plan.release)),

@@ -7,13 +7,15 @@ use tidegate_controller::known_device;
 use tidegate_controller::scans::{failed_releases, operator_holds};
 use tidegate_model::device::is_authoritative;
 use tidegate_model::{
-    BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, Digest, HoldId, HoldKind, HoldScope, HoldSpec,
-    ObjectKind, ObjectRef, OverrideId, OverrideSpec, OverrideTarget, ProductId, Spec, Transition, Verb,
+    BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldId, HoldKind, HoldScope, HoldSpec, ObjectKind,
+    ObjectRef, OverrideId, OverrideSpec, OverrideTarget, Product, ProductId, Spec, Transition, Verb,
 };
 use tidegate_replica::{RequestError, Result};
 
 use super::plan::{Dialog, Plan, duration};
 use crate::context::Context;
+use crate::device_rules::derived_id;
+use crate::limits::PAGE_ROWS;
 use crate::pages::summary::device_link;
 use crate::params::invalid;
 use crate::text::{self, flag};
@@ -45,7 +47,7 @@ pub fn hold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
 }
 
 pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
-    let devices = selection(dialog, "Release the holds of")?;
+    let devices = selection(dialog, "Lift the holds of")?;
     let holds = operator_holds(&cx.view.catalog).filter(|hold| {
         hold.kind != HoldKind::Window
             && matches!(&hold.scope, HoldScope::Device(key) if devices.contains(&(hold.product.clone(), key.clone())))
@@ -59,22 +61,22 @@ pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
         ));
     }
     if devices.len() > 1 {
-        dialog.title = format!("Release {}", text::count(holds.len() as u64, "hold"));
+        dialog.title = format!("Lift {}", text::count(holds.len() as u64, "hold"));
     }
-    Ok(Some(Plan { devices, ..deletion(cx, "Release holds", holds) }))
+    Ok(Some(Plan { devices, ..deletion(cx, "Lift holds", holds) }))
 }
 
 /// Deletes a hold or override, which may apply to other devices too.
 pub fn delete_rule(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
-    dialog.back = "/".to_owned();
+    dialog.back = "/holds".to_owned();
     if cx.params.optional("device").is_some() {
         selection(dialog, "")?;
     }
     let [kind, id] = ["kind", "id"].map(|name| dialog.form.hidden(name).concat());
     let object =
         ObjectRef::parse(if kind == "hold" { ObjectKind::Hold } else { ObjectKind::Override }, &id).map_err(invalid("id"))?;
-    dialog.title = format!("Remove {object}");
-    Ok(Some(deletion(cx, "Remove", vec![object])))
+    dialog.title = format!("Lift {object}");
+    Ok(Some(deletion(cx, "Lift", vec![object])))
 }
 
 pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
@@ -85,15 +87,9 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
     }
     let (cohort, mut specs) = (CohortId::new(&cohort).map_err(invalid("cohort"))?, Vec::new());
     for (product, key) in &devices {
-        let known = known_device(catalog, &cx.view.health, cx.product(product.as_str())?, key);
-        let known = known.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
-        // A record replaces these reported facts, so it must keep them.
-        let attributes = known.attributes.into_iter().filter(|(name, _)| is_authoritative(name)).collect();
-        let new = Device { attributes, tags: known.tags, ..Device::new(key.clone(), product.clone()) };
-        specs.push(Spec::Device(Device {
-            cohort: Some(cohort.clone()),
-            ..catalog.records().get(product, key.as_str()).map_or(new, |record| record.to_stored(product).body)
-        }));
+        let device = record(cx, cx.product(product.as_str())?, key);
+        let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.clone(), key.clone())))?;
+        specs.push(Spec::Device(Device { cohort: Some(cohort.clone()), ..device }));
     }
     let mut effects =
         vec![format!("Cohort {cohort} decides the updates of {} from now on.", text::count(devices.len() as u64, "device"))];
@@ -105,6 +101,15 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
         );
     }
     Ok(Some(Plan { effects, devices, ..Plan::apply(cx, "Move", specs) }))
+}
+
+/// The record of a known device. A new one keeps the reported facts that it replaces.
+pub(super) fn record(cx: &Context<'_>, product: &Product, key: &DeviceKey) -> Option<Device> {
+    let (catalog, id) = (&cx.view.catalog, &product.id);
+    let known = known_device(catalog, &cx.view.health, product, key)?;
+    let attributes = known.attributes.into_iter().filter(|(name, _)| is_authoritative(name)).collect();
+    let new = Device { attributes, tags: known.tags, ..Device::new(key.clone(), id.clone()) };
+    Some(catalog.records().get(id, key.as_str()).map_or(new, |record| record.to_stored(id).body))
 }
 
 pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
@@ -143,7 +148,10 @@ pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Opti
         })
     };
     let plan = Plan::apply(cx, "Override", devices.iter().map(spec).collect());
-    let effects = vec![format!("Until the override ends, the device can get only {bundle}, regardless of stages and pauses.")];
+    let effects = vec![format!(
+        "This pins {} to {bundle} until the override ends, regardless of stages and pauses.",
+        text::count(devices.len() as u64, "device")
+    )];
     Ok(Some(Plan { effects, devices, ..plan }))
 }
 
@@ -152,7 +160,8 @@ pub fn clear(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> 
         (Plan { verb: "Clear failures", devices: selection(dialog, "Clear the failures of")?, ..Plan::default() }, Vec::new());
     for (product, key) in &plan.devices {
         for release in failed_releases(&cx.view.catalog, &cx.view.health, product, key) {
-            plan.effects.push(format!("{key} may try {release} again, and its failures no longer count for that rollout."));
+            let effect = format!("{key} may try {release} again, and its failures no longer count for that rollout.");
+            plan.effects.extend((commands.len() < PAGE_ROWS).then_some(effect));
             plan.command_line += &format!("tidegate rollout clear {release}{} --reason REASON\n", flag("device", key.as_str()));
             let expected_version = Some(cx.release(release.as_str())?.version);
             commands.push(Command::Transition(Transition {
@@ -167,7 +176,7 @@ pub fn clear(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> 
     Ok(Some(Plan { command: Some(Command::Batch(commands)), ..plan }))
 }
 
-/// The devices in the parameter `device`, each as `PRODUCT/KEY`; at least one.
+/// The devices in the parameter `device`, each as `PRODUCT/KEY`, or with `all` the matches of the search; at least one.
 fn selection(dialog: &mut Dialog<'_>, title: &str) -> Result<Vec<Name>> {
     let parse = |name: &str| {
         let (product, key) = name.split_once('/').unwrap_or((name, ""));
@@ -175,20 +184,21 @@ fn selection(dialog: &mut Dialog<'_>, title: &str) -> Result<Vec<Name>> {
     };
     let devices =
         dialog.form.hidden("device").into_iter().map(parse).collect::<Result<BTreeSet<Name>, _>>().map_err(invalid("device"))?;
-    let devices = Vec::from_iter(devices);
+    let devices =
+        if dialog.form.hidden("all").is_empty() { Vec::from_iter(devices) } else { std::mem::take(&mut dialog.matches) };
     dialog.back.extend(dialog.form.hidden("filter").into_iter().find(|query| query.starts_with('?')));
     dialog.title = format!("{title} {} devices", devices.len());
     match devices.as_slice() {
         [] => return Err(RequestError::field("device", "", "select at least one device in the list.")),
         [(product, key)] => (dialog.title, dialog.back) = (format!("{title} {key}"), device_link(product, key)),
-        _ => dialog.state = devices.iter().map(|(_, key)| key.as_str()).collect::<Vec<_>>().join(", "),
+        _ => {
+            dialog.state = Vec::from_iter(
+                devices.iter().map(|(_, key)| key.as_str()).take(PAGE_ROWS).chain((devices.len() > PAGE_ROWS).then_some("…")),
+            )
+            .join(", ")
+        }
     }
     Ok(devices)
-}
-
-/// The same for the same device, so that repeating an action replaces its object.
-fn derived_id(prefix: &str, (product, key): &Name) -> String {
-    format!("{prefix}-{}", &Digest::of("console", format!("{product}/{key}").as_bytes()).to_string()[..24])
 }
 
 fn deletion(cx: &Context<'_>, verb: &'static str, objects: Vec<ObjectRef>) -> Plan {

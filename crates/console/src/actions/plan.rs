@@ -1,11 +1,12 @@
 //! What an action asks for, and what it intends.
 
 use tidegate_manifest::print;
-use tidegate_model::{Command, DeviceKey, Document, ObjectRef, ProductId, Span, Spec, Timestamp};
+use tidegate_model::{CohortId, Command, DeviceKey, Document, ObjectRef, Product, ProductId, Span, Spec, Timestamp};
 use tidegate_replica::{RequestError, Result};
 
 use crate::context::Context;
-use crate::widgets::Form;
+use crate::params::invalid;
+use crate::widgets::{Form, choices};
 
 /// The page of an action. It is shown even if planning fails, so declare all fields before validating any.
 pub struct Dialog<'a> {
@@ -17,6 +18,8 @@ pub struct Dialog<'a> {
     /// Where Cancel leads.
     pub back: String,
     pub form: Form<'a>,
+    /// With the parameter `all`, the devices that the search in `filter` finds.
+    pub matches: Vec<(ProductId, DeviceKey)>,
 }
 
 #[derive(Default)]
@@ -70,17 +73,32 @@ pub fn duration(field: &str, text: &str) -> Result<Option<Span>> {
     }
 }
 
-/// An RFC 3339 time.
-pub fn instant(field: &str, text: &str) -> Result<Timestamp> {
-    tidegate_manifest::instant(text).ok_or_else(|| RequestError::field(field, text, "must be a time, e.g. 2030-01-31T00:00:00Z"))
+/// An optional time, which is local unless it has an offset.
+pub fn instant(cx: &Context<'_>, field: &str, text: &str) -> Result<Option<Timestamp>> {
+    (!text.is_empty()).then(|| cx.clock.zone.parse(field, text, cx.view.now)).transpose().map_err(invalid(field))
+}
+
+/// Chooses a product.
+pub fn product<'a>(cx: &Context<'a>, form: &mut Form<'_>) -> Result<&'a Product> {
+    let id = form.select("product", "Product", &choices(None, cx.view.catalog.products().keys().map(ProductId::as_str)));
+    cx.product(&id).map_err(|_| RequestError::field("product", id, "must be an existing product. Its first release creates it."))
+}
+
+/// Chooses one of the product's cohorts, or none.
+pub fn cohort(cx: &Context<'_>, form: &mut Form<'_>, product: Option<&Product>, none: &str) -> Result<Option<CohortId>> {
+    let id = form.select("cohort", "Cohort", &choices(Some(none), product.iter().flat_map(|product| cx.cohorts(&product.id))));
+    (!id.is_empty()).then(|| CohortId::new(&id)).transpose().map_err(invalid("cohort"))
 }
 
 /// The equivalent command of an action that has no plan yet.
 pub fn usage(name: &str) -> &'static str {
     match name {
-        "create" => "tidegate release create VERSION --product PRODUCT --file FILE",
+        "create" => "tidegate deploy FILE --product PRODUCT --version VERSION",
+        "freeze" => "tidegate freeze PRODUCT --until WHEN",
         "prune" => "tidegate release prune --product PRODUCT --dry-run",
-        "edit" | "hold" | "move" | "override" => "tidegate diff -f manifest.yaml\ntidegate apply -f manifest.yaml",
+        "edit" | "hold" | "move" | "override" | "register" | "stages" | "window" => {
+            "tidegate diff -f manifest.yaml\ntidegate apply -f manifest.yaml"
+        }
         _ => "",
     }
 }

@@ -16,6 +16,9 @@ use crate::params::invalid;
 use crate::text::{self, flag, switch};
 use crate::widgets::choices;
 
+/// The field with which a promotion publishes nothing.
+const DRAFT: &str = "draft";
+
 /// A verb with the label of its button, its effect in words, and its flags.
 type Step = (Verb, &'static str, String, String);
 
@@ -66,12 +69,19 @@ pub fn transition(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Pl
     };
     let own = step(verb.clone(), Some(*version));
     let is_planned = matches!(verb, Verb::Publish { .. } | Verb::Promote { .. });
-    let planned = is_planned.then(|| deployment::plan(cx, &Intent::Transition(own.clone()))).transpose()?;
+    let mut planned = is_planned.then(|| deployment::plan(cx, &Intent::Transition(own.clone()))).transpose()?;
+    let mut command_line = format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name);
+    if let (Verb::Promote { to, .. }, Some(plan), None) = (&verb, &mut planned, cx.params.optional(DRAFT)) {
+        let publish = Transition::new(plan.release.clone(), Verb::Publish { supersede: false, insert_unphased: false });
+        let steps = plan.command.iter().flat_map(Command::parts).cloned().chain([Command::Transition(publish)]);
+        plan.command = Some(Command::Batch(steps.collect()));
+        command_line = format!("tidegate promote {} --version {id} --to {to} --reason REASON", release.product);
+    }
     Ok(Some(Plan {
         verb: label,
         is_permanent: matches!(verb, Verb::Withdraw { .. } | Verb::Discard | Verb::Complete),
         effects: [effect].into_iter().chain(planned.iter().flat_map(deployment::effects)).chain(next_effect).collect(),
-        command_line: format!("tidegate rollout {} {id}{flags} --expected-version {version} --reason REASON", dialog.name),
+        command_line,
         depends_on: vec![ObjectRef::Policy(id.clone())],
         next: match &verb {
             Verb::Promote { to, .. } => {
@@ -173,7 +183,11 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
     let name =
         dialog.form.text("as", "ID of the draft", "", "Optional; the default is COHORT-VERSION. IDs are unique across products.");
     let new_id = (!name.is_empty()).then(|| ReleaseId::new(&name)).transpose().map_err(invalid("as"))?;
-    let effect = format!("Cohort {to} gets a draft of the same bundle, for you to publish.");
+    let effect = if dialog.form.checkbox(DRAFT, "Keep it as a draft") {
+        format!("Cohort {to} gets a draft of the same bundle, for you to publish.")
+    } else {
+        format!("The same bundle begins to roll out in cohort {to}.")
+    };
     let flags = flag("to", to.as_str()) + &flag("as", &name) + &switch("keep-version", keep_version);
     Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, flags))
 }

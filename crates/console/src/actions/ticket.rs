@@ -73,7 +73,7 @@ impl Ticket {
             cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
         } else {
             let mut command = self.command()?;
-            if let ("hold", Command::Apply(documents)) = (action, &mut command) {
+            if let ("hold" | "freeze" | "window", Command::Apply(documents)) = (action, &mut command) {
                 for Document { spec, .. } in documents {
                     let Spec::Hold(hold) = spec else { continue };
                     hold.reason = reason.to_owned();

@@ -6,7 +6,7 @@ use askama::Template;
 use futures_util::{StreamExt as _, stream};
 use tidegate_admin::{Action, Admin, Caller, Confirmation};
 use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{CatalogChange, ObjectRef, Timestamp};
+use tidegate_model::{CatalogChange, DeviceKey, ObjectRef, Timestamp};
 use tidegate_platform::csv;
 use tidegate_proto::admin::v1::{Consistency, GetHistoryRequest, ListAuditRequest};
 use tidegate_proto::storage::v1::{AuditRow, audit_row};
@@ -16,8 +16,8 @@ use super::rollouts::List;
 use crate::context::Context;
 use crate::limits::{AUDIT_SCAN_MAX, PAGE_ROWS};
 use crate::response::{Page, Reply, download};
-use crate::text;
 use crate::widgets::{Badge, Button, Cell, Diff, Form, Table, Tone};
+use crate::{device_rules, text};
 
 /// Records of a long read.
 const BATCH: u32 = 1_000;
@@ -36,14 +36,18 @@ struct RecordPage<'a> {
 #[derive(Clone)]
 struct Filter {
     part: String,
+    /// If `part` is a device key: how the names of that device's holds and overrides end.
+    rules: Vec<String>,
     principal: String,
     hides_controller: bool,
 }
 
 impl Filter {
-    fn read(form: &mut Form<'_>) -> Self {
+    fn read(cx: &Context<'_>, form: &mut Form<'_>) -> Self {
+        let part = form.text("q", "Action, object, device or reason", "", "");
         Self {
-            part: form.text("q", "Action, object or reason", "", "").to_lowercase(),
+            rules: DeviceKey::new(&part).map(|key| device_rules::id_endings(&cx.view.catalog, &key)).unwrap_or_default(),
+            part: part.to_lowercase(),
             principal: form.text("by", "Caller", "", ""),
             hides_controller: !form.select("manual", "Automatic steps", &[("", "Show"), ("on", "Hide")]).is_empty(),
         }
@@ -53,14 +57,15 @@ impl Filter {
         (self.principal.is_empty() || self.principal == row.principal)
             && !(self.hides_controller && row.principal == CONTROLLER)
             && (self.part.is_empty()
-                || [&row.action, row.reason(), &objects(row)].iter().any(|text| text.to_lowercase().contains(&self.part)))
+                || [&row.action, row.reason(), &objects(row)].iter().any(|text| text.to_lowercase().contains(&self.part))
+                || objects(row).split(", ").any(|name| self.rules.iter().any(|ending| name.ends_with(ending))))
     }
 }
 
 pub async fn page(cx: &Context<'_>) -> Result<Page> {
     let mut form = Form::new(cx.params);
-    let (filter, mut before) = (Filter::read(&mut form), cx.params.get("before").parse().ok());
-    let mut table = Table::new("Audit log", &["Time (UTC)", "Caller", "Action", "Reason", "Result"], "No record matches.");
+    let (filter, mut before) = (Filter::read(cx, &mut form), cx.params.get("before").parse().ok());
+    let mut table = Table::new("Audit log", &["Time", "Caller", "Action", "Reason", "Result"], "No record matches.");
     table.links.extend(before.map(|_| ("Newest", cx.params.link(cx.path, &[("before", "")]))));
     let (mut found, mut scanned, mut size) = (Vec::new(), 0, 2 * PAGE_ROWS as u32);
     loop {
@@ -79,7 +84,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
     table.links.extend(before.map(|index| ("Older", cx.params.link(cx.path, &[("before", &index.to_string())]))));
     for row in found.iter().take(PAGE_ROWS) {
         let (at, action) =
-            (text::date(Timestamp::from_millis(row.at_ms)), Cell::text(&row.action).link(format!("/audit/{}", row.index)));
+            (cx.clock.date(Timestamp::from_millis(row.at_ms)), Cell::text(&row.action).link(format!("/audit/{}", row.index)));
         table.row(
             row.index,
             [Cell::short(at), Cell::text(&row.principal), action, Cell::text(row.reason()), Cell::badge(&result(row))],
@@ -121,14 +126,14 @@ pub async fn record(cx: &Context<'_>, index: &str) -> Result<Page> {
             command = format!("tidegate history {} {}", name.kind().as_str(), text::quoted(&name.id()));
         }
     }
-    let body = RecordPage { row: &row, at: text::date(Timestamp::from_millis(row.at_ms)), badge: result(&row), diffs };
+    let body = RecordPage { row: &row, at: cx.clock.date(Timestamp::from_millis(row.at_ms)), badge: result(&row), diffs };
     Ok(Page { is_live: false, ..Page::new(format!("Audit record {index}"), "/audit", &body, command) })
 }
 
 /// All matching records, newest first.
 pub fn export(cx: &Context<'_>) -> Result<Reply> {
     cx.admin.permit(cx.caller, Action::ReadAudit)?;
-    let shared = Arc::new((Arc::clone(&cx.console.admin), cx.caller.clone(), Filter::read(&mut Form::new(cx.params))));
+    let shared = Arc::new((Arc::clone(&cx.console.admin), cx.caller.clone(), Filter::read(cx, &mut Form::new(cx.params))));
     let parts = stream::try_unfold((shared, Some(u64::MAX)), |(shared, before)| async move {
         let ((admin, caller, filter), mut out) = (&*shared, String::new());
         if before.is_none() {

@@ -42,7 +42,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
             Severity::Warning => Badge::new(Tone::Warn, "Warning"),
             Severity::Problem => Badge::new(Tone::Bad, "Problem"),
         };
-        let found = Cell::text(text::message(&finding.found, cx.view.now)).note(&finding.advice);
+        let found = Cell::text(cx.clock.message(&finding.found)).note(&finding.advice);
         checks.row(index, [Cell::text(text::capitalized(&finding.about)), Cell::badge(&badge), found]);
     }
     Ok(Page::new(

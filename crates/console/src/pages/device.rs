@@ -62,7 +62,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
             .collect(),
         trace: trace(cx, &decision),
         rules: rules(cx, product, &key, &decision),
-        history: history(events),
+        history: history(cx, events),
     };
     let command = format!(
         "tidegate check --product {product}{} --explain\ntidegate device history --product {product} -- {}",
@@ -148,11 +148,11 @@ fn rules(cx: &Context<'_>, product: &ProductId, key: &DeviceKey, decision: &Chec
     let is_traced = |kind: &str, id: &str| decision.trace.iter().any(|step| step.step == kind && step.subject == id);
     let mut add = |kind: &str, id: &str, what: Cell, is_own: bool, until: Option<Timestamp>| {
         let href = link("/actions/delete", &[("kind", kind), ("id", id), ("device", &format!("{product}/{key}"))]);
-        let ends = Cell::text(until.map_or_else(|| "When removed".to_owned(), |at| cx.when(at)));
+        let ends = Cell::text(until.map_or_else(|| "When lifted".to_owned(), |at| cx.when(at)));
         let scope = Cell::text(if is_own { "This device" } else { "Several devices" });
         table.row(
             format!("{kind} {id}"),
-            [what, scope, ends, Cell::buttons(cx.may_write().then(|| Button::link("Remove", id, href)))],
+            [what, scope, ends, Cell::buttons(cx.may_write().then(|| Button::link("Lift", id, href)))],
         );
     };
     for hold in operator_holds(&cx.view.catalog).filter(|hold| hold.product == *product) {
@@ -171,13 +171,13 @@ fn rules(cx: &Context<'_>, product: &ProductId, key: &DeviceKey, decision: &Chec
     table
 }
 
-fn history(events: Result<Vec<RecordedEvent>>) -> Table {
+fn history(cx: &Context<'_>, events: Result<Vec<RecordedEvent>>) -> Table {
     let empty = events.as_ref().map_or_else(
         |error| format!("The history is unavailable: {error}."),
         |_| "No install events are stored for it.".to_owned(),
     );
     let (mut table, events) =
-        (Table::new("History", &["Time (UTC)", "Event", "Release", "Details"], empty), events.unwrap_or_default());
+        (Table::new("History", &["Time", "Event", "Release", "Details"], empty), events.unwrap_or_default());
     if events.len() == PAGE_ROWS {
         table.footer = format!("The last {PAGE_ROWS} events.");
     }
@@ -185,7 +185,7 @@ fn history(events: Result<Vec<RecordedEvent>>) -> Table {
         let event = event.unwrap_or_default();
         let kind = Badge::new(tone(event.kind()), text::capitalized(&event.kind().name().replace('_', " ")));
         let release = Cell::text(event.release.or(event.bundle).or(event.version).unwrap_or_default());
-        let at = Cell::short(text::date(Timestamp::from_millis(taken_in_at_ms)));
+        let at = Cell::short(cx.clock.date(Timestamp::from_millis(taken_in_at_ms)));
         table.row(position, [at, Cell::badge(&kind), release, Cell::text(event.code).note(event.message)]);
     }
     table

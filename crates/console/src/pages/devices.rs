@@ -5,13 +5,14 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::StatusCode;
 use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
 use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
-use tidegate_model::{ReleaseId, pairs};
+use tidegate_model::{DeviceKey, ProductId, ReleaseId, pairs};
+use tidegate_planning::graph;
 use tidegate_platform::csv;
 use tidegate_replica::{RequestError, Result};
 
 use super::summary::{device_link, release_cell};
 use crate::context::Context;
-use crate::params::{invalid, link};
+use crate::params::{Params, invalid, link};
 use crate::response::{Page, Reply, download};
 use crate::text::{self, flag};
 use crate::widgets::{Badge, Cell, Form, Freshness, Table, Tone, choices};
@@ -102,7 +103,7 @@ impl Devices<'_> {
                 .note(format!("{product} / {cohort}"))
                 .selecting(self.may_write.then(|| name.clone())),
             Cell::badge(&Badge::new(tone(*status), text::capitalized(status.as_str()))).note(error),
-            device.runs.as_ref().map_or_else(|| Cell::text("Unknown"), release_cell),
+            device.runs.as_ref().map_or_else(|| Cell::text(device.version.as_deref().unwrap_or("Unknown")), release_cell),
             Cell::short(device.seen_at.map_or_else(|| "Never".to_owned(), |at| cx.ago(at))),
             Cell::default().note(facts),
         ];
@@ -115,6 +116,7 @@ pub async fn export(cx: &Context<'_>) -> Result<Reply> {
     let query = query(cx, &mut Form::new(cx.params))?;
     let names = ["product", "device", "cohort", "release", "state", "last_seen", "attributes", "tags", "last_error"];
     let columns = names.len() - usize::from(!query.is_for_failures());
+    let catalog = cx.view.catalog.clone();
     let parts = cx.admin.export_devices(cx.caller, cx.view, query).await?.map_ok(move |rows| {
         let mut out = String::new();
         for (hit, device) in rows {
@@ -129,11 +131,29 @@ pub async fn export(cx: &Context<'_>) -> Result<Reply> {
                 &Vec::from_iter(device.tags.iter().cloned()).join(", "),
                 &hit.error,
             ];
-            csv::record(&mut out, &fields[..columns]);
+            let release = device.runs.as_ref().and_then(|id| catalog.releases().get(id));
+            let version = release.and_then(|stored| graph::version_of(&catalog, &stored.body)).map(|version| version.as_str());
+            csv::record(&mut out, &[&fields[..columns], &[version.or(device.version.as_deref()).unwrap_or_default()]].concat());
         }
         out
     });
-    Ok(download("devices.csv", stream::iter([Ok(csv::header(&names[..columns]))]).chain(parts).boxed()))
+    Ok(download("devices.csv", stream::iter([Ok(csv::header(&[&names[..columns], &["version"]].concat()))]).chain(parts).boxed()))
+}
+
+/// All devices that a query string of this page matches.
+pub async fn matches(cx: &Context<'_>, filter: &str) -> Result<Vec<(ProductId, DeviceKey)>> {
+    let mut params = Params::default();
+    params.parse(filter.trim_start_matches('?').as_bytes())?;
+    let query = query(&Context { params: &params, ..*cx }, &mut Form::new(&params))?;
+    let scanned = cx.admin.search_devices(cx.caller, cx.view, query, (SortBy::Key, false), cx.demand).await?;
+    let (hits, refuse) = (&scanned.value.hits, |rule| Err(RequestError::field("device", "", rule)));
+    if scanned.value.by_status.values().sum::<u64>() > hits.len() as u64 {
+        return refuse(format!("more than {} match. Narrow the search.", text::count(hits.len() as u64, "device")));
+    }
+    match scanned.percent {
+        Some(percent) => refuse(format!("the search is {percent}% done. Preview again in a moment.")),
+        None => Ok(hits.iter().map(|hit| (hit.product.clone(), hit.key.clone())).collect()),
+    }
 }
 
 fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {

@@ -76,7 +76,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page> {
         has_products: !cx.view.catalog.products().is_empty(),
         may_write: cx.may_write(),
     };
-    Ok(Page::new("Home", "/", &home, "tidegate doctor\ntidegate rollout list"))
+    Ok(Page::new("Overview", "/", &home, "tidegate status\ntidegate doctor"))
 }
 
 fn symptom(&Trouble { succeeded, failed, silent }: &Trouble) -> Option<&'static str> {
@@ -117,7 +117,7 @@ async fn expiry_items(cx: &Context<'_>) -> Vec<Item> {
     let findings = cx.admin.expiries(cx.caller).await.unwrap_or_default();
     let items = findings.into_iter().filter(|finding| finding.severity > Severity::Ok).take(SUMMARY_ROWS).map(|finding| Item {
         badge: Badge::new(if finding.severity == Severity::Problem { Tone::Bad } else { Tone::Warn }, "Renew"),
-        text: format!("{} To renew it: {}", text::message(&finding.found, cx.view.now), finding.advice),
+        text: format!("{} To renew it: {}", cx.clock.message(&finding.found), finding.advice),
         href: link("/cluster", &[("check", &finding.about)]),
         subject: finding.about,
         buttons: Vec::new(),
@@ -130,7 +130,7 @@ fn freeze_items(cx: &Context<'_>) -> Vec<Item> {
     let items = operator_holds(&cx.view.catalog).filter_map(|hold| {
         let (text, id) = (text::sentence(&diagnosis::of_freeze(hold, cx.view.now)?.found), hold.id.as_str());
         let remove =
-            cx.may_write().then(|| Button::link("Remove freeze", id, link("/actions/delete", &[("kind", "hold"), ("id", id)])));
+            cx.may_write().then(|| Button::link("Lift freeze", id, link("/actions/delete", &[("kind", "hold"), ("id", id)])));
         let (subject, href) = (hold.product.to_string(), format!("/releases/{}", hold.product));
         Some(Item { badge: Badge::new(Tone::Warn, "Frozen"), subject, href, text, buttons: Vec::from_iter(remove) })
     });
@@ -148,7 +148,7 @@ async fn cluster_items(cx: &Context<'_>) -> Result<Vec<Item>> {
     let own = own.into_iter().chain(silent.map(|probe| format!("node {} does not respond", probe.member.id)));
     let discards = status.discarded_reports.iter().take(SUMMARY_ROWS).map(|total| diagnosis::of_discards(total).found);
     let lines: Vec<String> =
-        diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| text::message(&line, cx.view.now)).collect();
+        diagnosis::alarms(&status).into_iter().chain(own).chain(discards).map(|line| cx.clock.message(&line)).collect();
     let (subject, href) = (format!("Cluster {}", cx.console.options.cluster), "/cluster".to_owned());
     let buttons = vec![Button::link("Open", &subject, href.clone())];
     let badge = if status.ready { Badge::new(Tone::Warn, "Degraded") } else { Badge::new(Tone::Bad, "Not serving") };

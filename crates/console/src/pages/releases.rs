@@ -9,12 +9,13 @@ use tidegate_replica::{RequestError, Result};
 
 use super::rollouts::{List, new_release_button};
 use super::summary::{self, release_cell};
+use super::{holds, product};
 use crate::context::Context;
 use crate::limits::SUMMARY_ROWS;
 use crate::params::link;
 use crate::response::Page;
 use crate::text;
-use crate::widgets::{Bar, Button, Cell, Form, Node, Table, Tone, layout};
+use crate::widgets::{Bar, Button, Cell, Form, Node, Table, TimelineChart, Tone, layout};
 
 /// So many of the newest releases are never folded.
 const UNFOLDED: usize = 5;
@@ -26,9 +27,12 @@ struct Releases<'a> {
     cohort: &'a str,
     cohorts: Vec<(&'a str, String)>,
     buttons: Vec<Button>,
+    summary: Table,
+    adoption: Option<TimelineChart>,
+    holds: Table,
     graph: Table,
     drafts: Table,
-    versions: Table,
+    more: Vec<Button>,
 }
 
 pub fn products(cx: &Context<'_>) -> Page {
@@ -69,9 +73,9 @@ pub fn products(cx: &Context<'_>) -> Page {
         );
     }
     Page::new(
-        "Releases",
+        "Products",
         "/releases",
-        &List { title: "Releases by product", buttons: new_release_button(cx), filter, table },
+        &List { title: "Products", buttons: new_release_button(cx), filter, table },
         "tidegate get product",
     )
 }
@@ -101,22 +105,32 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         );
     }
     drafts.mention_rest(unlinked.len());
-    let buttons = vec![
+    let more = vec![
         Button::link("Edit product", "", link("/edit", &[("kind", "product"), ("id", id)])),
         Button::link("Edit cohort", "", link("/edit", &[("kind", "cohort"), ("id", &format!("{id}/{cohort}"))])),
         Button::link("Delete old releases", "", link("/actions/prune", &[("product", id)])),
-        Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary(),
     ];
+    let mut buttons = holds::buttons(cx, id);
+    buttons.push(Button::link("Enrol devices", "", link("/actions/register", &[("product", id)])));
+    buttons.push(Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary());
+    let (mut holds, current) = (Table::new("Freezes and holds", &holds::COLUMNS, ""), holds::current(cx, id));
+    current.iter().take(SUMMARY_ROWS).for_each(|hold| holds::add(&mut holds, cx, hold));
+    holds.mention_rest(current.len());
+    // Hundreds of boards would each be a tab.
+    let is_listed = |name: &&str| *name == cohort || cohorts.len() <= 2 * SUMMARY_ROWS || !name.contains(':');
     let page = Releases {
         product: id,
         cohort,
         buttons: if cx.may_write() { buttons } else { Vec::new() },
         graph: graph(cx, &linked, cohorts.len() > 1),
-        cohorts: cohorts.into_iter().map(|name| (name, link(cx.path, &[("cohort", name)]))).collect(),
+        cohorts: cohorts.iter().copied().filter(is_listed).map(|name| (name, link(cx.path, &[("cohort", name)]))).collect(),
         drafts,
-        versions: summary::versions(cx, &product.id, SUMMARY_ROWS),
+        summary: product::cohorts(cx, product),
+        adoption: product::adoption(cx, product),
+        holds,
+        more: if cx.may_write() { more } else { Vec::new() },
     };
-    Ok(Page::new(id, "/releases", &page, format!("tidegate get release --product {id}\ntidegate device versions --product {id}")))
+    Ok(Page::new(id, "/releases", &page, format!("tidegate status {id}\ntidegate device versions --product {id}")))
 }
 
 /// A run of old releases that no device runs or must install becomes one row.

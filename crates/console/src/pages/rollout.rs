@@ -75,8 +75,8 @@ pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         rollback: rollback::table(cx, release).await,
         stages: stages::stages(cx, release, &policy, progress),
         cells: stages::cells(cx, release, progress),
-        findings: progress.map(|progress| findings(&view, &cx.status(release), progress)).unwrap_or_default(),
-        chart: TimelineChart::of(&timeline, &policy.stages, until, now),
+        findings: progress.map(|progress| findings(cx, &view, &cx.status(release), progress)).unwrap_or_default(),
+        chart: TimelineChart::of(&timeline, &policy.stages, until, cx.clock),
         freshness: scanned.map(|scanned| Freshness::of(&scanned, now)).unwrap_or_default(),
         failures: failures::tables(release, &timeline),
         metrics: counters.iter().flat_map(|counters| &counters.metrics).map(metrics::chart).collect(),
@@ -129,7 +129,11 @@ fn buttons(cx: &Context<'_>, release: &Release, policy: &Policy) -> Vec<Button> 
     let is_rolling_back = withdrawal::rollback_since(rollout).is_some() && !withdrawal::is_halted(rollout);
     let rollback = (cx.may_write() && release.linked && !is_rolling_back)
         .then(|| Button::link("Roll back", release.id.as_str(), link("/actions/rollback", &[("release", release.id.as_str())])));
-    let mut buttons: Vec<Button> = buttons.chain(end_waitlist).collect();
+    let has_later_stages = rollout.state == RolloutState::Draft || rollout.stage_index as usize + 1 < policy.stages.len();
+    let stages = summary::button(cx, release, Action::EditPolicy, "").filter(|_| has_later_stages && !rollout.was_completed);
+    let stages = stages
+        .map(|_| Button::link("Edit stages", release.id.as_str(), link("/actions/stages", &[("release", release.id.as_str())])));
+    let mut buttons: Vec<Button> = buttons.chain(end_waitlist).chain(stages).collect();
     // It comes first if it is the suggested action, and else directly after that.
     let place = usize::from(status.action() != Some(status::Action::Undo)).min(buttons.len());
     buttons.splice(place..place, rollback);
@@ -158,14 +162,14 @@ fn figures(cx: &Context<'_>, release: &Release, counters: Option<&Counters>, tim
     figures.map(|(label, count)| (label, text::number(count))).into()
 }
 
-fn findings(view: &RolloutView<'_>, status: &Status<'_>, progress: &RolloutProgress) -> Vec<String> {
+fn findings(cx: &Context<'_>, view: &RolloutView<'_>, status: &Status<'_>, progress: &RolloutProgress) -> Vec<String> {
     let reach = Reach::of(view).filter(|_| status.is_in_progress() && status.is_offered()).map(|reach| reach.summary);
     let crashes = (progress.crashes + progress.restarts > 0).then(|| {
         format!("{} and {}", text::count(progress.crashes, "crash"), text::count(progress.restarts, "unplanned restart"))
     });
     let lines =
         reach.into_iter().chain(progress.waits.iter().cloned()).chain(crashes).chain(diagnosis::discards_summary(progress));
-    lines.map(|line| text::message(&line, view.as_of)).collect()
+    lines.map(|line| cx.clock.message(&line)).collect()
 }
 
 fn files(cx: &Context<'_>, release: &Release) -> Table {

@@ -10,6 +10,7 @@ use crate::params::Params;
 pub struct Form<'a> {
     params: &'a Params,
     fields: Vec<Field>,
+    has_optional: bool,
 }
 
 #[derive(Default)]
@@ -23,6 +24,8 @@ struct Field {
     /// Values and labels.
     choices: Vec<(String, String)>,
     errors: Vec<String>,
+    /// Whether it is folded away under "More options".
+    is_optional: bool,
 }
 
 /// Choices that are their own labels, after an empty one if `none` labels it.
@@ -36,7 +39,7 @@ pub fn choices<'v>(none: Option<&'v str>, values: impl IntoIterator<Item = &'v s
 
 impl<'a> Form<'a> {
     pub fn new(params: &'a Params) -> Self {
-        Self { params, fields: Vec::new() }
+        Self { params, fields: Vec::new(), has_optional: false }
     }
 
     /// Carries all values of a parameter along.
@@ -50,6 +53,20 @@ impl<'a> Form<'a> {
 
     pub fn text(&mut self, name: &str, label: &str, default: &str, hint: &'static str) -> String {
         self.add(name, label, default, Field { kind: "text", hint, ..Field::default() }).trim().to_owned()
+    }
+
+    /// A date and time, or with the `kind` `time`, a time of day.
+    pub fn picker(&mut self, kind: &'static str, name: &str, label: &str, default: &str, hint: &'static str) -> String {
+        self.add(name, label, default, Field { kind, hint, ..Field::default() }).trim().to_owned()
+    }
+
+    /// Folds the fields that follow away, until one has a value or an error.
+    pub fn more_options(&mut self) {
+        self.has_optional = true;
+    }
+
+    fn shows_optional(&self) -> bool {
+        self.fields.iter().any(|field| field.is_optional && (!field.value.is_empty() || !field.errors.is_empty()))
     }
 
     pub fn area(&mut self, name: &str, label: &str, default: &str, hint: &'static str) -> String {
@@ -94,7 +111,13 @@ impl<'a> Form<'a> {
 
     fn add(&mut self, name: &str, label: &str, default: &str, field: Field) -> String {
         let value = self.params.all(name).next().unwrap_or(default).to_owned();
-        self.fields.push(Field { name: name.to_owned(), label: label.to_owned(), value: value.clone(), ..field });
+        self.fields.push(Field {
+            name: name.to_owned(),
+            label: label.to_owned(),
+            value: value.clone(),
+            is_optional: self.has_optional,
+            ..field
+        });
         value
     }
 }

@@ -118,7 +118,7 @@ async fn a_rejected_release_keeps_its_upload() {
     let preview = browser
         .submit(&form, action, &[("version", "2.0.0")])
         .await
-        .expect(200, &["--file os.bin --stages all=100 --bake 15m --publish"]);
+        .expect(200, &["deploy os.bin --version 2.0.0 --product os --stages all=100 --bake 15m"]);
     browser.submit(&preview, action, &[("reason", "go")]).await.expect(200, &["stage 1 of 1 (all)"]);
     let file = cluster.clients[0].check("r0").await.artifacts.remove(0);
     assert_eq!(Browser::new(cluster.nodes[0].device_addr()).get(file.url()).await.body, "abc");
@@ -134,7 +134,7 @@ async fn an_uploaded_image_states_its_version_and_board() {
     let image = format!("070702{:048}{:08X}{:032}{:08X}{:08}sw-description\0\0\0\0{description}", 0, description.len(), 0, 15, 0);
     let form = browser.get("/actions/create?product=gateway&ask=on&notes=Faster").await;
     let preview = browser.upload(&form, &[], "a.swu", &image).await.expect(200, &["a.swu is for gw100.", "--notes Faster --ask"]);
-    browser.submit(&preview, "/actions/create", &[("reason", "go")]).await.expect(200, &["gateway-2.0-r10", "Faster"]);
+    browser.submit(&preview, "/actions/create", &[("reason", "go")]).await.expect(200, &["gateway-2.0.0-r10", "Faster"]);
     cluster.stop().await;
 }
 

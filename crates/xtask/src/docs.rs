@@ -8,16 +8,17 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::layers::{Crate, PURE, Rules};
-use crate::properties;
 use crate::workspace::{is_rust, manifest, manifests, walk};
+use crate::{api_reference, properties};
 
+const API: &str = "docs/reference/api.md";
 const ARCHITECTURE: &str = "docs/architecture.md";
 const LAYERS: &str = "docs/reference/layers.md";
 const PROPERTIES: &str = "docs/reference/properties.md";
 
 /// Every page with its content.
-fn pages(root: &Path) -> Result<[(&'static str, String); 2]> {
-    Ok([(LAYERS, layers(root)?), (PROPERTIES, properties::page(root)?)])
+fn pages(root: &Path) -> Result<[(&'static str, String); 3]> {
+    Ok([(LAYERS, layers(root)?), (PROPERTIES, properties::page(root)?), (API, api_reference::page(root)?)])
 }
 
 /// Writes the pages.

@@ -4,8 +4,10 @@
 
 #![allow(clippy::print_stdout, reason = "a command-line tool")]
 
+mod api_reference;
 mod codegen;
 mod cycles;
+mod dist;
 mod docs;
 mod fix;
 mod interop;
@@ -48,6 +50,12 @@ enum Task {
     Codegen,
     /// Regenerate the generated pages in docs/reference
     Docs,
+    /// Build the release, and write its packages, SBOMs and checksums to target/dist
+    Dist {
+        /// Package tidegate and tidegate-agent from this directory instead of building them
+        #[arg(long, value_name = "DIR")]
+        binaries: Option<PathBuf>,
+    },
     /// Test against third-party programs and the previous release
     Interop {
         /// Suites to run, by their folder in interop/ (default: all)
@@ -106,6 +114,7 @@ fn run(task: Task) -> Result<()> {
             eprintln!("codegen: {changed} files changed");
             Ok(())
         }
+        Task::Dist { binaries } => dist::run(&root, binaries),
         Task::Docs => docs::write(&root),
         Task::Interop { suites, binary } => interop::run(&root, &suites, binary),
         Task::Sim { seeds, first, jobs, twice_every, release, binary } => {

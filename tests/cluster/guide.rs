@@ -66,8 +66,8 @@ async fn follow_with_flags(names: &[&str], more: &[&str]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn services_with_agents() {
-    follow_with_flags(&["services-with-agents.md"], &["--agents", "20"]).await;
+async fn services() {
+    follow_with_flags(&["services.md"], &["--agents", "20"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -226,8 +226,13 @@ const MISTAKES: [(&str, &str); 17] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn your_first_release() {
-    follow("first-release.md").await;
+async fn embedded() {
+    follow("embedded.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desktop() {
+    follow("desktop.md").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

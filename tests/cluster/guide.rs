@@ -226,6 +226,34 @@ const MISTAKES: [(&str, &str); 17] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_release_is_named_and_changes_nothing() {
+    const SESSION: &str = r#"```console
+$ echo firmware > a.bin; tidegate release create 1.3.1 --product thermo --new-product --file a.bin --url https://downloads.example/a
+...
+$ tidegate release create 1.3.1 --product termo --file a.bin --url https://downloads.example/a
+error: NOT_FOUND: --product: product termo does not exist; did you mean thermo? --new-product creates it
+...
+$ tidegate release create 1.3.1 --product thermo --file a.bin --url https://downloads.example/b
+error: ALREADY_EXISTS: bundle thermo-1.3.1 already exists and has another URL; nothing was changed. Use a new version
+...
+$ tidegate release create 1.4.0 --product thermo --file b.bin --url https://downloads.example/a
+error: cannot open b.bin: No such file or directory (os error 2)
+$ tidegate release create 1.4.0 --product thermo --file a.bin --url https://downloads.example/a --stages canary=10,broad=5
+error: --stages: "broad=5" must exceed the previous stage's 10%
+$ tidegate get release thermo-1.4.0
+error: NOT_FOUND: [..]
+...
+```"#;
+    let cluster = Cluster::start(1).await;
+    let variables = [("TIDEGATE_ENDPOINT", cluster.endpoints())];
+    let steps = console::steps(SESSION);
+    assert_eq!(steps.len(), 6);
+    for step in &steps {
+        console::run("a mistake", step, cluster.folder.path(), &variables, is_read_only).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn embedded() {
     follow("embedded.md").await;
 }

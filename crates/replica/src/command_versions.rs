@@ -117,7 +117,11 @@ fn version_needed(command: &Command) -> u32 {
 
 fn document_version(document: &Document) -> u32 {
     match &document.spec {
-        Spec::Product(product) if Feature::ALL.into_iter().any(|feature| product.has(feature)) => OS_IMAGES,
+        Spec::Product(product)
+            if let Some(version) = Feature::ALL.into_iter().filter(|it| product.has(*it)).map(feature_version).max() =>
+        {
+            version
+        }
         Spec::Bundle(bundle) if bundle.artifacts.iter().any(describes_image) => OS_IMAGES,
         Spec::Product(product) if !product.protocols.is_empty() || product.gateway_token_sha256.is_some() => PROTOCOLS,
         Spec::Product(product) if product.version_identifies_release.is_some() => IDENTIFYING_VERSIONS,
@@ -128,6 +132,12 @@ fn document_version(document: &Document) -> u32 {
         }
         Spec::Policy(policy) => stages_version(&policy.stages),
         _ => 1, // It has only fields of the first version.
+    }
+}
+
+fn feature_version(feature: Feature) -> u32 {
+    match feature {
+        Feature::NaturalVersions | Feature::Boards | Feature::Lineageos | Feature::Mender => OS_IMAGES,
     }
 }
 

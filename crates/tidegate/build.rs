@@ -1,22 +1,43 @@
-//! Sets `TIDEGATE_BUILD` to the version and the commit. Without a repository, set `TIDEGATE_COMMIT`.
+//! Embeds the reference pages in the binary for `tidegate explain`, and identifies the build as the agent does.
+#![allow(clippy::print_stdout, reason = "how a build script talks to cargo")]
 
-#![allow(clippy::print_stdout, reason = "cargo reads it")]
+use std::fmt::Write as _;
+use std::path::PathBuf;
 
-use std::path::Path;
-use std::process::Command;
+#[path = "../agent/build.rs"]
+mod identity;
 
-fn git(arguments: &[&str]) -> Option<String> {
-    let output = Command::new("git").args(arguments).output().ok().filter(|output| output.status.success())?;
-    Some(String::from_utf8(output.stdout).ok()?.trim().to_owned())
+/// Directories with one page per topic, and the name of the generated list.
+const DIRECTORIES: [(&str, &str); 2] = [("reference/errors", "ERRORS"), ("runbook", "RUNBOOK")];
+
+fn main() -> std::io::Result<()> {
+    identity::main();
+    // Read at run time, because several checkouts may share a target directory.
+    let here = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
+    let docs = here.join("../../docs").canonicalize()?;
+    let mut lists = String::new();
+    for (directory, name) in DIRECTORIES {
+        let directory = docs.join(directory);
+        println!("cargo::rerun-if-changed={}", directory.display());
+        let mut pages = Vec::new();
+        for entry in std::fs::read_dir(directory)? {
+            pages.push(entry?.path());
+        }
+        pages.sort();
+        lists.push_str(&list(name, &pages));
+    }
+    let to = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
+    std::fs::write(to.join("pages.rs"), lists)
 }
 
-fn main() {
-    println!("cargo::rerun-if-env-changed=TIDEGATE_COMMIT");
-    // Every commit and checkout appends to this file.
-    if let Some(log) = git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|log| Path::new(log).exists()) {
-        println!("cargo::rerun-if-changed={log}");
+/// `(topic, text)` of each page but the index, in the order of the topics.
+fn list(name: &str, pages: &[PathBuf]) -> String {
+    let mut list = format!("pub static {name}: &[(&str, &str)] = &[\n");
+    for page in pages {
+        let topic = page.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
+        if topic != "README" && page.extension().is_some_and(|extension| extension == "md") {
+            writeln!(list, "    ({topic:?}, include_str!({page:?})),").expect("writing to a string cannot fail");
+        }
     }
-    let commit = std::env::var("TIDEGATE_COMMIT").ok().or_else(|| git(&["rev-parse", "--short=8", "HEAD"]));
-    let suffix = commit.filter(|commit| !commit.is_empty()).map(|commit| format!("+g{commit}")).unwrap_or_default();
-    println!("cargo::rustc-env=TIDEGATE_BUILD={}{suffix}", env!("CARGO_PKG_VERSION"));
+    list + "];\n"
 }

@@ -7,9 +7,12 @@ use clap::{Parser, ValueEnum};
 use tidegate_agent::{Arguments, run};
 use tidegate_platform::causes;
 
+/// Scripts read the second word of `--version`, so the build follows it.
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (build ", env!("TIDEGATE_BUILD"), ")");
+
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail
 #[derive(Debug, Parser)]
-#[command(name = "tidegate-agent", version, about, max_term_width = 100)]
+#[command(name = "tidegate-agent", version = VERSION, about, max_term_width = 100)]
 struct Cli {
     #[command(flatten)]
     arguments: Arguments,

@@ -6,7 +6,11 @@
 mod session;
 pub mod state;
 
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
 use serde_json::{Value, json};
+use tidegate_check::json_writer;
 use tidegate_model::Artifact;
 use tidegate_model::hardware::parameter;
 
@@ -68,6 +72,13 @@ fn text(value: &Value) -> String {
     }
 }
 
+/// The poll of current clients, if no text needs unescaping. It is read without building a JSON tree.
+#[derive(serde::Deserialize)]
+struct Poll<'b> {
+    #[serde(borrow)]
+    device_provides: BTreeMap<&'b str, &'b str>,
+}
+
 /// What the device runs, from any of the three forms of a poll.
 ///
 /// # Errors
@@ -75,6 +86,8 @@ fn text(value: &Value) -> String {
 pub fn read_provides(body: &[u8], query: &str) -> Result<Vec<(String, String)>, String> {
     let provides: Vec<_> = if body.is_empty() {
         state::REQUIRED.iter().filter_map(|name| Some(((*name).to_owned(), query_parameter(query, name)?))).collect()
+    } else if let Ok(Poll { device_provides }) = serde_json::from_slice(body) {
+        device_provides.into_iter().map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect()
     } else {
         let body = read_json(body)?;
         let all = body.get("device_provides").unwrap_or(&body).as_object().into_iter().flatten();
@@ -121,8 +134,15 @@ pub fn artifact(files: &[Artifact]) -> Option<&Artifact> {
 pub fn deployment(action: u32, offer: &Offer<'_>, device_type: &str) -> Option<String> {
     let file = artifact(offer.artifacts())?;
     let name = file.parameter(parameter::BUILD).unwrap_or(offer.version());
-    let artifact = json!({"artifact_name": name, "source": {"uri": file.url}, "device_types_compatible": [device_type]});
-    Some(json!({"id": format!("{ID_PREFIX}{action:012}"), "artifact": artifact}).to_string())
+    let mut body = String::with_capacity(512);
+    write!(body, r#"{{"id":"{ID_PREFIX}{action:012}","artifact":{{"artifact_name":"#).ok()?;
+    json_writer::text(&mut body, name);
+    body.push_str(r#","source":{"uri":"#);
+    json_writer::text(&mut body, file.url.as_deref()?);
+    body.push_str(r#"},"device_types_compatible":["#);
+    json_writer::text(&mut body, device_type);
+    body.push_str("]}}");
+    Some(body)
 }
 
 /// An error body. The client logs its message.

@@ -37,7 +37,7 @@ use crate::overview::OverviewCache;
 use crate::problem::{HttpResult, Refusal};
 use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest};
 use crate::public_url::PublicUrl;
-use crate::request_origin::{FORWARDED_PREFIX, Listener, RequestOrigin};
+use crate::request_origin::{FORWARDED_PREFIX, Listener, RequestOrigin, TokenSource};
 use crate::routes::{self, Page, Target, require_method};
 use crate::source::SnapshotSource;
 use crate::{check_batch, exposition, install_events, limits, pages, response};
@@ -297,8 +297,8 @@ impl Gateway {
             Target::Metadata => self.downloads.metadata(&self.check_service, parameters, request.headers()),
             Target::Events => self.events(request).await,
             Target::Download => {
-                let token_query = request.uri().query().unwrap_or_default();
-                let token = RequestOrigin { token_query, ..RequestOrigin::of(request, &self.listener) }.device_token();
+                let token = TokenSource::Query(request.uri().query().unwrap_or_default());
+                let token = RequestOrigin { token, ..RequestOrigin::of(request, &self.listener) }.device_token();
                 self.downloads.handle(&self.check_service, parameters, request.method(), request.headers(), &token).await
             }
             Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
@@ -366,6 +366,9 @@ impl Gateway {
             serves_all_protocols: self.options.serves_all_protocols,
             listener: &self.listener,
         };
+        let query = request.uri().query().unwrap_or_default();
+        // These clients cannot set headers.
+        let is_in_query = matches!(route, Route::OmahaXml | Route::OmahaJson | Route::Lineageos);
         let http = ProtocolRequest {
             route,
             endpoint,
@@ -373,8 +376,9 @@ impl Gateway {
             method: request.method(),
             authority: request.uri().authority().map(Authority::as_str),
             path: request.uri().path(),
-            query: request.uri().query().unwrap_or_default(),
+            query,
             headers: request.headers(),
+            token: if is_in_query { TokenSource::Query(query) } else { TokenSource::Header },
             body: &body,
         };
         match self.with_load_shedding(pin!(handler.handle(&http))).await.unwrap_or_else(Err) {

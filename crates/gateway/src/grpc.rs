@@ -14,7 +14,7 @@ use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::event_service::EventService;
 use crate::problem::Refusal;
-use crate::request_origin::{Listener, RequestOrigin};
+use crate::request_origin::{Listener, RequestOrigin, TokenSource};
 use crate::source::IngestCounts;
 
 /// The device API as gRPC.
@@ -32,7 +32,7 @@ impl DeviceService for DeviceApi {
         let (metadata, extensions, request) = request.into_parts();
         let headers = metadata.into_headers();
         let authority = extensions.get::<Authority>().map(Authority::as_str);
-        let origin = RequestOrigin { listener: &self.listener, authority, headers: &headers, token_query: "" };
+        let origin = RequestOrigin { listener: &self.listener, authority, headers: &headers, token: TokenSource::Header };
         let encode = |check: &CheckResponse<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.into()));
         let decided = match CheckRequest::try_from(request) {
             Ok(request) => self.check_service.check(request, origin.device_token(), encode).await,

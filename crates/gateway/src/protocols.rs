@@ -23,7 +23,7 @@ use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::event_service::EventService;
 use crate::problem::{HttpResult, Refusal};
-use crate::request_origin::{Listener, RequestOrigin};
+use crate::request_origin::{Listener, RequestOrigin, TokenSource};
 use crate::routes::require_method;
 use crate::snapshot_view::SnapshotView;
 
@@ -44,6 +44,7 @@ pub(crate) struct ProtocolRequest<'r> {
     pub(crate) path: &'r str,
     pub(crate) query: &'r str,
     pub(crate) headers: &'r HeaderMap,
+    pub(crate) token: TokenSource<'r>,
     pub(crate) body: &'r [u8],
 }
 
@@ -60,10 +61,7 @@ pub(crate) struct ProtocolHandler<'g> {
 
 impl ProtocolRequest<'_> {
     fn origin<'a>(&'a self, handler: &ProtocolHandler<'a>) -> RequestOrigin<'a> {
-        // These clients cannot set headers.
-        let token_query =
-            if matches!(self.route, Route::OmahaXml | Route::OmahaJson | Route::Lineageos) { self.query } else { "" };
-        RequestOrigin { listener: handler.listener, authority: self.authority, headers: self.headers, token_query }
+        RequestOrigin { listener: handler.listener, authority: self.authority, headers: self.headers, token: self.token }
     }
 }
 

@@ -21,14 +21,24 @@ pub(crate) struct Listener {
 }
 
 /// The parts of a request that determine its base URL and device token.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct RequestOrigin<'r> {
     pub(crate) listener: &'r Listener,
     /// The HTTP/2 `:authority`.
     pub(crate) authority: Option<&'r str>,
     pub(crate) headers: &'r HeaderMap,
-    /// The query, on routes where it may carry the device token.
-    pub(crate) token_query: &'r str,
+    pub(crate) token: TokenSource<'r>,
+}
+
+/// Where a request carries its device token.
+#[derive(Clone, Copy)]
+pub(crate) enum TokenSource<'r> {
+    /// In `Authorization`.
+    Header,
+    /// In this query, or else in `Authorization`.
+    Query(&'r str),
+    /// The protocol has unwrapped this secret, which may be empty.
+    Secret(&'r str),
 }
 
 impl<'r> RequestOrigin<'r> {
@@ -37,15 +47,18 @@ impl<'r> RequestOrigin<'r> {
             listener,
             authority: request.uri().authority().map(Authority::as_str),
             headers: request.headers(),
-            token_query: "",
+            token: TokenSource::Header,
         }
     }
 
     /// The device token that the request carries.
     pub(crate) fn device_token(&self) -> DeviceToken {
-        match tidegate_dialects::omaha::device_token(self.token_query) {
-            Some(secret) => DeviceToken::new(&format!("Bearer {secret}")),
-            None => DeviceToken::from_headers(self.headers),
+        let bearer = |secret: &str| DeviceToken::new(&["Bearer ", secret].concat());
+        match self.token {
+            TokenSource::Query(query) if let Some(secret) = tidegate_dialects::omaha::device_token(query) => bearer(&secret),
+            TokenSource::Header | TokenSource::Query(_) => DeviceToken::from_headers(self.headers),
+            TokenSource::Secret("") => DeviceToken::default(),
+            TokenSource::Secret(secret) => bearer(secret),
         }
     }
 

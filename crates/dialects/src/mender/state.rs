@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_check::{BadRequest, CheckRequest};
+use tidegate_model::Digest;
 use tidegate_model::limits::{ATTRIBUTE_BYTES_MAX, ATTRIBUTES_MAX};
 use tidegate_proto::device::v1::InstallEventKind;
 
@@ -25,13 +26,13 @@ pub struct OtherKey;
 ///
 /// # Errors
 /// It has another key.
-pub fn authenticate(device: &mut DdiDevice, key_hash: &str, proof_hash: &str, may_change: bool) -> Result<(), OtherKey> {
-    if attribute(&device.attributes, KEY).is_some_and(|known| known != key_hash) && !may_change {
+pub fn authenticate(device: &mut DdiDevice, key_hash: &Digest, proof_hash: &Digest, may_change: bool) -> Result<(), OtherKey> {
+    if attribute(&device.attributes, KEY).is_some_and(|known| !is_hex_of(known, key_hash)) && !may_change {
         return Err(OtherKey);
     }
     device.attributes.retain(|fact| !is_reserved(&fact.name));
     let facts =
-        [(KEY, key_hash), (PROOF, proof_hash)].map(|(name, value)| Fact { name: name.to_owned(), value: value.to_owned() });
+        [(KEY, key_hash), (PROOF, proof_hash)].map(|(name, value)| Fact { name: name.to_owned(), value: value.to_string() });
     device.attributes.extend(facts);
     device.attributes.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(())
@@ -39,8 +40,13 @@ pub fn authenticate(device: &mut DdiDevice, key_hash: &str, proof_hash: &str, ma
 
 /// Whether this is the proof of the device's session.
 #[must_use]
-pub fn has_session(device: &DdiDevice, proof_hash: &str) -> bool {
-    attribute(&device.attributes, PROOF) == Some(proof_hash)
+pub fn has_session(device: &DdiDevice, proof_hash: &Digest) -> bool {
+    attribute(&device.attributes, PROOF).is_some_and(|known| is_hex_of(known, proof_hash))
+}
+
+fn is_hex_of(text: &str, digest: &Digest) -> bool {
+    let mut hex = [0; 64];
+    hex::encode_to_slice(digest.0, &mut hex).is_ok() && text.as_bytes() == hex
 }
 
 fn is_reserved(name: &str) -> bool {
@@ -213,7 +219,7 @@ mod tests {
         let pairs =
             |pairs: &[(&str, &str)]| Vec::from_iter(pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())));
         let mut device = DdiDevice::default();
-        authenticate(&mut device, "key", "proof", false).unwrap();
+        authenticate(&mut device, &Digest([1; 32]), &Digest([2; 32]), false).unwrap();
         set_attributes(&mut device, &pairs(&[("artifact_name", "r1"), ("device_type", "pi"), ("env", "prod")]), false);
         let many = Vec::from_iter((0..99).map(|number| (format!("a{number}"), "1".to_owned())));
         set_attributes(&mut device, &[pairs(&[(PROOF, "other")]), many].concat(), true);
@@ -222,7 +228,7 @@ mod tests {
             (request.version.as_deref(), request.attribute("device_type"), request.attribute("env")),
             (Some("r1"), Some("pi"), None)
         );
-        assert!(has_session(&device, "proof") && request.attribute(KEY).is_none());
-        assert_eq!(authenticate(&mut device, "other", "proof", false), Err(OtherKey));
+        assert!(has_session(&device, &Digest([2; 32])) && request.attribute(KEY).is_none());
+        assert_eq!(authenticate(&mut device, &Digest([3; 32]), &Digest([2; 32]), false), Err(OtherKey));
     }
 }

@@ -3,12 +3,12 @@
 mod authentication;
 
 use http::header::AUTHORIZATION;
-use http::{HeaderMap, Method, Response, StatusCode};
+use http::{Method, Response, StatusCode};
 use tidegate_check::{CheckRequest, Query, Reason, RequiredReleases, Verdict};
 use tidegate_dialects::ddi::{DdiActionState, DdiDevice};
 use tidegate_dialects::mender::state::{self, Reply, Status};
 use tidegate_dialects::mender::{self, Resource, Session};
-use tidegate_model::{Bundle, DeviceKey, Product, ProductId, Updater};
+use tidegate_model::{Bundle, DeviceKey, Digest, Product, ProductId, Updater};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_signing::secret_hash;
 
@@ -18,6 +18,7 @@ use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
 use crate::device_state::{DeviceStateView, ReadConsistency};
 use crate::problem::{HttpResult, Refusal};
+use crate::request_origin::TokenSource;
 use crate::response::{JSON, header, respond};
 use crate::snapshot_view::SnapshotView;
 
@@ -32,11 +33,11 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let session = header(http.headers, AUTHORIZATION.as_str()).and_then(Session::parse);
     let ids = session.as_ref().and_then(|it| ProductId::new(&it.product).ok().zip(DeviceKey::new(&it.device).ok()));
     let Some((session, (product, key))) = session.zip(ids) else { return Ok(refused(NO_SESSION)) };
-    let headers = with_secret(http.headers, &session.secret);
-    let http = &ProtocolRequest { headers: &headers, ..*http };
-    let (register, proof_hash) =
-        (Register::new(handler, &product, &key, false), secret_hash(session.proof.as_bytes()).to_string());
-    Device { handler, http, register, product, key, proof_hash }.handle(resource).await
+    let http = &ProtocolRequest { token: TokenSource::Secret(&session.secret), ..*http };
+    let (register, proof_hash) = (Register::new(handler, &product, &key, false), secret_hash(session.proof.as_bytes()));
+    Device { handler, http, register, product, key, token: http.origin(handler).device_token(), proof_hash }
+        .handle(resource)
+        .await
 }
 
 /// A status and message.
@@ -53,24 +54,15 @@ fn empty(status: StatusCode) -> Response<Body> {
     respond(status, JSON, "")
 }
 
-/// The headers with the secret of the tenant token as the device token, which admission reads.
-fn with_secret(headers: &HeaderMap, secret: &str) -> HeaderMap {
-    let mut headers = headers.clone();
-    headers.remove(AUTHORIZATION);
-    headers.extend(format!("Bearer {secret}").parse().ok().filter(|_| !secret.is_empty()).map(|value| (AUTHORIZATION, value)));
-    headers
-}
-
 /// Why the product does not serve the device, if it does not.
-fn admit(view: &SnapshotView<'_>, product: &Product, key: &DeviceKey, headers: &HeaderMap) -> Result<(), String> {
-    let token = DeviceToken::from_headers(headers);
-    admission::admit(view.rules(), product.id.as_str(), key.as_str(), Sender::Device(&token)).map(drop).map_err(|cause| {
-        match cause {
+fn admit(view: &SnapshotView<'_>, product: &Product, key: &DeviceKey, token: &DeviceToken) -> Result<(), String> {
+    admission::admit(view.rules(), product.id.as_str(), key.as_str(), Sender::Device(token)).map(drop).map_err(
+        |cause| match cause {
             Discard::Unauthenticated(cause) => format!("device {key}: {cause}; TenantToken must be {}/TOKEN", product.id),
             Discard::Decommissioned => format!("device {key} is decommissioned"),
             Discard::UnknownDevice => format!("device {key} is not registered for product {}", product.id),
-        }
-    })
+        },
+    )
 }
 
 /// One request of one device.
@@ -80,7 +72,8 @@ struct Device<'r, 's> {
     register: Register<'r, 's>,
     product: ProductId,
     key: DeviceKey,
-    proof_hash: String,
+    token: DeviceToken,
+    proof_hash: Digest,
 }
 
 /// The response to a request, and the event to record before it.
@@ -146,7 +139,7 @@ impl Device<'_, '_> {
             let decided = self.handler.with_snapshot(self.http, |view| {
                 let mut device = before.clone();
                 let product = self.handler.product(view.catalog(), self.product.as_str(), Updater::Mender);
-                let step = match product.map(|product| admit(view, product, &self.key, self.http.headers).map(|()| product)) {
+                let step = match product.map(|product| admit(view, product, &self.key, &self.token).map(|()| product)) {
                     Some(Ok(product)) => work(&Basis { view, product, state: &*state }, &mut device),
                     Some(Err(cause)) => Ok((refused((StatusCode::UNAUTHORIZED, &cause)), None)),
                     None => Ok((refused(NO_SESSION), None)),
@@ -156,7 +149,7 @@ impl Device<'_, '_> {
             let ((response, event), device) = decided.await??;
             // Record the event first: a retry is deduplicated.
             if let Some(event) = event {
-                self.handler.events.record(vec![event], DeviceToken::from_headers(self.http.headers)).await?;
+                self.handler.events.record(vec![event], self.token.clone()).await?;
             }
             if device == before || self.register.write(revision, &device).await? {
                 return Ok(response);

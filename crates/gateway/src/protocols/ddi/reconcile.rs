@@ -7,7 +7,7 @@ use tidegate_dialects::ddi::{self, DdiDevice, Deployment, Fact};
 use tidegate_dialects::usable;
 use tidegate_eligibility::Reason;
 use tidegate_model::hardware::has_several_boards;
-use tidegate_model::{Artifact, Bundle, Protocol, Span, Updater};
+use tidegate_model::{Artifact, Bundle, Feature, Protocol, Span, Updater};
 
 use super::Device;
 use crate::device_state::{DeviceStateView, ReadConsistency};
@@ -118,8 +118,9 @@ impl Device<'_, '_> {
         if attributes.is_empty() && *before == DdiDevice::default() {
             // The first poll only asks for `configData`, which holds and requirements depend on. Refused devices take no space.
             after.device.has_polled = !matches!(verdict.reason, Reason::UnknownDevice | Reason::DeviceDecommissioned);
-            after.is_deferred =
-                verdict.offer.is_some() || verdict.download.is_some() || verdict.reason == Reason::IncompatibleHardware;
+            let depends_on_board =
+                verdict.reason == Reason::IncompatibleHardware || after.device.has_polled && product.has(Feature::Boards);
+            after.is_deferred = verdict.offer.is_some() || verdict.download.is_some() || depends_on_board;
             view.record(&request, &Verdict { offer: None, ..verdict });
             return Ok(after);
         }

@@ -7,10 +7,11 @@ use tidegate_dialects::mender::{Authentication, Session, state};
 use tidegate_model::{DeviceKey, IdentityMode, Product, ProductId, Updater};
 use tidegate_signing::{secret_hash, verified_key};
 
-use super::{admit, refused, with_secret};
+use super::{admit, refused};
 use crate::problem::HttpResult;
 use crate::protocols::register::Register;
 use crate::protocols::{ProtocolHandler, ProtocolRequest};
+use crate::request_origin::TokenSource;
 use crate::response::{header, respond};
 use crate::snapshot_view::SnapshotView;
 
@@ -27,10 +28,10 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let Some(public_key) = verified_key(&request.public_key, http.body, &signature) else {
         return unauthorized("X-MEN-Signature is no signature of the body by pubkey");
     };
-    let headers = with_secret(http.headers, &request.secret);
+    let token = ProtocolRequest { token: TokenSource::Secret(&request.secret), ..*http }.origin(handler).device_token();
     let admitted = handler.with_snapshot(http, |view| {
         let product = product(handler, view, &request.product)?;
-        admit(view, product, &key, &headers).map(|()| (product.id.clone(), has_own_proof(view, product, &key)))
+        admit(view, product, &key, &token).map(|()| (product.id.clone(), has_own_proof(view, product, &key)))
     });
     let (product, may_change_key): (ProductId, bool) = match admitted.await? {
         Ok(admitted) => admitted,
@@ -38,7 +39,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     };
     // RSA and Ed25519 sign a request alike each time, so a further session needs no write.
     let proof = secret_hash(&signature).to_string();
-    let [key_hash, proof_hash] = [&public_key, proof.as_bytes()].map(|bytes| secret_hash(bytes).to_string());
+    let [key_hash, proof_hash] = [&public_key, proof.as_bytes()].map(|bytes| secret_hash(bytes));
     let register = Register::new(handler, &product, &key, false);
     if register.change(|device| state::authenticate(device, &key_hash, &proof_hash, may_change_key)).await?.is_err() {
         return unauthorized(&format!(

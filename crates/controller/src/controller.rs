@@ -52,13 +52,19 @@ pub enum Lookup {
     Untracked,
 }
 
-/// Whether the command passes a gate on reports that one person could have invented.
-fn needs_operator(state: &State, command: &Command) -> bool {
-    let Command::ControllerStep(ControllerStep { release, step: StepAction::Pass { .. }, .. }) = command else { return false };
-    state.catalog().releases().get(release).is_some_and(|release| {
-        // After the last gate, it only ends the waitlist.
-        release.body.rollout.stage_state != StageState::Passed && state.trust().distrusts_gates(&release.body.product)
-    })
+/// Whether the command passes a gate, or admits more than the canaries, on reports that one person could have invented.
+fn needs_operator(state: &State, reports: &DeviceReports<'_>, command: &Command) -> bool {
+    let Command::ControllerStep(ControllerStep { release, step, .. }) = command else { return false };
+    let Some(stored) = state.catalog().releases().get(release) else { return false };
+    // After the last gate, these steps only serve the waitlist.
+    if stored.body.rollout.stage_state == StageState::Passed || !state.trust().distrusts_gates(&stored.body.product) {
+        return false;
+    }
+    match step {
+        StepAction::Pass { .. } => true,
+        StepAction::Admit { .. } => reports.slots(&RolloutView::of(state.catalog(), stored)).is_some_and(|it| it.has_earned()),
+        _ => false, // No other step widens a rollout because of reports.
+    }
 }
 
 impl Controller {
@@ -88,7 +94,8 @@ impl Controller {
         commands.extend(self.backoffs.due(state.catalog(), health, now));
         commands.extend(self.rollbacks.due(state.catalog(), health, self.outage, self.is_log_full, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
-        commands.extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, command)));
+        commands
+            .extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, &reports, command)));
         // Without reports, no slot can be known to be free.
         if !self.is_log_full {
             commands.extend(self.update_slots.due(state.catalog(), health, &self.ledgers, now));

@@ -259,6 +259,18 @@ fn the_waitlist_ends_even_if_no_gate_may_pass_by_itself() {
     assert_eq!(comes_back(&mut runner, 2..202, &[Succeeded]).len(), 200);
 }
 
+#[test]
+fn under_review_anonymous_reports_admit_nobody_after_the_canaries() {
+    let mut runner = with_fleet(built_in(), 200);
+    for review in [true, false] {
+        let mut parts = runner.state.parts();
+        parts.trust.products.insert(os(), ProductTrust { review, ..ProductTrust::default() }.into());
+        runner.state = tidegate_machine::State::from_parts(parts).unwrap();
+        assert_eq!(comes_back(&mut runner, 0..200, &[Succeeded]).len() == 10, review);
+        assert_eq!(runner.release("r1").rollout.was_completed, !review);
+    }
+}
+
 /// The first 250 of 1,000 devices have a window of six hours that opens this many hours after the start.
 fn with_window(opens_after_hours: u64, policy: Policy) -> Runner {
     let hour = (START.as_millis().cast_unsigned() / 1_000 / HOUR + opens_after_hours) % 24;

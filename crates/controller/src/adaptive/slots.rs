@@ -275,6 +275,12 @@ impl<'a> Slots<'a> {
         Some(earned(self.canaries(proven.first), proven.factor, admitted.proven - inherited.proven) + inherited.total())
     }
 
+    /// Whether proven devices have added slots to those of the canaries.
+    pub(crate) fn has_earned(&self) -> bool {
+        let Population { admitted, inherited, .. } = self.population;
+        self.allowance().is_some() && admitted.proven > inherited.proven
+    }
+
     /// The slots that need no proof: as many as `configured`, or fewer in a small fleet.
     fn canaries(&self, configured: u32) -> u64 {
         let known = self.live_devices(u64::from(configured) * FIRST_KNOWN_PART).unwrap_or(self.ledger.summary().roster_members);

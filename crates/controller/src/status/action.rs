@@ -149,7 +149,7 @@ impl Status<'_> {
         let id = self.object_id(self.main());
         let arguments = match self.action()? {
             Action::Publish => format!("rollout publish {id}"),
-            Action::Resume => format!("rollout resume {id}"),
+            Action::Resume => format!("resume {} --version {id}", self.release.product),
             Action::Enable => format!("rollout enable {id}"),
             // A superseded release names its successor.
             Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),

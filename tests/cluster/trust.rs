@@ -256,3 +256,26 @@ async fn doctor_names_what_is_off_and_deploy_and_operations_wait_for_review() {
         error: f already exists[..]";
     run(&cluster, steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn under_review_a_rollback_stops_more_boards_than_one_person_may_propose_changes() {
+    let cluster = start().await;
+    let releases = "
+        $ for v in 1 2; do for b in $(seq 70); do echo $v $b > m$b.img; echo m$b.img,board=m$b; done | xargs tidegate deploy --product app --version $v.0.0 --no-wait && tidegate promote app --full --reason test; done
+        ...
+        completed 70 rollouts";
+    run(&cluster, releases).await;
+    require_review(&cluster).await;
+    let steps = "
+        $ tidegate --token-file a rollback app --no-wait > log 2>&1; echo $?
+        6
+        $ tidegate --token-file a get release --product app | grep -c ROLLED_BACK
+        70
+        $ tidegate --token-file a status app -o json | grep -o 'awaits review. Next: tidegate change show' | wc -l
+        70
+        $ tidegate --token-file b $(grep -o 'change approve [0-9 ]*' log) 2>&1 | grep -c 'approved and executed'
+        70
+        $ tidegate --token-file a rollback app --no-wait 2>&1 | grep -c 'is already in effect'
+        70";
+    run(&cluster, steps).await;
+}

@@ -30,7 +30,10 @@ pub(crate) fn propose(state: &mut State, edit: &Edit, entry: &Entry, role: Role)
     }
     let oldest = trust.proposals.values().find(|other| other.state_at(edit.now) != ProposalState::Open).map(|other| other.id);
     let is_full = trust.proposals.len() >= PROPOSALS_MAX;
-    if own.len() >= PROPOSALS_PER_OWNER_MAX || is_full && oldest.and_then(|id| trust.proposals.remove(&id)).is_none() {
+    // Each board of a version needs a rollback of its own.
+    let counted = own.iter().filter(|other| !matches!(other.command, Some(Command::Rollback(_)))).count();
+    let is_over_quota = counted >= PROPOSALS_PER_OWNER_MAX && !matches!(entry.command, Command::Rollback(_));
+    if is_over_quota || is_full && oldest.and_then(|id| trust.proposals.remove(&id)).is_none() {
         let limits = format!("{PROPOSALS_PER_OWNER_MAX} per owner, {PROPOSALS_MAX} in all");
         return Cause::Trust(Code::Forbidden, format!("too many changes await review ({limits}); approve or reject some first"));
     }

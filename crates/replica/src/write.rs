@@ -115,7 +115,8 @@ impl Replica {
         }
         let mut state = published.state.clone();
         let applied = tidegate_machine::apply(&mut state, published.state.applied_index() + 1, &entry);
-        if applied.result.as_ref().is_err_and(|rejection| rejection.code == Code::ReviewRequired) {
+        // The write would apply its stops even if the rest could not be proposed, so the caller must get to send it.
+        if applied.result.as_ref().is_err_and(|rejection| rejection.code == Code::ReviewRequired || !applied.changes.is_empty()) {
             return Ok(DryRun { early_stops: applied.changes, ..as_approved(&published, &entry)? });
         }
         let outcome = types::Outcome { config_version, ..outcome(codec::result_out(&applied.result))? };

@@ -72,6 +72,11 @@ pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cau
     for item in items.iter().filter(|item| !item.is_unchanged(edit)).collect::<Vec<_>>() {
         kinds::warn(edit, item.spec, &item.name);
     }
+    for item in &items {
+        if let Spec::Product(product) = item.spec {
+            kinds::product::warn_of_kept_settings(edit, product);
+        }
+    }
     Ok(())
 }
 

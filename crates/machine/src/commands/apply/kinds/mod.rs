@@ -9,7 +9,7 @@ mod findings;
 mod hold;
 mod overrides;
 mod policy;
-mod product;
+pub(super) mod product;
 mod release;
 
 use tidegate_model::{Invalid, ObjectRef, ObjectSpec, Spec, StoredBody, each_kind};

@@ -7,11 +7,16 @@ use tidegate_eligibility::targets::can_revert_to;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
+use tidegate_model::hardware::parameter;
 use tidegate_model::{
-    Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Timestamp, VersionText,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Timestamp,
+    VersionText,
 };
 
 use crate::release::Target;
+
+/// The length of git's abbreviated hashes.
+const HASH_DIGITS_MIN: usize = 7;
 
 /// The published releases of the target cohort.
 pub fn published<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Release> {
@@ -73,17 +78,46 @@ pub fn higher<'c>(
     version: &VersionText,
     superseded: Option<&Release>,
 ) -> Option<&'c Release> {
-    let is_live = |release: &&Release| {
-        release.rollout.state != RolloutState::RolledBack
-            && !is_recalled(catalog, release)
-            && superseded.is_none_or(|other| other.id != release.id)
-    };
     let above = |release, version| is_above(catalog, target.scheme, release, version);
-    // After a version without an order, numbers start again: some commit hashes have only digits.
+    // Some commit hashes have only digits. They have no order if they stand among others.
+    let may_be_hash =
+        |text: &VersionText| text.as_str().len() >= HASH_DIGITS_MIN && text.as_str().bytes().all(|it| it.is_ascii_digit());
     let is_unordered = |it: &Release| it.version.as_ref().is_some_and(|text| target.scheme.version(text.as_str()).is_none());
-    let is_current = |release: &&Release| !tidegate_model::continuous::successors(catalog, release).any(is_unordered);
-    let higher = published(catalog, target).into_iter().filter(is_live).filter(|it| above(*it, version)).filter(is_current);
+    let is_hash = |release: &Release| {
+        (may_be_hash(version) || release.version.as_ref().is_some_and(may_be_hash))
+            && tidegate_model::continuous::successors(catalog, release).any(is_unordered)
+    };
+    let higher = live(catalog, target, superseded).filter(|it| above(*it, version) && !is_hash(it));
     higher.reduce(|lowest, other| if version_of(catalog, other).is_some_and(|own| above(lowest, own)) { other } else { lowest })
+}
+
+/// The oldest release with a later build than `files` for one of their boards, unless its version is below `version`. Devices refuse
+/// an older build, so it orders versions whose text does not.
+pub fn built_later<'c>(
+    catalog: &'c Catalog,
+    target: &Target,
+    (version, files): (&VersionText, &[Artifact]),
+    superseded: Option<&Release>,
+) -> Option<&'c Release> {
+    let built_at = |file: &Artifact| file.parameter(parameter::BUILT_AT)?.parse::<u64>().ok();
+    let own = Vec::from_iter(files.iter().filter_map(|file| Some((file, built_at(file)?))));
+    let lead = |other: &Artifact| {
+        let mut rivals =
+            own.iter().filter(|(file, _)| file.boards().any(|name| other.boards().any(|it| it.eq_ignore_ascii_case(name))));
+        built_at(other).filter(|later| rivals.any(|(_, at)| at < later))
+    };
+    let is_below = |it: &Release| it.version.as_ref().is_some_and(|text| target.scheme.is_above(version.as_str(), text.as_str()));
+    let later = live(catalog, target, superseded).filter(|it| !own.is_empty() && !is_below(it));
+    let later = later.filter_map(|it| Some((catalog.bundles().get(&it.bundle)?.body.artifacts.iter().find_map(lead)?, it)));
+    later.min_by_key(|(at, _)| *at).map(|(_, release)| release)
+}
+
+/// The published releases that are not withdrawn, recalled or `superseded`.
+fn live<'c>(catalog: &'c Catalog, target: &Target, superseded: Option<&Release>) -> impl Iterator<Item = &'c Release> + use<'c> {
+    let mut releases = published(catalog, target);
+    releases.retain(|it| it.rollout.state != RolloutState::RolledBack && !is_recalled(catalog, it));
+    releases.retain(|it| superseded.is_none_or(|other| other.id != it.id));
+    releases.into_iter()
 }
 
 /// Places a draft on every path that leads to `next`, directly before it.

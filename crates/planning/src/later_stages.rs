@@ -25,7 +25,7 @@ pub fn replace(view: &RolloutView<'_>, stages: &[Stage]) -> Result<Policy, &'sta
         return Err("its stages have approvals, domains or different selectors; edit its policy with `tidegate apply`");
     }
     if kept >= policy.stages.len() {
-        return Err("its last stage is already open; `rollout pause` stops it, and `rollout complete` offers it to all devices");
+        return Err("its last stage is already open; `pause` stops it, and `promote --full` offers it to all devices");
     }
     policy.stages.truncate(kept);
     policy.stages.extend(stages.iter().map(|stage| Stage { selector: selector.clone(), ..stage.clone() }));

@@ -1,9 +1,12 @@
 //! Promotion by deploying the files of a version again. Unlike the copy of one release, that can reach environments and all boards.
 
-use tidegate_model::{Catalog, CohortId, InstallMode, Invalid, Release, RolloutState};
+use tidegate_machine::promotion::first_gate;
+use tidegate_model::{
+    Catalog, CohortId, Exposure, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, environment,
+};
 
 use crate::deployment::NewRelease;
-use crate::{graph, staging};
+use crate::{graph, staging, time_based};
 
 /// The request that gives the releases of one version to `to`: a cohort, or attributes such as `env=prod`.
 pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<NewRelease, Invalid> {
@@ -19,7 +22,45 @@ pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<
     } else {
         wanted.cohort = Some(CohortId::new(to).map_err(|invalid| invalid.at("selector"))?);
     }
+    let cohort =
+        target(catalog, &first.product, to).or_else(|| catalog.products().get(&first.product)?.body.default_cohort.as_ref());
+    let cohort = cohort.and_then(|id| catalog.cohorts().get(&(first.product.clone(), id.clone())));
+    if cohort.and_then(|cohort| environment::default_policy(catalog, cohort)).is_none() {
+        keep_precautions(&graph::policy(catalog, &first.id).stages, &mut wanted);
+    }
     Ok(wanted)
+}
+
+/// The cohort that `to` names, or that of the environment in it, if that exists.
+pub fn target<'c>(catalog: &'c Catalog, product: &ProductId, to: &str) -> Option<&'c CohortId> {
+    let rules = staging::parse_selector(&[to.to_owned()]).ok().map(|rule| [rule]);
+    let mut cohorts = catalog.cohorts().values().map(|stored| &stored.body).filter(|cohort| cohort.product == *product);
+    cohorts.find(|it| it.id.as_str() == to || rules.as_ref().is_some_and(|rules| it.rules == rules)).map(|cohort| &cohort.id)
+}
+
+/// `PRODUCT-COHORT-VERSION`, if that is a valid ID. The state machine's default lacks the product.
+pub fn release_id(catalog: &Catalog, source: &Release, to: &CohortId) -> Option<ReleaseId> {
+    let scheme = catalog.products().get(&source.product)?.body.scheme();
+    ReleaseId::new(&format!("{}-{to}-{}", source.product, scheme.id_part(source.version.as_ref()?))).ok()
+}
+
+/// Gives the request the pace and the limits with which the source's last targets got the version.
+fn keep_precautions(stages: &[Stage], wanted: &mut NewRelease) {
+    let last = stages.chunk_by(|one, next| one.selector == next.selector).next_back().unwrap_or_default();
+    if let Some(interval) = time_based::interval(last) {
+        (wanted.time_based, wanted.bake) = (true, Some(interval));
+    } else if let Some(gate) = first_gate(last) {
+        (wanted.bake, wanted.max_failure_share) = (Some(gate.bake).filter(|bake| *bake > Span::ZERO), gate.max_failure_share);
+        (wanted.max_unavailable, wanted.metrics) = (gate.max_unavailable, gate.metrics.clone());
+        (wanted.auto_rollback, wanted.trust_anonymous_reports) = (gate.auto_rollback, gate.trust_anonymous_reports);
+        let share = |stage: &Stage| match stage.exposure {
+            Exposure::Percent { share, .. } => Some(format!("{}={share}", stage.name)),
+            Exposure::All => Some(format!("{}=100", stage.name)),
+            _ => None, // The built-in stages take their place.
+        };
+        let shares = last.iter().map(share).collect::<Option<Vec<_>>>().filter(|shares| shares.len() > 1);
+        wanted.stages = shares.map(|shares| shares.join(",")).filter(|text| staging::parse_stages(text).is_ok());
+    }
 }
 
 /// Whether neither an operator nor a gate has stopped it.

@@ -55,10 +55,28 @@ pub struct Plan {
 impl Selection {
     /// The published release that it names.
     pub fn resolve<'c>(&self, catalog: &'c Catalog) -> Result<&'c Release, Invalid> {
+        match &self.matches(catalog)?[..] {
+            [release] => self.require_own_environment(catalog, release).map(|()| *release),
+            several => {
+                let names = Vec::from_iter(several.iter().map(|release| format!("{} in cohort {}", release.id, release.cohort)));
+                let rule = format!(
+                    "has several releases that match ({}): choose one with --env, --cohort or --version",
+                    names.join(", ")
+                );
+                Err(Invalid::new("product", self.product.as_str(), rule))
+            }
+        }
+    }
+
+    /// The published releases that it may mean; at least one.
+    pub fn matches<'c>(&self, catalog: &'c Catalog) -> Result<Vec<&'c Release>, Invalid> {
         let (product, cohort) = (&self.product, self.cohort.clone().or_else(|| self.cohort_of_environment(catalog)));
         let releases = catalog.releases().values().map(|stored| &stored.body);
         let mut found: Vec<&Release> = releases.filter(|release| release.linked && release.product == *product).collect();
-        if found.is_empty() {
+        let is_missing = |id: &&CohortId| !catalog.cohorts().contains_key(&(product.clone(), (*id).clone()));
+        if let Some(missing) = self.cohort.as_ref().filter(is_missing) {
+            return Err(Invalid::new("cohort", missing.as_str(), format!("is no cohort of product {product}")));
+        } else if found.is_empty() {
             return Err(Invalid::new("product", product.as_str(), "has no published release"));
         }
         found.retain(|release| cohort.as_ref().is_none_or(|cohort| release.cohort == *cohort));
@@ -69,19 +87,10 @@ impl Selection {
         if cohort.is_none() && found.iter().any(|release| !is_follower(catalog, release)) {
             found.retain(|release| !is_follower(catalog, release));
         }
-        match (found.as_slice(), &self.version) {
-            ([release], _) => self.require_own_environment(catalog, release).map(|()| *release),
-            ([], Some(version)) => Err(Invalid::new("version", version, "is no published release there")),
-            ([], None) => Err(Invalid::new("cohort", cohort.as_ref().map_or("", CohortId::as_str), "has no published release")),
-            (several, _) => {
-                let names: Vec<_> =
-                    several.iter().map(|release| format!("{} in cohort {}", release.id, release.cohort)).collect();
-                let rule = format!(
-                    "has several releases that match ({}): choose one with --env, --cohort or --version",
-                    names.join(", ")
-                );
-                Err(Invalid::new("product", product.as_str(), rule))
-            }
+        match (found.is_empty(), &self.version) {
+            (false, _) => Ok(found),
+            (true, Some(version)) => Err(Invalid::new("version", version, "is no published release there")),
+            (true, None) => Err(Invalid::new("cohort", cohort.as_ref().map_or("", CohortId::as_str), "has no published release")),
         }
     }
 
@@ -180,6 +189,14 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         let newer = successors(catalog, release).filter(|it| it.rollout.state == RolloutState::Active);
         notices.extend(newer.map(|Release { id, .. }| {
             format!("{id} keeps rolling out, also to these devices; if it has the same fault: tidegate rollback {product} --version {id}")
+        }));
+        let copies = BTreeSet::from_iter(tidegate_eligibility::copies(catalog, &release.id));
+        let others = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.bundle == release.bundle);
+        let others = others.filter(|it| it.cohort != release.cohort && !copies.contains(&it.id) && it.next.is_none());
+        notices.extend(others.filter(|it| it.linked && crate::promotion::is_promotable(it)).map(|Release { cohort, .. }| {
+            format!(
+                "cohort {cohort} still offers this version; to take it back too: tidegate rollback {product} --cohort {cohort}"
+            )
         }));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());
         let forward_only =

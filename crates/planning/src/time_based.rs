@@ -24,6 +24,14 @@ pub fn policy(interval: Span, selector: Selector) -> Result<DefaultPolicy, Inval
     Ok(template(vec![Stage { name: "ramp".to_owned(), selector, exposure, domains: None, gate: None }], true))
 }
 
+/// The interval of these stages, if they end with such a ramp.
+pub fn interval(stages: &[Stage]) -> Option<Span> {
+    let Stage { exposure: Exposure::Ramp(Ramp::Groups { groups: GROUPS, interval }), gate: None, .. } = stages.last()? else {
+        return None;
+    };
+    Some(*interval)
+}
+
 /// The rollout's policy, with `ramp` in place of the stages that have not opened. The current stage stays, because it is immutable
 /// and a ramp in its place would count from the time at which it opened.
 ///

@@ -11,8 +11,8 @@ use tidegate_model::{
 };
 
 use super::{Action, Context, Count, NewRelease, Notice, Plan, Refusal, Request, plan_release};
-use crate::release;
 use crate::targeting::has_file_for;
+use crate::{graph, release};
 
 /// The boards of one request. Each takes two of the commands that a log entry can hold.
 pub const BOARDS_MAX: usize = 100;
@@ -37,12 +37,18 @@ pub(super) fn plan(wanted: &NewRelease, cx: &Context<'_>) -> Result<Plan, Refusa
     let stored = cx.catalog.bundles().get(&shared.environment.target.bundle_id(&shared.version)?).map(|it| &it.body.artifacts);
     let in_shared: Vec<_> = boards.extract_if(.., |name, _| stored.is_some_and(|files| has_file_for(files, name))).collect();
     let is_own_cohort = board::split(cx.catalog, &wanted.product, &shared.environment.target.cohort).is_some();
+    let names_board = |files: &[Artifact]| files.iter().any(|file| file.parameter(parameter::BOARD).is_some());
+    // Builds of different boards can have different versions, and must not replace each other.
+    let latest = graph::latest(cx.catalog, &shared.environment.target).and_then(|it| cx.catalog.bundles().get(&it.bundle));
+    let is_other_board = latest.map(|it| &it.body.artifacts[..]).is_some_and(|files| {
+        names_board(files) && names_board(&wanted.artifacts) && !boards.keys().any(|name| has_file_for(files, name))
+    });
     let is_split = wanted.per_board
+        || is_other_board
         || stored.is_some()
         || cx.catalog.products().get(&wanted.product).is_some_and(|product| product.body.has(Feature::Boards))
         || wanted.artifacts.len() > ARTIFACTS_MAX
-        || has_several_boards(&wanted.artifacts)
-            && wanted.artifacts.iter().any(|file| file.parameter(parameter::BOARD).is_some());
+        || has_several_boards(&wanted.artifacts) && names_board(&wanted.artifacts);
     if !is_split || boards.is_empty() || is_own_cohort || cx.cluster_version < OS_IMAGES && !wanted.per_board {
         return plan_release(&shared);
     }
@@ -121,6 +127,7 @@ fn combine(documents: Vec<Document>, plans: impl Iterator<Item = Result<Plan, Re
         return Err(stopped.remove(0));
     };
     let mut all = Plan { documents: documents.clone(), notices: Vec::new(), ..first.clone() };
+    let has_changes = !documents.is_empty() || boards.iter().any(|plan| plan.command.is_some());
     let mut commands = Vec::from_iter((!documents.is_empty()).then_some(Command::Apply(documents)));
     let is_one = boards.len() + stopped.len() == 1;
     for plan in &mut boards {
@@ -128,8 +135,8 @@ fn combine(documents: Vec<Document>, plans: impl Iterator<Item = Result<Plan, Re
         all.documents.append(&mut plan.documents);
         for notice in plan.notices.drain(..) {
             let is_repeated = all.notices.iter().any(|other| other.code() == notice.code());
-            let is_wrong = matches!(notice, Notice::Unchanged(..)) && all.action != Action::Keep;
-            all.notices.extend((is_one || !is_repeated && !is_wrong).then_some(notice));
+            let is_wrong = matches!(notice, Notice::Unchanged(..)) && has_changes;
+            all.notices.extend((!is_wrong && (is_one || !is_repeated)).then_some(notice));
         }
     }
     all.command = (!commands.is_empty()).then_some(Command::Batch(commands));

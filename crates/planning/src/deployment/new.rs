@@ -22,7 +22,7 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         ..Plan::new(id.clone(), target.cohort.clone(), bundle.id.clone())
     };
     let allowed = Allowed { supersede: wanted.supersede, insert_unphased: wanted.insert_unphased };
-    let next = order::place(cx, target, Some(version), allowed, &mut plan)?;
+    let next = order::place(cx, target, (Some(version), &bundle.artifacts), allowed, &mut plan)?;
     let mut policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
     let becomes_latest = !wanted.draft && next.is_none();
     let constrained = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| !wanted.supersede);

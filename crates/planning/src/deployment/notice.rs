@@ -53,6 +53,8 @@ pub enum Notice {
     DraftNarrowed(ReleaseId),
     #[error("{0} is gated, so its copy is gated too")]
     GatesKept(ReleaseId),
+    #[error("{0} rolls out by time, so its copy does too")]
+    RampKept(ReleaseId),
     #[error("ignoring {0}: the default policy sets the gates; to replace that policy, set --stages")]
     OptionsIgnored(Names),
     #[error(
@@ -111,6 +113,7 @@ impl Notice {
             Self::WaitlistEnded(..) => "PACING_ENDED",
             Self::DraftNarrowed(_) => "DRAFT_NARROWED",
             Self::GatesKept(_) => "GATES_KEPT",
+            Self::RampKept(_) => "RAMP_KEPT",
             Self::OptionsIgnored(_) => "OPTIONS_IGNORED",
             Self::GatesNotAdaptive { .. } => "GATES_NOT_ADAPTIVE",
             Self::BakeBelowInterval { .. } | Self::BakeMissesHangs { .. } => "SHORT_BAKE",
@@ -142,6 +145,7 @@ impl Notice {
                 | Self::StagesAdded(_)
                 | Self::DraftNarrowed(_)
                 | Self::GatesKept(_)
+                | Self::RampKept(_)
         )
     }
 }

@@ -1,7 +1,7 @@
 //! Keeps a lower version from becoming the latest release, where it would strand devices.
 
 use tidegate_machine::stages::is_limited_behind;
-use tidegate_model::{ReleaseId, VersionText};
+use tidegate_model::{Artifact, ReleaseId, VersionText};
 
 use super::{Action, Context, Notice, Plan, Refusal};
 use crate::graph;
@@ -18,12 +18,13 @@ pub(super) struct Allowed {
 pub(super) fn place(
     cx: &Context<'_>,
     target: &Target,
-    version: Option<&VersionText>,
+    (version, files): (Option<&VersionText>, &[Artifact]),
     allowed: Allowed,
     plan: &mut Plan,
 ) -> Result<Option<ReleaseId>, Refusal> {
     let superseded = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| allowed.supersede);
     let higher = version.and_then(|version| graph::higher(cx.catalog, target, version, superseded));
+    let higher = higher.or_else(|| graph::built_later(cx.catalog, target, (version?, files), superseded));
     let is_inserted = allowed.insert_unphased && higher.is_some();
     if allowed.supersede && !is_inserted {
         plan.superseded = superseded.map(|release| release.id.clone());

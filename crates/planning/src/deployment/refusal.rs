@@ -33,7 +33,7 @@ pub enum Refusal {
          Nothing was changed. Either\n  \
          give the fix a version above all others, to roll it out in stages; or\n  \
          add --insert-unphased, to offer it at once to the devices that cannot get {higher}; or\n  \
-         withdraw the higher version first: tidegate rollout undo {higher}"
+         withdraw the higher version first: tidegate rollout withdraw {higher}"
     )]
     BelowHigher { version: VersionText, higher: ReleaseId, cohort: CohortId },
     #[error(

@@ -796,3 +796,54 @@ fn a_recall_warns_if_it_takes_the_target_of_a_rollback() {
         [lost("web-2.0.0", "web-1.0.0"), lost("web-3.0.0", "web-2.0.0"), vec![]]
     );
 }
+
+fn image(version: &str, board: &str, built_at: u32) -> NewRelease {
+    let mut image = file("a");
+    image.set_parameter("board", board);
+    image.set_parameter("built_at", &built_at.to_string());
+    NewRelease { artifacts: vec![image], stages: Some("all=100".to_owned()), ..new(version) }
+}
+
+#[test]
+fn an_older_build_or_version_is_refused_also_among_unordered_versions() {
+    let plain = |version| NewRelease { stages: Some("all=100".to_owned()), ..new(version) };
+    for (earlier, last, is_refused) in [
+        (vec![image("eng.ci.20260112", "heron", 2)], image("eng.ci.20260105", "heron", 1), true),
+        (vec![image("eng.ci.20260105", "heron", 1)], image("eng.ci.20260112", "heron", 2), false),
+        (vec![image("1.9.1", "heron", 2)], image("2.0.0", "heron", 1), false),
+        (vec![plain("2.0.0"), plain("scarthgap")], plain("1.9.0"), true),
+        (vec![plain("9876543"), plain("c0ffee1")], plain("1234567"), false),
+    ] {
+        let mut cluster = Cluster::with_versions(&[]);
+        cluster.apply("{kind: product, id: web, default_cohort: stable, allow_unregistered: true, version_scheme: natural}");
+        earlier.into_iter().for_each(|release| _ = cluster.deploy(release));
+        let planned = cluster.plan(last.clone());
+        assert_eq!(matches!(planned, Err(Refusal::BelowHigher { .. })), is_refused, "{}: {planned:?}", last.version);
+    }
+}
+
+#[test]
+fn a_build_for_another_board_does_not_replace_the_latest_release() {
+    let mut cluster = Cluster::with_versions(&[]);
+    let cohorts = [("9102.0.0", "egret"), ("9101.0.0", "heron"), ("9103.0.0", "egret")]
+        .map(|(version, board)| cluster.deploy(image(version, board, 1)).cohort.to_string());
+    assert_eq!(cohorts, ["stable", "stable:heron", "stable:egret"]);
+}
+
+#[test]
+fn a_promotion_keeps_the_pace_and_the_limits_of_its_source() {
+    let beta = NewRelease { cohort: CohortId::new("beta").ok(), bake: Some(Span::from_days(1)), ..new("2.0.0") };
+    let limited = NewRelease { max_unavailable: MaxUnavailable::parse("2").ok(), ..beta.clone() };
+    let staged = NewRelease { stages: Some("few=0.5,all=100".to_owned()), ..beta.clone() };
+    for source in [NewRelease { time_based: true, ..beta }, limited, staged] {
+        for is_copy in [true, false] {
+            let mut cluster = Cluster::with_versions(&["1.0.0"]);
+            cluster.apply(BETA);
+            let id = cluster.deploy(source.clone()).release;
+            let release = cluster.catalog().releases()[&id].body.clone();
+            let again = crate::promotion::deployment(cluster.catalog(), &[&release], "stable").unwrap();
+            let promoted = cluster.deploy(if is_copy { step(id.as_str(), promote()) } else { again.into() }).release;
+            assert_eq!(cluster.stages(promoted.as_str()), cluster.stages(id.as_str()), "{is_copy}: {source:?}");
+        }
+    }
+}

@@ -3,14 +3,14 @@
 use tidegate_machine::promotion::{self, admits_all_at_once};
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{
-    CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId, ReleaseSpec,
-    Scheme, Span, Spec, Stored, Transition, Verb, VersionText, environment,
+    Artifact, CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId,
+    ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Transition, Verb, VersionText, environment,
 };
 
 use super::order::{self, Allowed};
 use super::{Action, Context, Notice, Plan, Refusal};
 use crate::release::Target;
-use crate::{graph, staging};
+use crate::{graph, staging, time_based};
 
 pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusal> {
     let stored = cx.catalog.releases().get(&wanted.release);
@@ -41,14 +41,15 @@ pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusa
             plan.release = new_id.clone().map_or_else(derived, Ok).map_err(|invalid| invalid.at("as"))?;
             (plan.action, plan.cohort) = (Action::Draft, to.clone());
             let allowed = Allowed { supersede: false, insert_unphased: false };
-            order::place(cx, &target, version.as_ref(), allowed, &mut plan)?;
+            order::place(cx, &target, (version.as_ref(), files_of(cx, source)), allowed, &mut plan)?;
             let gated = promoted_policy(cx, source, &policy, to);
             // The policy must go to this draft, even if another release takes the number first.
             let new_id = (new_id.is_some() || gated.is_some() || is_taken || spelled != version).then(|| plan.release.clone());
             step.verb = Verb::Promote { to: to.clone(), new_id, keep_version };
             plan.push(Command::Transition(step));
             if let Some(gated) = gated {
-                plan.notices.push(Notice::GatesKept(source.id.clone()));
+                let has_gate = promotion::first_gate(&gated.stages).is_some();
+                plan.notices.push(if has_gate { Notice::GatesKept } else { Notice::RampKept }(source.id.clone()));
                 plan.write(Document { spec: Spec::Policy(gated.of(plan.release.clone())), expected_version: None });
             }
         }
@@ -71,7 +72,7 @@ pub(super) fn prepare_draft(
         return Ok(());
     }
     let version = draft.version.as_ref().filter(|_| !is_placed);
-    if let Some(next) = order::place(cx, &target(cx, draft, &draft.cohort)?, version, allowed, plan)? {
+    if let Some(next) = order::place(cx, &target(cx, draft, &draft.cohort)?, (version, files_of(cx, draft)), allowed, plan)? {
         let mut spec = ReleaseSpec::of(draft);
         graph::insert_before(cx.catalog, &next, &mut spec);
         plan.write(Document { spec: Spec::Release(Box::new(spec)), expected_version: Some(*revision) });
@@ -80,10 +81,16 @@ pub(super) fn prepare_draft(
 }
 
 /// The policy that the state machine gives the copy from cluster version 8. If that admits all devices at once, which may suit a small
-/// cohort, it gains the canary of the built-in policy.
+/// cohort, it gains the canary of the built-in policy. A ramp without a gate stays a ramp, unless the cohort has stages of its own.
 fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &CohortId) -> Option<DefaultPolicy> {
     let cohort = cx.catalog.cohorts().get(&(source.product.clone(), to.clone()))?;
-    let mut gated = promotion::gated_policy(cx.catalog, source, policy, environment::default_policy(cx.catalog, cohort))?;
+    let default = environment::default_policy(cx.catalog, cohort);
+    let Some(mut gated) = promotion::gated_policy(cx.catalog, source, policy, default) else {
+        let is_open =
+            |it: &DefaultPolicy| it.stages.first().is_some_and(|first| first.gate.is_none() && admits_all_at_once(first));
+        let interval = time_based::interval(&policy.stages).filter(|_| default.is_none_or(is_open))?;
+        return time_based::policy(interval, Selector::default()).ok();
+    };
     if cx.cluster_version >= ADAPTIVE_GATES && gated.stages.first().is_some_and(admits_all_at_once) {
         let bake = promotion::first_gate(&gated.stages).map(|gate| gate.bake).filter(|bake| *bake > Span::ZERO);
         let mut stages = staging::built_in(bake.unwrap_or(staging::DEFAULT_BAKE)).stages;
@@ -95,6 +102,10 @@ fn promoted_policy(cx: &Context<'_>, source: &Release, policy: &Policy, to: &Coh
         gated.stages.insert(0, canary);
     }
     Some(gated)
+}
+
+fn files_of<'c>(cx: &Context<'c>, release: &Release) -> &'c [Artifact] {
+    cx.catalog.bundles().get(&release.bundle).map_or(&[], |bundle| &bundle.body.artifacts)
 }
 
 fn target(cx: &Context<'_>, release: &Release, cohort: &CohortId) -> Result<Target, Refusal> {

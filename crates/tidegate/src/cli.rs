@@ -105,7 +105,7 @@ pub enum Command {
     Rollback(rollback::Rollback),
     /// Show what runs where, and what needs attention
     Status(everyday::Status),
-    /// Roll a version out to another cohort or environment
+    /// Roll a version out to another cohort or environment, or to all of its own
     Promote(everyday::Promote),
     /// Stop all updates of a product, except rollbacks, until a date
     Freeze(everyday::Freeze),

@@ -43,6 +43,48 @@ async fn all_boards_that_are_not_stopped_are_promoted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_full_promotion_completes_every_board_that_is_not_stopped() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin");
+    for board in ["pi", "gw", "nuc"] {
+        site.run(&format!("deploy {},board={board} --product app --version 2.0.0 --no-wait", file.display()), 0).await;
+    }
+    site.run("pause app --board nuc", 0).await;
+    for completed in ["completed 2 rollouts", "completed 0 rollouts"] {
+        assert_has(&site.run("promote app --full --reason shipped", 0).await.1, &["is stopped, and is not promoted", completed]);
+    }
+    site.run("promote app --full --board nuc --reason shipped", 1).await;
+    site.run("resume app", 0).await;
+    site.run("promote app --full --board nuc --reason shipped", 0).await;
+    assert!(status(&site).await.0.contains(&"stable (3 boards) 2.0.0 COMPLETED 0".to_owned()), "{:?}", status(&site).await);
+
+    let manifest = site.cluster.folder.path().join("product.yaml");
+    std::fs::write(&manifest, "{kind: product, id: app, default_cohort: stable, per_board: false}").expect("it is writable");
+    for _ in 0..2 {
+        let (_, stderr) = site.run(&format!("apply -f {}", manifest.display()), 0).await;
+        assert_has(&stderr, &["SETTING_KEPT: product app keeps `per_board: true`"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn environments_need_no_flag_until_a_rollback() {
+    let site = Site::start("").await;
+    site.run("deploy FILE --product app --version 1.5.0 --no-wait", 0).await;
+    site.run(&format!("{DEPLOY} --to env=test --bake 2h --no-wait"), 0).await;
+    for (command, state) in [("pause app", "PAUSED"), ("resume app --cohort stable", "PAUSED"), ("resume app", "RUNNING")] {
+        site.run(command, 0).await;
+        assert!(status(&site).await.0.contains(&format!("test 2.0.0 {state} 0")), "{command}: {:?}", status(&site).await);
+    }
+    for _ in 0..2 {
+        assert!(!site.run("promote app --to env=prod", 0).await.1.contains("LAST_STAGE_NOT_EVERYBODY"));
+    }
+    assert_has(&site.run("get policy app-prod-2.0.0 -o yaml", 0).await.0, &["bake: 2h"]);
+    site.run("rollback app --no-wait", 2).await;
+    assert_has(&site.run("rollback app --env prod --no-wait", 0).await.1, &["cohort test still offers this version"]);
+    assert_has(&site.run("rollback ap", 1).await.1, &["product ap does not exist"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_freeze_stops_offers_until_it_is_lifted() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --stages all=100 --no-wait"), 0).await;

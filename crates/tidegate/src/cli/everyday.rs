@@ -15,12 +15,16 @@ pub struct Status {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("destination").required(true))]
 pub struct Promote {
     #[command(flatten)]
     pub which: Which,
     /// Cohort that gets the version, or an environment such as env=prod
-    #[arg(long, value_name = "TARGET")]
-    pub to: String,
+    #[arg(long, value_name = "TARGET", group = "destination")]
+    pub to: Option<String>,
+    /// Skip the remaining stages and their gates, and offer the version to its entire cohort
+    #[arg(long, group = "destination", conflicts_with = "supersede")]
+    pub full: bool,
     /// Also withdraw the target's releases that are paused or only partly rolled out
     #[arg(long)]
     pub supersede: bool,

@@ -153,10 +153,11 @@ pub enum Change {
         /// Change ID
         id: u64,
     },
-    /// Show a change and approve it. The second person's approval executes it
+    /// Show changes and approve them. The second person's approval executes a change
     Approve {
-        /// Change ID
-        id: u64,
+        /// Change IDs
+        #[arg(value_name = "ID", required = true)]
+        ids: Vec<u64>,
         /// Skip the confirmation; implied without a terminal
         #[arg(long, short)]
         yes: bool,

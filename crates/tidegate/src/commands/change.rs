@@ -9,6 +9,7 @@ use tidegate_planning::diff;
 use tidegate_proto::types::v1::Proposal;
 
 use super::apply;
+use super::backup::abridged;
 use crate::cli::Output;
 use crate::cli::trust::Change;
 use crate::exit::{Failure, Outcome};
@@ -40,23 +41,33 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
             note("any pause, withdrawal, recall or hold that it applied at once stays in effect");
             Ok(())
         }
-        Change::Approve { id, yes } => {
-            if show(client, output, id).await?.state == OPEN && !yes {
-                confirm::ask(&format!("Approve change {id}?"))?;
+        Change::Approve { ref ids, yes } => {
+            let mut open = Vec::new();
+            for id in ids {
+                open.extend((show(client, output, *id).await?.state == OPEN).then_some(id));
             }
-            apply::warn(&client.change_trust(&TrustChange::Approve(id), &client.request_id()).await?);
-            // The change may have replaced the caller's token.
-            note(match find(client, id).await {
-                Ok(now) if now.state == OPEN => format!("recorded your approval; change {id} needs one more person"),
-                // Only a permit keeps its command.
-                Ok(now) if now.command.is_some() => {
-                    format!("approved change {id}; {} can now repeat the command", now.owner)
-                }
-                Ok(_) | Err(_) => format!("approved and executed change {id}"),
-            });
+            if !open.is_empty() && !yes {
+                confirm::ask(&format!("Approve change {}?", abridged(&open)))?;
+            }
+            // A repeated command passes over the changes that an interrupted one has executed.
+            for id in if open.is_empty() { Vec::from_iter(ids) } else { open } {
+                approve(client, *id).await?;
+            }
             Ok(())
         }
     }
+}
+
+async fn approve(client: &Client, id: u64) -> Outcome {
+    apply::warn(&client.change_trust(&TrustChange::Approve(id), &client.request_id()).await?);
+    // The change may have replaced the caller's token.
+    note(match find(client, id).await {
+        Ok(now) if now.state == OPEN => format!("recorded your approval; change {id} needs one more person"),
+        // Only a permit keeps its command.
+        Ok(now) if now.command.is_some() => format!("approved change {id}; {} can now repeat the command", now.owner),
+        Ok(_) | Err(_) => format!("approved and executed change {id}"),
+    });
+    Ok(())
 }
 
 /// Executes a trust change and says so.

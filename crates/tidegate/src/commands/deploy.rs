@@ -79,7 +79,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     let reached = tokio::select! {
         reached = wait::wait_until(client, &release, &until, timeout) => reached?,
         _ = tokio::signal::ctrl_c() => {
-            let next = format!("repeat the command to follow it, or pause it: tidegate rollout pause {release}");
+            let next = format!("repeat the command to follow it, or pause it: tidegate pause {} --version {release}", arguments.product);
             return Err(Failure::TimedOut(format!("interrupted, but the rollout of {release} continues; {next}")));
         }
     };

@@ -223,7 +223,7 @@ fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluste
     let has_rollouts = !inventory.active_rollouts.is_empty();
     note("warning: later pauses, withdrawals, recalls, holds and token revocations are lost; repeat them");
     if flags.pause_rollouts && has_rollouts {
-        note("paused the active rollouts; after review: tidegate rollout resume RELEASE");
+        note("paused the active rollouts; after review: tidegate resume PRODUCT");
     }
     for hold in &cluster.freezes {
         note(format!("froze a product; after review: tidegate delete hold {hold}"));

@@ -18,13 +18,43 @@ use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     let which = &match &which::of_boards(client, which, Some(RolloutState::Active)).await?[..] {
-        [] => which.clone(),
+        [] => return pause_cohorts(client, output, which).await,
         [one] => which::only(which, one),
         several => {
             let live = several.iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed));
             return transition_all(client, output, which, live, (Verb::Pause, "paused")).await;
         }
     };
+    pause_one(client, output, which).await
+}
+
+/// A stop must not wait for a choice: if several cohorts match, it pauses those whose rollout is in progress.
+async fn pause_cohorts(client: &Client, output: Output, which: &Which) -> Outcome {
+    let is_in_progress = |it: &Release| matches!(it.rollout.state, RolloutState::Active | RolloutState::Paused);
+    let (open, others): (Vec<_>, Vec<_>) = ambiguous(client, which).await?.into_iter().partition(is_in_progress);
+    if open.is_empty() {
+        return pause_one(client, output, which).await;
+    }
+    for release in &open {
+        let mut only = which::only(which, release);
+        only.request.request_id.take_if(|_| open.len() > 1);
+        pause_one(client, output, &only).await?;
+    }
+    for Release { id, product, cohort, .. } in others.iter().filter(|it| it.rollout.state == RolloutState::Completed) {
+        note(format!("{id} has completed, and stays on offer; to stop it too: tidegate pause {product} --cohort {cohort}"));
+    }
+    Ok(())
+}
+
+/// The releases that match, if there are several.
+async fn ambiguous(client: &Client, which: &Which) -> Outcome<Vec<Release>> {
+    let selection = which::selection(which)?;
+    let catalog = which::catalog(client, &selection.product).await?;
+    let found = selection.matches(&catalog).map_err(Failure::usage)?;
+    Ok(if found.len() > 1 { found.into_iter().cloned().collect() } else { Vec::new() })
+}
+
+async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
     let (on, behind) = resolve(client, which).await?;
     rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
     for id in behind {
@@ -35,7 +65,17 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
     let which = &match &which::of_boards(client, which, Some(RolloutState::Paused)).await?[..] {
-        [] => which.clone(),
+        [] => {
+            let found = ambiguous(client, which).await?;
+            match Vec::from_iter(found.iter().filter(|it| it.rollout.state == RolloutState::Paused))[..] {
+                [paused] => which::only(which, paused),
+                [] if !found.is_empty() => {
+                    note(format!("nothing was changed: no cohort's newest release of {} is paused", which.product()));
+                    return Ok(());
+                }
+                _ => which.clone(), // There is one release, or the operator must choose.
+            }
+        }
         [one] => which::only(which, one),
         several => {
             let paused = several.iter().filter(|it| it.rollout.state == RolloutState::Paused);
@@ -64,14 +104,14 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
         let (release, product) = (&on.release, which.product());
         return Err(Failure::Refused(format!(
             "ILLEGAL_TRANSITION: {release} is withdrawn, which is permanent. Deploy a new version, resume another with --version, \
-             or follow its rollback with `tidegate rollback {product}`"
+             or follow its rollback with `tidegate rollback {product} --version {release}`"
         )));
     }
     rollout(client, output, &Rollout::Resume { on, yes: yes.clone(), acknowledge: *acknowledge, repeat }).await
 }
 
 /// Changes the rollouts of many boards, in few writes.
-async fn transition_all(
+pub async fn transition_all(
     client: &Client,
     output: Output,
     which: &Which,
@@ -85,12 +125,12 @@ async fn transition_all(
     for batch in commands.chunks(BATCH_MAX) {
         apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
     }
-    note(format!("{done} {}", plural(commands.len(), "board")));
+    note(format!("{done} {}", plural(commands.len(), "rollout")));
     Ok(())
 }
 
 /// The release, and the other active rollouts that have been overtaken in its cohort.
-async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<ReleaseId>)> {
+pub async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<ReleaseId>)> {
     let selection = which::selection(which)?;
     let catalog = which::catalog(client, &selection.product).await?;
     let release = selection.resolve(&catalog).map_err(Failure::usage)?;

@@ -1,26 +1,62 @@
-//! `promote`: publishes a version in another cohort or environment. Repeating it changes nothing.
+//! `promote`: publishes a version in another cohort or environment, or offers it to all of its own. Repeating it changes nothing.
+
+use std::cmp::Reverse;
 
 use tidegate_client::Client;
+use tidegate_client::admin::v1::DeployAction;
+use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    Catalog, CatalogChange, CohortId, Feature, Object, Release, ReleaseId, StageState, Transition, Verb, board,
+    Catalog, CatalogChange, CohortId, Feature, Invalid, Object, Release, ReleaseId, RolloutState, StageState, Transition, Verb,
+    board,
 };
 use tidegate_planning::deployment::{Intent, NewRelease};
-use tidegate_planning::promotion;
+use tidegate_planning::rollback::Selection;
+use tidegate_planning::{graph, plural, promotion};
 
 use super::release::{boards, operation};
-use super::{apply, which};
+use super::rollout::{ramp, reach_summary, rollout};
+use super::{apply, pause, which};
 use crate::cli::everyday::Promote;
-use crate::cli::{Output, RequestId};
+use crate::cli::rollback::Which;
+use crate::cli::rollout::IfNeeded;
+use crate::cli::{Output, RequestId, Rollout};
+use crate::confirm;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
 pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Outcome {
-    let Promote { which, to, supersede, .. } = arguments;
+    match &arguments.to {
+        Some(to) => publish_in(client, output, to, arguments).await,
+        None => complete(client, output, arguments).await,
+    }
+}
+
+/// `--full`. Boards that are stopped stay so.
+async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &Promote) -> Outcome {
+    let which = &match &which::of_boards(client, which, None).await?[..] {
+        [] => which.clone(),
+        [one] => which::only(which, one),
+        several => {
+            let (live, stopped): (Vec<_>, Vec<_>) = several.iter().partition(|it| promotion::is_promotable(it));
+            stopped.iter().for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
+            let active = Vec::from_iter(live.into_iter().filter(|it| it.rollout.state == RolloutState::Active));
+            if !yes.yes && !active.is_empty() {
+                confirm::ask(&format!("Offer it to all devices of {}?", plural(active.len(), "board")))?;
+            }
+            return pause::transition_all(client, output, which, active.into_iter(), (Verb::Complete, "completed")).await;
+        }
+    };
+    let (on, repeat) = (pause::resolve(client, which).await?.0, IfNeeded { if_needed: true });
+    rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await
+}
+
+async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promote) -> Outcome {
+    let Promote { which, supersede, .. } = arguments;
     let selection = which::selection(which)?;
     let catalog = which::catalog(client, &selection.product).await?;
-    let sources = without_target(&catalog, to);
+    let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref(), None).map_err(Failure::usage)?;
-    let releases = of_boards.map_or_else(|| selection.resolve(&sources).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
+    let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
     if let [stopped] = releases[..]
         && !promotion::is_promotable(stopped)
     {
@@ -33,7 +69,9 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
         .iter()
         .filter(|it| !promotion::is_promotable(it))
         .for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
-    if let Some(unproven) = releases.iter().find(|it| !it.rollout.was_completed && it.rollout.stage_state != StageState::Passed) {
+    let is_gated = |it: &Release| first_gate(&graph::policy(&catalog, &it.id).stages).is_some();
+    let is_unproven = |it: &Release| !it.rollout.was_completed && it.rollout.stage_state != StageState::Passed && is_gated(it);
+    if let Some(unproven) = releases.iter().find(|it| is_unproven(it)) {
         note(format!("warning: {} has not passed its gates yet", unproven.id));
     }
     let has_boards = catalog.products().get(&selection.product).is_some_and(|product| product.body.has(Feature::Boards));
@@ -42,7 +80,7 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
         for request in boards::requests(&NewRelease { supersede: *supersede, ..wanted }) {
             run(client, output, &request.into(), arguments).await?;
         }
-    } else if let Some(draft) = draft(client, &catalog, releases[0], arguments).await? {
+    } else if let Some(draft) = draft(client, &catalog, releases[0], to, which).await? {
         let publish = Transition::new(draft, Verb::Publish { supersede: *supersede, insert_unphased: false });
         run(client, output, &Intent::Transition(Transition { reason: which.reason.clone(), ..publish }), arguments).await?;
     }
@@ -50,12 +88,23 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
     Ok(())
 }
 
+/// An environment can share its cohort with others. So of several candidates, the first release of the newest version is its source.
+fn source<'c>(selection: &Selection, catalog: &'c Catalog, to: &str) -> Result<&'c Release, Invalid> {
+    let found = selection.matches(catalog)?;
+    let created = |it: &Release| {
+        let bundle = catalog.bundles().get(&it.bundle).map(|stored| stored.created);
+        (bundle, Reverse(catalog.releases().get(&it.id).map(|stored| stored.created)))
+    };
+    let newest = found.iter().copied().max_by_key(|it| created(it)).filter(|_| found.len() > 1 && to.contains('='));
+    newest.map_or_else(|| selection.resolve(catalog), Ok)
+}
+
 /// The catalog without the releases of the target cohort, which cannot be the source.
-fn without_target(catalog: &Catalog, to: &str) -> Catalog {
+fn without_target(catalog: &Catalog, to: Option<&CohortId>) -> Catalog {
     let mut sources = catalog.clone();
     for stored in catalog.releases().values() {
         let Release { product, cohort, .. } = &stored.body;
-        if board::split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent).as_str() == to {
+        if Some(board::split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent)) == to {
             sources.apply(&CatalogChange::Remove(Object::Release(stored.clone()).reference()));
         }
     }
@@ -63,12 +112,7 @@ fn without_target(catalog: &Catalog, to: &str) -> Catalog {
 }
 
 /// Finds or creates the copy in the target cohort; `None` if that is published already.
-async fn draft(
-    client: &Client,
-    catalog: &Catalog,
-    source: &Release,
-    Promote { which, to, .. }: &Promote,
-) -> Outcome<Option<ReleaseId>> {
+async fn draft(client: &Client, catalog: &Catalog, source: &Release, to: &str, which: &Which) -> Outcome<Option<ReleaseId>> {
     let to = CohortId::new(to).map_err(Failure::flag("--to"))?;
     match catalog.releases().values().map(|stored| &stored.body).find(|it| it.cohort == to && it.bundle == source.bundle) {
         Some(copy) if !copy.linked => return Ok(Some(copy.id.clone())),
@@ -81,7 +125,10 @@ async fn draft(
         }
         None => {}
     }
-    let copy = Transition::new(source.id.clone(), Verb::Promote { to, new_id: None, keep_version: true });
+    let copy = Transition::new(
+        source.id.clone(),
+        Verb::Promote { new_id: promotion::release_id(catalog, source, &to), to, keep_version: true },
+    );
     let intent = Intent::Transition(Transition { reason: which.reason.clone(), ..copy });
     let done = operation::commit(client, &intent, &RequestId { request_id: None }).await?.map_err(operation::failure)?;
     done.print_notices(&[]);
@@ -89,12 +136,23 @@ async fn draft(
 }
 
 async fn run(client: &Client, output: Output, intent: &Intent, arguments: &Promote) -> Outcome {
+    let preview = operation::preview(client, intent, false).await?;
+    preview.print_notices(&[]);
+    let is_one_new = preview.plan.boards.is_empty() && preview.plan.action() != DeployAction::Keep;
+    if is_one_new {
+        preview.print_preview();
+    }
     if !arguments.yes.yes {
-        operation::preview(client, intent, false).await?.confirm()?;
+        preview.confirm()?;
     }
     // Each step is found again when the command is repeated, so it needs no request ID.
     let done = operation::commit(client, intent, &RequestId { request_id: None }).await?.map_err(operation::failure)?;
-    done.print_notices(&[]);
+    done.print_notices(&preview.plan.notices);
     apply::report(output, &done.written, false);
+    if is_one_new {
+        let release = ReleaseId::new(&done.plan.release).map_err(anyhow::Error::new)?;
+        note(reach_summary(client, &release).await);
+        ramp::warn_without_evidence(client, &release).await;
+    }
     Ok(())
 }

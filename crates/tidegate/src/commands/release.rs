@@ -87,6 +87,12 @@ pub async fn create(
         if caller != Caller::ReleaseCreate || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
     let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
     target.protocols.extend(arguments.protocols.enable.iter().filter_map(|updater| updater.protocol()));
+    if target.is_new
+        && !arguments.new_product
+        && let Some(near) = similar_product(client, &target.product).await
+    {
+        note(format!("warning: creating product {}; did you mean {near}?", target.product));
+    }
     images::warn(inputs, arguments.number.trim());
     let mut contents = artifacts::read(arguments, inputs, &target.protocols)?;
     if inputs.iter().any(|input| input.image.is_some()) && lookup::cluster_version(client).await? < OS_IMAGES {
@@ -103,7 +109,12 @@ pub async fn create(
     let mut job = Job { client, output, arguments, caller, target, contents, shown: Vec::new(), is_confirmed: arguments.yes.yes };
     let mut all: Option<Created> = None;
     for request in boards::requests(&wanted) {
-        let mut created = job.run(request).await?;
+        let mut created = job.run(request).await.inspect_err(|_| {
+            if let Some(earlier) = all.as_ref().filter(|_| !arguments.dry_run) {
+                let count = plural(earlier.boards.len(), "board");
+                note(format!("warning: only {count} have this version so far; repeating the command adds the others"));
+            }
+        })?;
         if let Some(earlier) = all.take() {
             created.boards.splice(0..0, earlier.boards);
             created.skipped += earlier.skipped;
@@ -345,9 +356,13 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
     Ok(target)
 }
 
-async fn no_product(client: &Client, id: &ProductId) -> Failure {
+async fn similar_product(client: &Client, id: &ProductId) -> Option<String> {
     let products = lookup::list::<Product>(client, ObjectKind::Product, None).await.unwrap_or_default();
     let ids: Vec<&str> = products.iter().map(|product| product.id.as_str()).collect();
-    let nearest = suggestion(id.as_str(), &ids).map(|near| format!("did you mean {near}? ")).unwrap_or_default();
+    suggestion(id.as_str(), &ids).map(|near| near.to_string())
+}
+
+async fn no_product(client: &Client, id: &ProductId) -> Failure {
+    let nearest = similar_product(client, id).await.map(|near| format!("did you mean {near}? ")).unwrap_or_default();
     Failure::Refused(format!("NOT_FOUND: --product: product {id} does not exist; {nearest}--new-product creates it"))
 }

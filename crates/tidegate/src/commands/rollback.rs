@@ -10,6 +10,7 @@ use tidegate_client::{Client, Consistency, Error, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::continuous::successors;
 use tidegate_model::{ObjectRef, Release, ReleaseId, RolloutState, Span};
+use tidegate_planning::plural;
 
 use self::progress::Progress;
 use super::rollout::wait;
@@ -39,24 +40,44 @@ async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut bo
     if !arguments.yes && !arguments.dry_run && confirm::is_interactive() {
         confirm::ask(&format!("Withdrawing is permanent. Roll back {} boards?", boards.len()))?;
     }
-    let mut outcome = Ok(());
-    for no_wait in [true, false].into_iter().take(if arguments.no_wait || arguments.dry_run { 1 } else { 2 }) {
-        for board in &mut boards {
-            (board.yes, board.no_wait, board.which.request.request_id) = (true, no_wait, None);
-            match one(client, output, board).await {
-                Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
-                    if let Err(earlier) = std::mem::replace(&mut outcome, Err(failure)) {
-                        note(format!("error: {earlier}"));
-                    }
-                }
-                result => result?,
-            }
-        }
-        if outcome.is_err() {
-            break;
+    let (mut outcome, mut changes) = (Ok(()), Vec::new());
+    for board in &mut boards {
+        (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);
+        match one(client, output, board).await {
+            Err(Failure::AwaitsReview(id, _)) => changes.push(id),
+            result => keep_refusal(&mut outcome, result)?,
         }
     }
+    let waits = !arguments.no_wait && !arguments.dry_run && outcome.is_ok();
+    if let Some(first) = changes.first() {
+        let ids = Vec::from_iter(changes.iter().map(u64::to_string)).join(" ");
+        let message = format!(
+            "REVIEW_REQUIRED: {} stopped, and their devices go back after `tidegate change approve {ids}`",
+            plural(changes.len(), "board")
+        );
+        if !waits && outcome.is_ok() {
+            return Err(Failure::AwaitsReview(*first, message));
+        }
+        note(message);
+    }
+    for board in boards.iter_mut().filter(|_| waits) {
+        board.no_wait = false;
+        keep_refusal(&mut outcome, one(client, output, board).await)?;
+    }
     outcome
+}
+
+/// Makes the refusal of one board the `outcome`, after printing an earlier one. Other failures end the command.
+fn keep_refusal(outcome: &mut Outcome, result: Outcome) -> Outcome {
+    match result {
+        Err(failure @ (Failure::Refused(_) | Failure::AwaitsReview(..))) => {
+            if let Err(earlier) = std::mem::replace(outcome, Err(failure)) {
+                note(format!("error: {earlier}"));
+            }
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 async fn one(client: &Client, output: Output, arguments: &Rollback) -> Outcome {

@@ -37,16 +37,18 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
         .map(ProductId::new)
         .transpose()
         .map_err(Failure::flag("PRODUCT"))?;
-    let products = match named {
-        Some(one) => vec![one],
+    let products = match &named {
+        Some(one) => vec![one.clone()],
         None => lookup::list::<Product>(client, ObjectKind::Product, None).await?.into_iter().map(|product| product.id).collect(),
     };
-    let mut all = Report { attention: of_cluster(client).await, ..Report::default() };
+    let (alarms, reviews) = of_cluster(client, named.as_ref()).await;
+    let mut all = Report { attention: alarms, ..Report::default() };
     let reports = stream::iter(&products).map(|product| of_product(client, output, product)).buffered(PRODUCTS_IN_FLIGHT_MAX);
     for report in reports.try_collect::<Vec<_>>().await? {
         all.rows.extend(report.rows);
         all.attention.extend(report.attention);
     }
+    all.attention.extend(reviews);
     if output != Output::Table {
         print(
             output,
@@ -70,13 +72,14 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
     Ok(())
 }
 
-/// A token for one product may not read these.
-async fn of_cluster(client: &Client) -> Vec<String> {
+/// The alarms, and the open reviews of one product or of all. A token for one product may not read these.
+async fn of_cluster(client: &Client, product: Option<&ProductId>) -> (Vec<String>, Vec<String>) {
     let (status, proposals) = tokio::join!(client.cluster_status(), client.proposals());
     let open =
         proposals.unwrap_or_default().into_iter().filter(|it| ProposalState::parse(&it.state) == Some(ProposalState::Open));
-    let reviews = open.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
-    status.iter().flat_map(diagnosis::alarms).chain(reviews).collect()
+    let own = open.filter(|it| product.is_none_or(|id| it.products.iter().any(|own| own == id.as_str())));
+    let reviews = own.map(|it| format!("{} awaits review. Next: tidegate change show {}", it.action, it.id));
+    (status.iter().flat_map(diagnosis::alarms).collect(), reviews.collect())
 }
 
 async fn of_product(client: &Client, output: Output, product: &ProductId) -> Outcome<Report> {

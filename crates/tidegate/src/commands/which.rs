@@ -28,8 +28,8 @@ pub async fn catalog(client: &Client, product: &ProductId) -> Outcome<Catalog> {
 /// The releases of one board or of all. Empty if boards have no releases of their own.
 pub async fn of_boards(client: &Client, which: &Which, lagging: Option<RolloutState>) -> Outcome<Vec<Release>> {
     let selection = selection(which)?;
-    let product = lookup::find::<Product>(client, &ObjectRef::Product(selection.product.clone())).await?;
-    if which.board.is_none() && product.is_none_or(|product| !product.body.has(Feature::Boards)) {
+    let product = lookup::get::<Product>(client, &ObjectRef::Product(selection.product.clone())).await?;
+    if which.board.is_none() && !product.has(Feature::Boards) {
         return Ok(Vec::new());
     }
     let catalog = catalog(client, &selection.product).await?;

@@ -23,8 +23,10 @@ use crate::local_file::LocalFile;
 const MANIFESTS: &str = include_str!("../../sample/hello.yaml");
 /// The agents of the sample judge a version within two seconds.
 const BAKE: Span = Span::from_secs(5);
-/// The sample service. It exits with its parent process.
-const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/null; do sleep 5; done\n";
+/// The sample service. It exits with its parent process. It prefers GNU tail, because each new `sleep` has another resident size,
+/// which looks like a leak within the sample's short bake.
+const SERVICE: &str =
+    "#!/bin/sh\n# hello VERSION\ntail --pid=$PPID -f /dev/null 2>/dev/null\nwhile kill -0 $PPID 2>/dev/null; do sleep 5; done\n";
 /// A version that crashes at startup.
 const BROKEN: &str = "#!/bin/sh\n# hello VERSION\necho 'hello: cannot read /etc/hello.conf' >&2\nexit 1\n";
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{DeployNotice, DeployPreview, DeployRequest, DeployResponse};
 use tidegate_client::{Client, Error, Written};
+use tidegate_machine::WarningCode;
 use tidegate_model::{Invalid, RequestId};
 use tidegate_planning::deployment::{Intent, wire};
 use tidegate_planning::plural;
@@ -54,6 +55,15 @@ async fn call(client: &Client, intent: &Intent, request: &DeployRequest, id: &Re
         Err(error) if error.code() == "UNIMPLEMENTED" => old_nodes::deploy(client, intent, request, id).await,
         response => Ok(response.and_then(Planned::of)),
     }
+    .map(|called| called.map(|planned| without_expected_warnings(planned, intent)))
+}
+
+/// An operator who names targets does not expect the release to reach everybody.
+fn without_expected_warnings(mut planned: Planned, intent: &Intent) -> Planned {
+    if matches!(intent, Intent::Release(wanted) if !wanted.selector.is_everybody()) {
+        planned.written.warnings.retain(|warning| warning.code != WarningCode::LastStageNotEverybody.as_str());
+    }
+    planned
 }
 
 /// Reports an error in terms of flags.

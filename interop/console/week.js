@@ -111,10 +111,10 @@ async function week(url) {
   await manageDevices(page, (keys, kind) => post("/v1/events", { events: keys.map(event(kind)) }));
   await freeze(page);
   await page.goto("/releases/kiosk");
-  await link(page, "Roll back stable-2.0.0").click();
+  await link(page, "Roll back kiosk-stable-2.0.0").click();
   await see(page, "back to kiosk-1.0.0");
   await preview(page, "week-rollback", "Roll back");
-  assert.equal(JSON.parse(tidegate("rollout", "status", "stable-2.0.0")).state, "ROLLED_BACK");
+  assert.equal(JSON.parse(tidegate("rollout", "status", "kiosk-stable-2.0.0")).state, "ROLLED_BACK");
   pass("the promoted release is rolled back from the product's page");
 }
 

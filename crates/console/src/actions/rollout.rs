@@ -180,14 +180,17 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
     let has_numbers = cx.product(release.product.as_str())?.version_scheme == VersionScheme::Integer;
     let keep_version =
         !has_numbers || dialog.form.checkbox("keep_version", "Keep its number, instead of taking the cohort's next one");
-    let name =
-        dialog.form.text("as", "ID of the draft", "", "Optional; the default is COHORT-VERSION. IDs are unique across products.");
+    let name = dialog.form.text("as", "ID of the draft", "", "Optional; the default is PRODUCT-COHORT-VERSION.");
     let new_id = (!name.is_empty()).then(|| ReleaseId::new(&name)).transpose().map_err(invalid("as"))?;
+    let new_id =
+        new_id.or_else(|| tidegate_planning::promotion::release_id(&cx.view.catalog, release, &to).filter(|_| keep_version));
     let effect = if dialog.form.checkbox(DRAFT, "Keep it as a draft") {
         format!("Cohort {to} gets a draft of the same bundle, for you to publish.")
     } else {
         format!("The same bundle begins to roll out in cohort {to}.")
     };
-    let flags = flag("to", to.as_str()) + &flag("as", &name) + &switch("keep-version", keep_version);
+    let flags = flag("to", to.as_str())
+        + &flag("as", new_id.as_ref().map_or("", ReleaseId::as_str))
+        + &switch("keep-version", keep_version);
     Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, flags))
 }

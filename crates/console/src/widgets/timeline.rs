@@ -10,6 +10,9 @@ use super::Tone;
 use crate::clock::Clock;
 use crate::text;
 
+/// The name of a version, and its number of devices from each time on.
+type VersionCounts = (String, Vec<(Timestamp, u64)>);
+
 /// In a chart of versions, a tone only tells the lines apart. Each also has its own dashes.
 pub const VERSION_TONES: [Tone; 4] = [Tone::Info, Tone::Good, Tone::Warn, Tone::Neutral];
 
@@ -70,14 +73,14 @@ impl TimelineChart {
         })
     }
 
-    /// The devices on each version, given as its name and its counts from each time on. `None` without any.
-    pub fn of_versions(versions: &[(String, Vec<(Timestamp, u64)>)], clock: &Clock) -> Option<Self> {
+    /// The devices on each version. `None` without any.
+    pub fn of_versions(versions: &[VersionCounts], clock: &Clock) -> Option<Self> {
         let counts = || versions.iter().flat_map(|(_, counts)| counts);
         let (first, most) = (counts().map(|(at, _)| *at).min()?, counts().map(|(_, count)| *count).max()?.max(1));
         let (start, end) = (first.min(Timestamp::from_millis(clock.now.as_millis() - 3_600_000)), clock.now);
         let span = end.since(start).as_millis() as f64;
         let half = half_scale(most);
-        let line = |((name, counts), tone): (&(String, Vec<(Timestamp, u64)>), Tone)| {
+        let line = |((name, counts), tone): (&VersionCounts, Tone)| {
             // The latest count stays visible at the right edge.
             let step = |(at, count): &(Timestamp, u64)| {
                 format!(

@@ -29,7 +29,7 @@ pub fn attach(command: Command) -> Command {
         "id" if has_kind => argument.add(ArgValueCandidates::new(|| {
             std::env::args().find_map(|word| crate::names::kind(&word).ok()).map(ids).unwrap_or_default()
         })),
-        "topic" => argument.add(words(|| crate::commands::explain::names().into_iter().map(Into::into).collect())),
+        "topic" => argument.add(words(crate::commands::explain::names)),
         _ => argument,
     });
     command.mut_subcommands(attach)

@@ -95,13 +95,13 @@ async fn four_weekly_builds_reach_all_models_but_the_one_that_breaks() {
     let phones =
         owners.enumerate().map(|(number, model)| Phone { model, key: format!("phone-{number}"), week: 0, is_bricked: false });
     let (phones, broken) = (tokio::sync::Mutex::new(Vec::from_iter(phones)), models[0].as_str());
-    for week in 1..BUILDS.len() {
+    for (week, version) in BUILDS.iter().enumerate().skip(1) {
         let files = build(cluster.folder.path(), &models, week);
         let flags = ["deploy", "--product=os", "--bake=1s", "--no-wait", "--yes"];
         let (code, _, errors) = cluster.try_run(&Vec::from_iter(flags.into_iter().chain(files.iter().map(String::as_str)))).await;
         assert_eq!(code, Some(0), "{errors}");
         let all_have_it = || async { round(&cluster, &mut phones.lock().await, week, broken).await.then_some(()) };
-        wait::until(&format!("the phones run {}", BUILDS[week]), TIMEOUT, all_have_it).await;
+        wait::until(&format!("the phones run {version}"), TIMEOUT, all_have_it).await;
         let only_one_stops = || async {
             round(&cluster, &mut phones.lock().await, week, broken).await;
             let all: Value = serde_json::from_str(&cluster.run(&["rollout", "list", "--product=os", "-o=json"]).await).unwrap();

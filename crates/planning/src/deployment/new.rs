@@ -57,10 +57,10 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let order = |it: &Release| target.scheme.version(it.version.as_ref()?.as_str());
     match target.scheme.version(version.as_str()) {
         // It follows builds that differ from it only in a commit hash.
-        Some(Version::SemVer(own)) if target.scheme == Scheme::Natural => {
-            if published.iter().any(|it| order(it) == Some(Version::SemVer(own.clone()))) {
-                spec.version_requirement = Some(format!("<={own}"));
-            }
+        Some(Version::SemVer(own))
+            if target.scheme == Scheme::Natural && published.iter().any(|it| order(it) == Some(Version::SemVer(own.clone()))) =>
+        {
+            spec.version_requirement = Some(format!("<={own}"));
         }
         None if published.is_empty() && new_objects.len() < 2 && bundle::needs_known_versions(request) => {
             plan.notices.push(Notice::Unordered(version.clone()));

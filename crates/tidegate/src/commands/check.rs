@@ -109,6 +109,7 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
     let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return false };
     let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return false };
     if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
+        note(format!("device {key} is not known in product {product}; check its key, or describe it with --version and --attr"));
         return false;
     }
     let release = match ReleaseId::new(&known.runs) {

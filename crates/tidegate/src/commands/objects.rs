@@ -55,7 +55,10 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
     let id = request_id(client, &arguments.request)?;
     let written = match client.delete(&reference, arguments.expected_version, &id).await {
         Err(error) if error.code() == "IN_USE" && kind == ObjectKind::Product => {
-            let hint = format!("to delete it with all of its objects: tidegate delete product {} --cascade", reference.id());
+            let hint = format!(
+                "to delete it with all of its objects, complete or roll back its rollouts, and run: tidegate delete product {} --cascade",
+                reference.id()
+            );
             return Err(Failure::Refused(format!("{}\n  {hint}", Failure::from(error))));
         }
         result => result?,

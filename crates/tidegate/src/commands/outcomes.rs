@@ -36,10 +36,14 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         ("installing", "installing"),
         ("succeeded", "succeeded"),
         ("failed", "failed"),
-        ("went back", "rolled_back"),
+        ("rolled back", "rolled_back"),
         ("silent", "silent"),
     ]);
     print_documents(output, outcomes.iter().map(row).collect(), &columns);
+    let rolled_back: u64 = outcomes.iter().map(|counts| counts.rolled_back).sum();
+    if rolled_back > 0 {
+        print_line(format!("gates and `rollout status` count the {} that rolled back as failed", plural(rolled_back, "device")));
+    }
     codes.iter().map(describe).for_each(print_line);
     print_crashes(client, release, &status).await;
     rollback_progress(client, stored).await.iter().for_each(|rollback| print_line(format!("rollback: {rollback}")));

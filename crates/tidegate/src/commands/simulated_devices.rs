@@ -16,7 +16,7 @@ use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
 use crate::simulated_fleet::{Behaviour, Device, Fault, TICK, listeners, tick};
 use crate::time::duration;
-use crate::{confirm, names, stdio};
+use crate::{confirm, lookup, names, stdio};
 
 /// At most this many registered devices are simulated.
 const DEVICES_MAX: usize = 100_000;
@@ -29,6 +29,12 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     let product = names::product(client, arguments.product.as_deref()).await?;
     let until = arguments.until.as_deref().map(ReleaseId::new).transpose();
     let until = until.map_err(Failure::flag("--until"))?;
+    if let Some(on) = &arguments.on {
+        let (catalog, _) = lookup::catalog(client, &product).await?;
+        if !catalog.releases().keys().any(|id| id.as_str() == on) {
+            note(format!("warning: product {product} has no release {on}; see `tidegate get release --product {product}`"));
+        }
+    }
     let time = |flag: &str, input: &str| duration(flag, input).map(|span| Duration::from_millis(span.as_millis()));
     let behaviour = Behaviour {
         product,

@@ -102,7 +102,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         row.extend((output == Output::Table).then(|| ("share", text(drawing::bar('█', devices, total, BAR_WIDTH)))));
         Value::Map(row.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     };
-    let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| rollout.state.as_str());
+    let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
     let releases = catalog.releases().values().map(|stored| &stored.body);
     for line in overview::lines(&catalog, releases, |release| devices(release.id.as_str()), state) {
         let own =
@@ -124,6 +124,12 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
     report.rows.extend((devices("") > 0).then(|| row(["", "other", "", ""], devices(""))));
     report.attention.extend(freezes(&catalog));
     Ok(report)
+}
+
+/// The state, or the name that the operator knows a freeze by.
+fn shown_state(rollout: &RolloutSummary) -> &str {
+    let is_frozen = (State::parse(&rollout.state), Cause::parse(&rollout.cause)) == (Some(State::Blocked), Some(Cause::Frozen));
+    if is_frozen { &rollout.cause } else { &rollout.state }
 }
 
 fn needs_attention(release: &Release, rollout: &RolloutSummary) -> bool {

@@ -39,7 +39,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     };
     // RSA and Ed25519 sign a request alike each time, so a further session needs no write.
     let proof = secret_hash(&signature).to_string();
-    let [key_hash, proof_hash] = [&public_key, proof.as_bytes()].map(|bytes| secret_hash(bytes));
+    let [key_hash, proof_hash] = [&public_key, proof.as_bytes()].map(secret_hash);
     let register = Register::new(handler, &product, &key, false);
     if register.change(|device| state::authenticate(device, &key_hash, &proof_hash, may_change_key)).await?.is_err() {
         return unauthorized(&format!(

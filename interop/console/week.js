@@ -1,6 +1,5 @@
-// A release manager's week, without YAML or a terminal. Only the cohort `beta` and the devices come from elsewhere.
+// A release manager's week, without YAML or a terminal. Only the devices come from elsewhere.
 const assert = require("node:assert/strict");
-const fs = require("node:fs");
 const { button, confirm, inspect, link, pass, see, signIn, tidegate } = require("./browser.js");
 
 const KEYS = ["k-1", "k-2", "k-3"];
@@ -103,8 +102,10 @@ async function week(url) {
   await link(page, "Complete kiosk-1.0.0").click();
   await confirm(page, "Complete");
   await enrol(page);
-  fs.writeFileSync("beta.yaml", "{kind: cohort, id: beta, product: kiosk}");
-  tidegate("apply", "-f", "beta.yaml");
+  await page.goto("/releases/kiosk");
+  await link(page, "New cohort").click();
+  await page.getByLabel("Name").fill("beta");
+  await preview(page, "week-cohort", "Create cohort");
   for (const device of KEYS) await post("/v1/check", { product: "kiosk", device, version: "1.0.0" });
   await ship(page);
   const event = (kind) => (device) => ({ event_id: `${device}/${kind}`, product: "kiosk", device, release: "kiosk-beta-2.0.0", kind });

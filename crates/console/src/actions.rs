@@ -3,6 +3,7 @@
 //! An action declares its fields and returns a [`Plan`]. The page shows a dry run of it, and carries the exact command in a `Ticket`.
 //! Submitting the page executes that ticket, unless a field was edited: then the user gets a new preview. Only [`pause()`] skips this.
 
+mod cohort;
 mod create;
 mod deployment;
 mod devices;
@@ -62,6 +63,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "rollback" => (rollback::plan, "/rollouts"),
         "recall" => (rollout::recall, "/releases"),
         "create" => (create::release, "/releases"),
+        "cohort" => (cohort::create, "/releases"),
         "stages" => (stages::edit, "/rollouts"),
         "freeze" => (holds::freeze, "/holds"),
         "window" => (holds::window, "/holds"),

@@ -95,5 +95,15 @@ async fn a_freeze_stops_offers_until_it_is_lifted() {
         site.run(command, 0).await;
         fleet::catch_up(&site.cluster).await;
         assert_eq!((site.is_offered("d1").await, status(&site).await.1), (is_offered, usize::from(!is_offered)), "{command}");
+        assert_eq!(status(&site).await.0[0].contains("FROZEN"), !is_offered, "{command}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_mistyped_device_or_release_is_named() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    assert_has(&site.run("check --product app --device nobody", 0).await.1, &["device nobody is not known in product app"]);
+    let (_, stderr) = site.run("device simulate --product app --devices 1 --on app-9 --for 100ms", 0).await;
+    assert_has(&stderr, &["product app has no release app-9"]);
 }

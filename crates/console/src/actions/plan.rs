@@ -96,7 +96,7 @@ pub fn usage(name: &str) -> &'static str {
         "create" => "tidegate deploy FILE --product PRODUCT --version VERSION",
         "freeze" => "tidegate freeze PRODUCT --until WHEN",
         "prune" => "tidegate release prune --product PRODUCT --dry-run",
-        "edit" | "hold" | "move" | "override" | "register" | "stages" | "window" => {
+        "cohort" | "edit" | "hold" | "move" | "override" | "register" | "stages" | "window" => {
             "tidegate diff -f manifest.yaml\ntidegate apply -f manifest.yaml"
         }
         _ => "",

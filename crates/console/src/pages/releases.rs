@@ -111,6 +111,7 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         Button::link("Delete old releases", "", link("/actions/prune", &[("product", id)])),
     ];
     let mut buttons = holds::buttons(cx, id);
+    buttons.push(Button::link("New cohort", "", link("/actions/cohort", &[("product", id)])));
     buttons.push(Button::link("Enrol devices", "", link("/actions/register", &[("product", id)])));
     buttons.push(Button::link("New release", "", link("/actions/create", &[("product", id), ("cohort", cohort)])).primary());
     let (mut holds, current) = (Table::new("Freezes and holds", &holds::COLUMNS, ""), holds::current(cx, id));

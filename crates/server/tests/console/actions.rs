@@ -40,6 +40,16 @@ async fn a_rollback_shows_its_plan_and_then_its_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cohort_is_created_once_and_never_replaced() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    let url = "/actions/cohort?product=os&name=lab&with=site%3Dlab";
+    browser.act(url, &["Devices with site=lab get only the releases of cohort lab", "site: lab"]).await;
+    browser.get(url).await.expect(400, &["already a cohort of os"]);
+    browser.get("/actions/cohort?product=os&name=x&with=lab").await.expect(400, &[]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_release_goes_through_its_whole_lifecycle() {
     let (cluster, mut browser) = start(1, &[]).await;
     let preview = browser.get("/actions/publish?release=r1").await.expect(200, &["all devices in cohort stable at once"]);

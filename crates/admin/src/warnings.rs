@@ -42,7 +42,10 @@ pub(crate) async fn add_to_proposal(node: &Backends, mut error: RequestError, pu
         && let Some(command) = proposal.command.clone()
         && let Ok(run) = node.replica.preview_proposal(&published, proposal.proposer.clone(), command)
     {
-        let warnings = of_publications(node, publications, &run.outcome, &run.after);
+        let mut warnings = of_publications(node, publications, &run.outcome, &run.after);
+        // Each board of a version has the same ones.
+        let mut codes = std::collections::BTreeSet::new();
+        warnings.retain(|it| codes.insert(it.code.clone()));
         rejection.message.extend(warnings.iter().take(WARNINGS_MAX).map(|it| format!("; warning: {}: {}", it.code, it.message)));
     }
     error

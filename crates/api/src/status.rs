@@ -13,8 +13,22 @@ use tonic_types::pb;
 /// `domain` of our error infos.
 const DOMAIN: &str = "tidegate";
 
+/// A status travels in headers, which clients limit to 8 KiB or 16 KiB, and has its message twice. Beyond that they see only a broken stream.
+const MESSAGE_BYTES_MAX: usize = 2_000;
+const FIELDS_BYTES_MAX: usize = 3_000;
+
 pub(crate) fn to_status(error: RequestError) -> Status {
-    with_details(Code::from(i32::from(error.class())), &error.to_string(), &details(error))
+    let (class, mut message, mut refusal) = (error.class(), error.to_string(), details(error));
+    if message.len() > MESSAGE_BYTES_MAX {
+        let end = message.floor_char_boundary(MESSAGE_BYTES_MAX);
+        message.replace_range(end.., &format!("... ({} more bytes)", message.len() - end));
+    }
+    let sizes = refusal.fields.iter().scan(0, |sum, field| {
+        *sum += field.encoded_len();
+        Some(*sum)
+    });
+    refusal.fields.truncate(sizes.take_while(|sum| *sum <= FIELDS_BYTES_MAX).count());
+    with_details(Code::from(i32::from(class)), &message, &refusal)
 }
 
 fn details(error: RequestError) -> admin::Refusal {
@@ -118,6 +132,18 @@ mod tests {
             assert_eq!((refusal.code.as_str(), refusal.current_version), (code.as_str(), Some(7)));
             assert_eq!(domain, "tidegate");
         }
+    }
+
+    #[test]
+    fn a_long_refusal_fits_the_headers_of_a_response() {
+        let field = FieldViolation { field: "id".into(), rule: "é".repeat(40), ..Default::default() };
+        let (message, fields) = ("a warning; ".repeat(5_000), vec![field; 500]);
+        let rejection =
+            Rejection { code: "REVIEW_REQUIRED".into(), message, fields, current_version: Some(7), ..Rejection::default() };
+        let status = to_status(RequestError::Rejected(Box::new(rejection)));
+        assert_eq!(read(&status).1.current_version, Some(7));
+        let response = status.into_http::<()>();
+        assert!(response.headers().values().map(|value| value.len()).sum::<usize>() < 15 << 10);
     }
 
     #[test]

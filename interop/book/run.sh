@@ -3,8 +3,7 @@
 
 quietly mdbook build --dest-dir "$work/book" "$repository"
 for page in $(cd "$repository/docs" && find . -name '*.md' ! -name SUMMARY.md); do
-  html=${page%.md}.html
-  [ -f "book/${html/README.html/index.html}" ] || fail "docs/SUMMARY.md lacks $page"
+  [ -f "book/${page%.md}.html" ] || fail "docs/SUMMARY.md lacks $page"
 done
 pass "every page is in the book"
 expect "the search finds a flag" max-unavailable sh -c 'grep -oh max-unavailable book/searchindex*.js | head -1'

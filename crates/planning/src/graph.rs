@@ -9,8 +9,8 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::hardware::parameter;
 use tidegate_model::{
-    Artifact, Bundle, BundleState, Catalog, CohortId, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Timestamp,
-    VersionText,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Created, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme,
+    Stored, Timestamp, VersionText, board,
 };
 
 use crate::release::Target;
@@ -109,6 +109,39 @@ pub fn built_later<'c>(
     let is_below = |it: &Release| it.version.as_ref().is_some_and(|text| target.scheme.is_above(version.as_str(), text.as_str()));
     let later = live(catalog, target, superseded).filter(|it| !own.is_empty() && !is_below(it));
     let later = later.filter_map(|it| Some((catalog.bundles().get(&it.bundle)?.body.artifacts.iter().find_map(lead)?, it)));
+    later.min_by_key(|(at, _)| *at).map(|(_, release)| release)
+}
+
+/// The published releases of all boards beside the target's, and of their parent. Empty unless the target is a board's cohort.
+pub(crate) fn of_all_boards<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Stored<Release>> {
+    let Some((parent, _)) = &target.board else { return Vec::new() };
+    let is_beside = |it: &Release| board::split(catalog, &it.product, &it.cohort).map_or(&it.cohort, |(own, _)| own) == parent;
+    let all = catalog.releases().values().map(|stored| &**stored);
+    all.filter(|it| it.body.linked && it.body.product == target.product && is_beside(&it.body)).collect()
+}
+
+/// When each version got its first release. A board that is added later does not make a version newer.
+pub(crate) fn first_created<'c>(catalog: &'c Catalog, releases: &[&'c Stored<Release>]) -> BTreeMap<&'c str, Created> {
+    let mut first = BTreeMap::new();
+    for (version, created) in releases.iter().filter_map(|it| Some((version_of(catalog, &it.body)?.as_str(), it.created))) {
+        first.entry(version).and_modify(|at: &mut Created| *at = created.min(*at)).or_insert(created);
+    }
+    first
+}
+
+/// The board's first release whose version followed `version` on another board, if their texts have no order.
+pub fn published_later<'c>(
+    catalog: &'c Catalog,
+    target: &Target,
+    version: &VersionText,
+    superseded: Option<&Release>,
+) -> Option<&'c Release> {
+    let first = first_created(catalog, &of_all_boards(catalog, target));
+    let (own, has_order) = (*first.get(version.as_str())?, |text: &str| target.scheme.version(text).is_some());
+    let later = live(catalog, target, superseded).filter_map(|it| {
+        let text = version_of(catalog, it)?.as_str();
+        Some((*first.get(text).filter(|at| **at > own && !(has_order(text) && has_order(version.as_str())))?, it))
+    });
     later.min_by_key(|(at, _)| *at).map(|(_, release)| release)
 }
 

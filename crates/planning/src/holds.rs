@@ -1,6 +1,8 @@
 //! Freezes and maintenance windows of a product or cohort. Each has one ID, so that setting it again replaces it.
 
-use tidegate_model::{CohortId, Hold, HoldId, HoldKind, HoldScope, HoldSpec, Invalid, ProductId, Span, Timestamp, Window};
+use tidegate_model::{
+    Catalog, CohortId, Hold, HoldId, HoldKind, HoldScope, HoldSpec, Invalid, ProductId, Span, Timestamp, Window,
+};
 
 use crate::local_time::Zone;
 
@@ -12,8 +14,9 @@ fn spec(kind: HoldKind, product: &ProductId, cohort: Option<CohortId>) -> Result
     Ok(HoldSpec::new(HoldId::new(&id)?, product.clone(), cohort.map_or(HoldScope::Product, HoldScope::Cohort), kind))
 }
 
-/// A freeze that begins when it is applied.
+/// A freeze that begins when it is applied. It may extend the current one, but not end it earlier, because another person may rely on it.
 pub fn freeze(
+    catalog: &Catalog,
     product: &ProductId,
     cohort: Option<CohortId>,
     until: Option<Timestamp>,
@@ -22,7 +25,16 @@ pub fn freeze(
     if let Some(past) = until.filter(|until| *until <= now) {
         return Err(Invalid::new("until", past.to_string(), "must be in the future"));
     }
-    Ok(HoldSpec { until, ..spec(HoldKind::Freeze, product, cohort)? })
+    let spec = HoldSpec { until, ..spec(HoldKind::Freeze, product, cohort)? };
+    if let Some((current, until)) = catalog.holds().get(&spec.id).map(|stored| &stored.body).zip(until)
+        && current.until.is_none_or(|end| end > until)
+    {
+        let reason = if current.reason.is_empty() { String::new() } else { format!(" ({})", current.reason) };
+        let rule =
+            format!("is before the end of the freeze that {} has set{reason}; to shorten that, lift it first", current.author);
+        return Err(Invalid::new("until", until.to_string(), rule));
+    }
+    Ok(spec)
 }
 
 /// Whether a hold freezes all releases of the cohort, or without one, of the product or any of its cohorts.

@@ -1,11 +1,11 @@
 //! What each cohort of a product runs and is being offered.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Catalog, CohortId, Release, RolloutState, board};
+use tidegate_model::{Artifact, Catalog, CohortId, Release, RolloutState, board};
 
-use crate::graph;
+use crate::{graph, plural};
 
 /// The releases of one version in one cohort: one, or those of the boards that are in the same state.
 pub struct Line<'c> {
@@ -17,6 +17,8 @@ pub struct Line<'c> {
     pub releases: Vec<&'c Release>,
     /// The devices that run them.
     pub devices: u64,
+    /// Their boards, as in IDs.
+    boards: BTreeSet<String>,
 }
 
 /// By cohort, the newest version first: the published releases that are the latest, are in progress, or run on a device.
@@ -38,7 +40,12 @@ pub fn lines<'c, S: Ord>(
                 version,
                 releases: Vec::new(),
                 devices: 0,
+                boards: BTreeSet::new(),
             });
+            let files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
+            let own = board::split(catalog, &release.product, &release.cohort).map(|(_, name)| name.to_owned());
+            line.boards
+                .extend(own.map_or_else(|| files.flat_map(Artifact::boards).map(board::id_part).collect(), |own| vec![own]));
             line.releases.push(release);
             line.devices += devices;
         }
@@ -53,7 +60,7 @@ impl Line<'_> {
     pub fn place(&self) -> String {
         match self.releases[..] {
             [one] => one.cohort.to_string(),
-            _ => format!("{} ({} boards)", self.cohort, self.releases.len()),
+            _ => format!("{} ({})", self.cohort, plural(self.boards.len(), "board")),
         }
     }
 }

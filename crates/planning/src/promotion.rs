@@ -2,7 +2,8 @@
 
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    Catalog, CohortId, Exposure, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, environment,
+    Catalog, CohortId, Exposure, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, StageState,
+    Verb, board, environment, withdrawal,
 };
 
 use crate::deployment::NewRelease;
@@ -66,4 +67,36 @@ fn keep_precautions(stages: &[Stage], wanted: &mut NewRelease) {
 /// Whether neither an operator nor a gate has stopped it.
 pub fn is_promotable(release: &Release) -> bool {
     matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed) && !release.disabled
+}
+
+/// Whether it is paused, disabled or was withdrawn, except as a healthy release that a newer one has superseded.
+pub fn is_suspect(release: &Release) -> bool {
+    release.linked && !is_promotable(release) && !withdrawal::is_superseded_healthy(release)
+}
+
+/// Whether it has gates, and has not passed them.
+pub fn is_unproven(catalog: &Catalog, release: &Release) -> bool {
+    let is_gated = first_gate(&graph::policy(catalog, &release.id).stages).is_some();
+    is_gated && !release.rollout.was_completed && release.rollout.stage_state != StageState::Passed
+}
+
+/// Whether it is for an environment or other selected devices only.
+pub fn is_targeted(catalog: &Catalog, release: &Release) -> bool {
+    let is_split_off = |cohort| {
+        environment::parent(catalog, &release.product, cohort).is_some()
+            && board::split(catalog, &release.product, cohort).is_none()
+    };
+    let is_selective = graph::policy(catalog, &release.id).stages.last().is_some_and(|last| !last.selector.is_everybody());
+    is_split_off(&release.cohort) || is_selective && !release.rollout.was_completed
+}
+
+/// The steps that offer an active release to all devices of its cohort, or only to those of `environment` if it shares the cohort.
+pub fn to_all(catalog: &Catalog, release: &Release, environment: Option<&str>) -> Vec<Verb> {
+    let parent = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let rules = catalog.cohorts().get(&(release.product.clone(), parent.clone())).map_or(&[][..], |it| &it.body.rules);
+    let Some(rule) = environment.map(environment::rule).filter(|rule| rules != std::slice::from_ref(rule)) else {
+        return vec![Verb::Complete];
+    };
+    let last = graph::policy(catalog, &release.id).stages.iter().rposition(|stage| rule.covers(&stage.selector));
+    vec![Verb::Advance { domain: None }; last.unwrap_or(0).saturating_sub(release.rollout.stage_index as usize)]
 }

@@ -9,8 +9,8 @@ use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
-    Catalog, CohortId, Command, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage, Transition, Updater,
-    Verb, environment,
+    Catalog, CohortId, Command, HoldKind, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage, Transition,
+    Updater, Verb, environment,
 };
 
 use crate::graph;
@@ -198,6 +198,9 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
                 "cohort {cohort} still offers this version; to take it back too: tidegate rollback {product} --cohort {cohort}"
             )
         }));
+        let mut holds = catalog.holds().values().map(|stored| &stored.body);
+        let has_window = holds.any(|hold| hold.product == *product && hold.kind == HoldKind::Window);
+        notices.extend(has_window.then(|| "devices that have a maintenance window go back only while it is open".to_owned()));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());
         let forward_only =
             protocols.filter(|it| !matches!(it, Updater::Ddi | Updater::Mender | Updater::Omaha | Updater::Openfeature));

@@ -6,8 +6,9 @@
 use tidegate_machine::copy_name;
 use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
-    Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Release,
-    ReleaseId, ReleaseSpec, RolloutState, Scheme, Selector, Spec, Stage, Timestamp, VersionText, board, continuous, environment,
+    Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Product,
+    Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Selector, Spec, Stage, Timestamp, VersionText, board, continuous,
+    environment,
 };
 
 use crate::graph;
@@ -58,7 +59,7 @@ pub fn environment(
         return None;
     }
     let target = target(&name);
-    let copies = copy_path(&offered_to(catalog, default, Some(latest), &rule, |_| true), &target, version)?;
+    let copies = copy_path(&offered_to(catalog, default, Some(latest), &rule, |_| true), &target, Some(version))?;
     Some(Environment {
         target,
         selector,
@@ -89,7 +90,7 @@ pub(crate) fn of_board(
     };
     let offered =
         offered_to(catalog, &parent.target, graph::constrained_latest(catalog, &parent.target, now), &Selector::default(), fits);
-    let copies = copy_path(&offered, &target, version)
+    let copies = copy_path(&offered, &target, Some(version))
         .ok_or_else(|| refuse(&format!("has a version for {name} that is not below {version}")))?;
     let is_left_behind =
         |it: &&Release| (it.required || it.dead_end) && fits(it) && copies.iter().all(|copy| copy.bundle != it.bundle);
@@ -100,6 +101,15 @@ pub(crate) fn of_board(
     }
     let new_objects = split_off(Cohort { id: target.cohort.clone(), rules: Vec::new(), ..source.clone() }, copies);
     Ok(Environment { target, new_objects, ..parent })
+}
+
+/// Copies of the default cohort's last releases for a new `cohort`, so that devices that move there can be rolled back.
+pub fn starting_releases(catalog: &Catalog, product: &Product, cohort: &CohortId, now: Timestamp) -> Vec<ReleaseSpec> {
+    let Some(default) = Target::existing(product, None) else { return Vec::new() };
+    let offered =
+        offered_to(catalog, &default, graph::constrained_latest(catalog, &default, now), &Selector::default(), |_| true);
+    let target = Target { cohort: cohort.clone(), is_default_cohort: false, ..default };
+    copy_path(&offered, &target, None).unwrap_or_default()
 }
 
 /// Whether a file is for this board, or for all.
@@ -172,22 +182,23 @@ fn offered_to(
 }
 
 /// Linked copies of `newest_first`, oldest first, as far as their versions descend from `next`. `None` if the newest has no copy.
-fn copy_path(newest_first: &[Release], target: &Target, next: &VersionText) -> Option<Vec<ReleaseSpec>> {
+fn copy_path(newest_first: &[Release], target: &Target, next: Option<&VersionText>) -> Option<Vec<ReleaseSpec>> {
     let mut copies: Vec<ReleaseSpec> = Vec::new();
     for release in newest_first {
         let later = copies.first();
-        let Some(copy) = copy(release, target, later.and_then(|later| later.version.as_ref()).unwrap_or(next)) else { break };
+        let Some(copy) = copy(release, target, later.and_then(|later| later.version.as_ref()).or(next)) else { break };
         copies.insert(0, ReleaseSpec { next: later.map(|later| later.id.clone()), ..copy });
     }
     (copies.is_empty() == newest_first.is_empty()).then_some(copies)
 }
 
 /// A completed copy of a release; `None` unless its version is below `next`. Like a follower's copy, it stops with its origin.
-fn copy(release: &Release, target: &Target, next: &VersionText) -> Option<ReleaseSpec> {
+fn copy(release: &Release, target: &Target, next: Option<&VersionText>) -> Option<ReleaseSpec> {
     let version = release.version.as_ref()?;
-    let (scheme, own, next) = (target.scheme, version.as_str(), next.as_str());
-    let is_below =
-        scheme.is_above(next, own) || scheme == Scheme::Natural && !scheme.is_above(own, next) && !scheme.is_same(own, next);
+    let (scheme, own) = (target.scheme, version.as_str());
+    let is_below = next.map(VersionText::as_str).is_none_or(|next| {
+        scheme.is_above(next, own) || scheme == Scheme::Natural && !scheme.is_above(own, next) && !scheme.is_same(own, next)
+    });
     let id = ReleaseId::new(&copy_name(&release.id, &target.cohort)).ok().filter(|_| is_below)?;
     Some(ReleaseSpec { id, cohort: target.cohort.clone(), adopt: true, ..ReleaseSpec::of(release) })
 }

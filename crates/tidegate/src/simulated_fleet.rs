@@ -25,10 +25,12 @@ pub struct Device {
     /// Sent with each check.
     facts: Group,
     pub runs: Option<String>,
+    /// The version of that release, which locates the device in another cohort.
+    pub version: Option<String>,
     fault: Option<Fault>,
     pub has_failed: bool,
     next_check_at: Instant,
-    installs: Option<(String, Instant)>,
+    installs: Option<(String, Option<String>, Instant)>,
     reports: u64,
     credential: Option<Token>,
 }
@@ -82,6 +84,7 @@ impl Device {
             key,
             facts,
             runs,
+            version: None,
             fault,
             has_failed: false,
             next_check_at: Instant::now() + delay,
@@ -99,16 +102,18 @@ impl Device {
 
     /// Finishes its installation and checks, if those are due. Returns the events to report.
     async fn step(&mut self, client: &Client, behaviour: &Behaviour, now: Instant) -> Outcome<Vec<InstallEvent>> {
-        let finished = self.installs.take_if(|(_, done_at)| *done_at <= now);
-        let mut events = Vec::from_iter(finished.map(|(release, _)| self.finish(behaviour, release)));
+        let finished = self.installs.take_if(|(.., done_at)| *done_at <= now);
+        let mut events = Vec::from_iter(finished.map(|(release, version, _)| self.finish(behaviour, release, version)));
         if self.next_check_at > now || self.installs.is_some() {
             return Ok(events);
         }
         self.next_check_at = now + behaviour.ask_every;
         match client.check_as_device(&self.check_request(behaviour)).await {
-            Ok(CheckResponse { eligible: true, target_release: Some(release), .. }) if self.runs.as_ref() != Some(&release) => {
+            Ok(CheckResponse { eligible: true, target_release: Some(release), version, .. })
+                if self.runs.as_ref() != Some(&release) =>
+            {
                 events.push(self.event(behaviour, &release, InstallEventKind::Installing));
-                self.installs = Some((release, now + behaviour.install_in));
+                self.installs = Some((release, version, now + behaviour.install_in));
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Ok(_) | Err(_) => {} // It has no offer, or retries at its next check.
@@ -121,13 +126,14 @@ impl Device {
             product: behaviour.product.to_string(),
             device: Some(self.key.clone()),
             release: self.runs.clone(),
+            version: self.version.clone(),
             attributes: self.facts.attributes.clone(),
             tags: self.facts.tags.iter().cloned().collect(),
             ..CheckRequest::default()
         }
     }
 
-    fn finish(&mut self, behaviour: &Behaviour, release: String) -> InstallEvent {
+    fn finish(&mut self, behaviour: &Behaviour, release: String, version: Option<String>) -> InstallEvent {
         let mut event = self.event(behaviour, &release, InstallEventKind::Succeeded);
         let fault = self.fault.as_ref().filter(|fault| fault.release.as_ref().is_none_or(|bad| *bad == release));
         self.has_failed = fault.is_some();
@@ -136,7 +142,7 @@ impl Device {
                 (event.kind, event.code, event.message) =
                     (InstallEventKind::Failed.into(), fault.code.to_owned(), fault.message.to_owned())
             }
-            None => self.runs = Some(release),
+            None => (self.runs, self.version) = (Some(release), version),
         }
         event
     }

@@ -107,3 +107,33 @@ async fn a_mistyped_device_or_release_is_named() {
     let (_, stderr) = site.run("device simulate --product app --devices 1 --on app-9 --for 100ms", 0).await;
     assert_has(&stderr, &["product app has no release app-9"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_freeze_is_extended_but_not_shortened() {
+    let site = Site::start("").await;
+    site.run("freeze app --until 3d --reason audit", 0).await;
+    assert_has(&site.run("freeze app --until 1d", 2).await.1, &["(audit)", "lift it first"]);
+    site.run("freeze app", 0).await;
+    site.run("freeze app --until 300d", 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_promotion_of_an_environment_does_not_complete_its_cohort() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --to env=test --no-wait"), 0).await;
+    for _ in 0..2 {
+        site.run("promote app --env test --full --reason tested", 0).await;
+        assert_has(&site.run("status app", 0).await.0, &["2/2 everybody"]);
+        fleet::catch_up(&site.cluster).await;
+        assert!(!site.is_offered("d1").await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_truncated_image_is_refused() {
+    let site = Site::start("").await;
+    let image = site.cluster.folder.path().join("cut.swu");
+    std::fs::write(&image, "07070100000001").expect("it is writable");
+    let (_, stderr) = site.run(&format!("deploy {} --product app --version 2.0.0 --no-wait", image.display()), 2).await;
+    assert_has(&stderr, &["truncated or damaged"]);
+}

@@ -14,13 +14,14 @@ pub fn freeze(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
     let product = product(cx, &mut dialog.form);
     let cohort = cohort(cx, &mut dialog.form, product.as_ref().ok().copied(), "All cohorts");
     let until = dialog.form.picker("datetime-local", "until", "Until", "", "In your time zone. Leave it empty for no end.");
-    let (id, cohort, until) = (&product?.id, cohort?, instant(cx, "until", &until)?);
+    let (id, cohort, typed, until) = (&product?.id, cohort?, &until, instant(cx, "until", &until)?);
     let flags = flag("cohort", cohort.as_ref().map_or("", CohortId::as_str))
         + &flag("until", &until.map(|at| at.to_string()).unwrap_or_default());
     let end = until.map_or_else(|| "when you lift it".to_owned(), |at| cx.when(at));
     let effects =
         vec![format!("{} get no update, except by a rollback. The freeze ends {end}.", devices(id.as_str(), cohort.as_ref()))];
-    let spec = holds::freeze(id, cohort, until, cx.view.now).map_err(invalid("until"))?;
+    let spec = holds::freeze(&cx.view.catalog, id, cohort, until, cx.view.now);
+    let spec = spec.map_err(|invalid| RequestError::field("until", typed, invalid.rule))?;
     Ok(Some(Plan {
         effects,
         command_line: format!("tidegate freeze {id}{flags} --reason REASON"),
@@ -42,9 +43,11 @@ pub fn window(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
     let (id, cohort) = (&product?.id, cohort?);
     let who = devices(id.as_str(), cohort.as_ref());
     let spec = holds::window(id, cohort, (&days, &start), span, &zone).map_err(invalid("start"))?;
-    let effects = Vec::from_iter(
+    let replaced = cx.view.catalog.holds().get(&spec.id).and_then(|stored| stored.body.window.as_ref());
+    let mut effects = Vec::from_iter(
         spec.window.iter().map(|window| format!("{who} install updates only in this window: {}.", holds::describe(window))),
     );
+    effects.extend(replaced.map(|window| format!("It replaces the current window: {}.", holds::describe(window))));
     Ok(Some(Plan { effects, ..Plan::apply(cx, "Set window", vec![Spec::Hold(spec)]) }))
 }
 

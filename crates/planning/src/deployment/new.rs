@@ -6,8 +6,9 @@ use tidegate_model::{Command, Document, Release, RolloutState, Scheme, Spec, Sta
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
+use crate::release::Target;
 use crate::targeting::Environment;
-use crate::{graph, release};
+use crate::{graph, promotion, release};
 
 pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let Request { wanted, cx, environment: Environment { target, selector, new_objects }, version, release: id, .. } = request;
@@ -54,6 +55,9 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
 
     let mut spec = request.described(release::release_spec(target, id.clone(), bundle.id.clone(), version));
     let published = graph::published(cx.catalog, target);
+    if becomes_latest {
+        plan.notices.extend(stopped_on_other_board(request).into_iter().chain(no_way_back(request, &published)));
+    }
     let order = |it: &Release| target.scheme.version(it.version.as_ref()?.as_str());
     match target.scheme.version(version.as_str()) {
         // It follows builds that differ from it only in a commit hash.
@@ -77,6 +81,21 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
         plan.push(Command::Transition(Transition::new(id.clone(), verb)));
     }
     Ok(plan)
+}
+
+fn stopped_on_other_board(Request { cx, environment, version, .. }: &Request<'_>) -> Option<Notice> {
+    let mut others = graph::of_all_boards(cx.catalog, &environment.target).into_iter().map(|stored| &stored.body);
+    let stopped = others.find(|it| it.version.as_ref() == Some(version) && promotion::is_suspect(it))?;
+    Some(Notice::StoppedOnOtherBoard(stopped.id.clone()))
+}
+
+/// Devices that have moved from the default cohort run one of its releases, which a rollback here cannot offer.
+fn no_way_back(Request { cx, environment, wanted, .. }: &Request<'_>, published: &[&Release]) -> Option<Notice> {
+    let Environment { target, new_objects, .. } = environment;
+    let default = Target::existing(&cx.catalog.products().get(&target.product)?.body, None)?;
+    let is_first = wanted.cohort.is_some() && published.is_empty() && new_objects.is_empty() && target.board.is_none();
+    let has_earlier = || graph::published(cx.catalog, &default).iter().any(|it| it.rollout.state == RolloutState::Completed);
+    (is_first && has_earlier()).then(|| Notice::FirstInCohort(target.cohort.clone()))
 }
 
 /// The product and cohort, if they change, followed by the release's `own` objects.

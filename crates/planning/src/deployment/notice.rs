@@ -25,6 +25,12 @@ pub enum Notice {
         "{0} has no order, so it follows earlier releases; name the versions that devices run now with --replaces, or they get no update"
     )]
     Unordered(VersionText),
+    #[error("{0} has the same version, and was stopped; pause this board too if it may have the same fault")]
+    StoppedOnOtherBoard(ReleaseId),
+    #[error(
+        "this is the first release of cohort {0}, so it cannot be rolled back; to have a way back, first promote the version that its devices run"
+    )]
+    FirstInCohort(CohortId),
     #[error("using the default policy of cohort {cohort}{}", if *.is_narrowed { ", with every stage narrowed by --to" } else { "" })]
     DefaultPolicyUsed { cohort: CohortId, is_narrowed: bool },
     #[error("{flag} replaces the default policy of cohort {cohort}")]
@@ -80,6 +86,8 @@ pub enum Notice {
     FileReused { file: String, other: BundleId },
     #[error("override {id} keeps {} on {bundle}", .devices.as_ref().map_or("some devices".to_owned(), Names::to_string))]
     Overridden { id: OverrideId, bundle: BundleId, devices: Option<Names> },
+    #[error("{0} more overrides keep devices from this release; see `tidegate get override`")]
+    MoreOverrides(usize),
     #[error("never seen: {0}")]
     UnknownDevices(Names),
     #[error("no file fits the platform of: {0}")]
@@ -101,6 +109,8 @@ impl Notice {
             Self::Unchanged(..) => "UNCHANGED",
             Self::CohortCreated(_) | Self::BoardCohortCreated(_) => "COHORT_CREATED",
             Self::BoardSkipped(_) => "BOARD_SKIPPED",
+            Self::StoppedOnOtherBoard(_) => "STOPPED_ELSEWHERE",
+            Self::FirstInCohort(_) => "NO_ROLLBACK_TARGET",
             Self::Unordered(_) => "VERSION_UNORDERED",
             Self::DefaultPolicyUsed { .. } => "DEFAULT_POLICY_USED",
             Self::DefaultPolicyReplaced { .. } => "DEFAULT_POLICY_REPLACED",
@@ -121,7 +131,7 @@ impl Notice {
             Self::BelowHigher { .. } => "BELOW_HIGHER_VERSION",
             Self::Stranded { .. } | Self::NotLatest { .. } | Self::NotReverted(_) => "NO_DOWNGRADE",
             Self::FileReused { .. } => "FILE_REUSED",
-            Self::Overridden { .. } => "DEVICES_OVERRIDDEN",
+            Self::Overridden { .. } | Self::MoreOverrides(_) => "DEVICES_OVERRIDDEN",
             Self::UnknownDevices(_) => "DEVICES_UNKNOWN",
             Self::NoFileFits(_) => "NO_FILE_FITS",
             Self::NoMatch(..) => "NO_MATCH",

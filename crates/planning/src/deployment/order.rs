@@ -25,6 +25,7 @@ pub(super) fn place(
     let superseded = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| allowed.supersede);
     let higher = version.and_then(|version| graph::higher(cx.catalog, target, version, superseded));
     let higher = higher.or_else(|| graph::built_later(cx.catalog, target, (version?, files), superseded));
+    let higher = higher.or_else(|| graph::published_later(cx.catalog, target, version?, superseded));
     let is_inserted = allowed.insert_unphased && higher.is_some();
     if allowed.supersede && !is_inserted {
         plan.superseded = superseded.map(|release| release.id.clone());

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidegate_eligibility::targets::{Installed, Mismatch, Targeting, Targets};
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, environment};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, ProductId, ReleaseId, Selector, Timestamp, board, environment};
 
 use super::{Intent, Names, Notice, Plan};
 
@@ -94,7 +94,10 @@ impl Counter {
         // Without a selector, it is normal that other cohorts have devices, unless a deployment has split them off.
         let expects_others = !is_empty && self.requested.as_ref().is_none_or(Selector::is_everybody);
         let is_split_off = |cohort: &CohortId| environment::parent(&self.after, &self.product, cohort) == Some(&self.cohort);
-        let missed = self.other_cohorts.iter().filter(|cohort| !expects_others || is_split_off(cohort));
+        let parent = |cohort| board::split(&self.after, &self.product, cohort).map(|(parent, _)| parent);
+        let is_other_board = |cohort| parent(&self.cohort).is_some_and(|own| parent(cohort) == Some(own));
+        let missed =
+            self.other_cohorts.iter().filter(|cohort| !is_other_board(*cohort) && (!expects_others || is_split_off(cohort)));
         let notices = [
             Names::from_iter(&self.unseen).non_empty().map(Notice::UnknownDevices),
             self.unfit.clone().non_empty().map(Notice::NoFileFits),

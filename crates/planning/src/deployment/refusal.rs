@@ -16,7 +16,10 @@ pub enum Refusal {
     NotFound(ObjectRef),
     #[error("product {0} already exists; omit --new-product")]
     ProductExists(ProductId),
-    #[error("bundle {0} already exists and {1}; nothing was changed. Use a new version")]
+    #[error(
+        "bundle {0} already exists and {1}; nothing was changed. Use a new version{advice}",
+        advice = if *.1 == BundleConflict::Content { ", and deploy all files for the same devices or board together" } else { "" }
+    )]
     BundleExists(BundleId, BundleConflict),
     #[error(
         "nothing was changed: release {0} already exists and is of another product, cohort or version. Set another ID with --id"

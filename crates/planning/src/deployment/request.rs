@@ -15,6 +15,9 @@ use crate::targeting::{self, Environment};
 /// A probe's default timeout plus its interval.
 const HANG_DETECTION: Span = Span::from_secs(35);
 
+/// Overrides that get a notice each. The others are counted.
+const OVERRIDES_LISTED: usize = 5;
+
 /// A request, and the state that it meets.
 pub(super) struct Request<'a> {
     pub wanted: &'a NewRelease,
@@ -92,7 +95,9 @@ impl<'a> Request<'a> {
     pub fn caveats(&self) -> impl Iterator<Item = Notice> {
         let overrides = self.cx.catalog.overrides().values().map(|stored| &stored.body);
         let pins = overrides.filter(|pin| pin.product == self.wanted.product && pin.is_in_force(self.cx.now));
-        self.short_bake().into_iter().chain(pins.map(overridden))
+        let pins = Vec::from_iter(pins);
+        let more = pins.len().checked_sub(OVERRIDES_LISTED).filter(|more| *more > 0).map(Notice::MoreOverrides);
+        self.short_bake().into_iter().chain(pins.into_iter().take(OVERRIDES_LISTED).map(overridden)).chain(more)
     }
 
     /// A gate that does not learn treats devices that have not checked within its bake as absent.

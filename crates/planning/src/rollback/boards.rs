@@ -32,8 +32,11 @@ impl Selection {
                 split(&it.body).map_or_else(|| !has_own && is_only_for(catalog, &it.body, &name), |(_, own)| own == name)
             });
         }
-        let newest = found.iter().filter(|it| it.body.next.is_none()).max_by_key(|it| it.created);
-        let Some(version) = self.version.as_deref().or_else(|| Some(graph::version_of(catalog, &newest?.body)?.as_str())) else {
+        let latest = found.iter().filter(|it| it.body.next.is_none());
+        let latest = latest.filter_map(|it| Some((graph::version_of(catalog, &it.body)?.as_str(), it.created)));
+        let first = graph::first_created(catalog, &found);
+        let newest = latest.clone().map(|(version, _)| version).max_by_key(|version| first.get(version));
+        let Some(version) = self.version.as_deref().or(newest) else {
             return Err(Invalid::new("board", board.unwrap_or_default(), "has no release of its own"));
         };
         // Cohorts may be on different versions, so the newest of one does not decide for all.
@@ -42,6 +45,12 @@ impl Selection {
         if parents.len() > 1 {
             let names = Vec::from_iter(parents.iter().map(|cohort| cohort.as_str())).join(", ");
             let rule = format!("has releases in several cohorts ({names}): choose one with --env or --cohort");
+            return Err(Invalid::new("product", self.product.as_str(), rule));
+        }
+        let last_added = latest.max_by_key(|(_, created)| *created).map_or(version, |(version, _)| version);
+        if self.version.is_none() && lagging.is_none() && last_added != version {
+            let rule =
+                format!("has {version} as its newest version, but {last_added} was deployed last: choose one with --version");
             return Err(Invalid::new("product", self.product.as_str(), rule));
         }
         let lags = |it: &Release| self.version.is_none() && it.next.is_none() && Some(it.rollout.state) == lagging;

@@ -107,9 +107,12 @@ fn has_only_key(request: &device::CheckRequest) -> bool {
 /// Fills in the device's last reported state, if any. Returns whether its version had to be assumed.
 async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) -> bool {
     let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return false };
-    let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return false };
-    if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
+    let Ok(known) = lookup::optional(client.known_device(product, &key, Consistency::Linearizable).await) else { return false };
+    let Some(known) = known else {
         note(format!("device {key} is not known in product {product}; check its key, or describe it with --version and --attr"));
+        return false;
+    };
+    if known.runs.is_empty() && known.attributes.is_empty() && known.seen_at_ms.is_none() {
         return false;
     }
     let release = match ReleaseId::new(&known.runs) {

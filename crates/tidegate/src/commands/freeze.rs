@@ -17,7 +17,8 @@ pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reas
     let ((product, cohort), now) = (resolve(client, scope).await?, time::now());
     let until =
         until.as_ref().map(|text| Zone::default().parse("until", text, now)).transpose().map_err(Failure::flag("--until"))?;
-    let spec = holds::freeze(&product, cohort, until, now).map_err(Failure::flag("--until"))?;
+    let (catalog, _) = lookup::catalog(client, &product).await?;
+    let spec = holds::freeze(&catalog, &product, cohort, until, now).map_err(Failure::flag("--until"))?;
     let spec = Spec::Hold(HoldSpec { reason: reason.clone().unwrap_or_default(), ..spec });
     let written =
         client.apply(&[Document { spec, expected_version: None }], &request_id(client, &scope.request)?, Run::Commit).await?;

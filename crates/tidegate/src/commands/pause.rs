@@ -22,7 +22,7 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         [one] => which::only(which, one),
         several => {
             let live = several.iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed));
-            return transition_all(client, output, which, live, (Verb::Pause, "paused")).await;
+            return transition_all(client, output, which, live, (|_: &Release| vec![Verb::Pause], "paused")).await;
         }
     };
     pause_one(client, output, which).await
@@ -92,7 +92,7 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
                 output,
                 which,
                 others.into_iter(),
-                (Verb::Resume { acknowledge: *acknowledge }, "resumed"),
+                (|_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }], "resumed"),
             )
             .await;
         }
@@ -116,16 +116,18 @@ pub async fn transition_all(
     output: Output,
     which: &Which,
     releases: impl Iterator<Item = &Release>,
-    (verb, done): (Verb, &str),
+    (steps, done): (impl Fn(&Release) -> Vec<Verb>, &str),
 ) -> Outcome {
-    let step = |it: &Release| {
-        Command::Transition(Transition { reason: which.reason.clone(), ..Transition::new(it.id.clone(), verb.clone()) })
-    };
-    let commands = Vec::from_iter(releases.map(step));
+    let releases = Vec::from_iter(releases);
+    let commands = Vec::from_iter(releases.iter().flat_map(|it| {
+        let step =
+            |verb| Command::Transition(Transition { reason: which.reason.clone(), ..Transition::new(it.id.clone(), verb) });
+        steps(it).into_iter().map(step)
+    }));
     for batch in commands.chunks(BATCH_MAX) {
         apply::report(output, &client.submit(batch, &client.request_id(), Run::Commit).await?, false);
     }
-    note(format!("{done} {}", plural(commands.len(), "rollout")));
+    note(format!("{done} {}", plural(releases.len(), "rollout")));
     Ok(())
 }
 

@@ -4,14 +4,12 @@ use std::cmp::Reverse;
 
 use tidegate_client::Client;
 use tidegate_client::admin::v1::DeployAction;
-use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    Catalog, CatalogChange, CohortId, Feature, Invalid, Object, Release, ReleaseId, RolloutState, StageState, Transition, Verb,
-    board,
+    Catalog, CatalogChange, CohortId, Feature, Invalid, Object, Release, ReleaseId, RolloutState, Transition, Verb, board,
 };
 use tidegate_planning::deployment::{Intent, NewRelease};
 use tidegate_planning::rollback::Selection;
-use tidegate_planning::{graph, plural, promotion};
+use tidegate_planning::{plural, promotion};
 
 use super::release::{boards, operation};
 use super::rollout::{ramp, reach_summary, rollout};
@@ -33,21 +31,32 @@ pub async fn promote(client: &Client, output: Output, arguments: &Promote) -> Ou
 
 /// `--full`. Boards that are stopped stay so.
 async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &Promote) -> Outcome {
-    let which = &match &which::of_boards(client, which, None).await?[..] {
-        [] => which.clone(),
-        [one] => which::only(which, one),
-        several => {
-            let (live, stopped): (Vec<_>, Vec<_>) = several.iter().partition(|it| promotion::is_promotable(it));
-            stopped.iter().for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
-            let active = Vec::from_iter(live.into_iter().filter(|it| it.rollout.state == RolloutState::Active));
-            if !yes.yes && !active.is_empty() {
-                confirm::ask(&format!("Offer it to all devices of {}?", plural(active.len(), "board")))?;
-            }
-            return pause::transition_all(client, output, which, active.into_iter(), (Verb::Complete, "completed")).await;
+    let selection = which::selection(which)?;
+    let catalog = which::catalog(client, &selection.product).await?;
+    let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), None).map_err(Failure::usage)?;
+    let releases = of_boards.map_or_else(|| selection.resolve(&catalog).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
+    let steps = |release: &Release| promotion::to_all(&catalog, release, which.env.as_deref());
+    if let [one] = releases[..] {
+        if steps(one) == [Verb::Complete] {
+            let (on, repeat) = (pause::resolve(client, &which::only(which, one)).await?.0, IfNeeded { if_needed: true });
+            return rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await;
         }
-    };
-    let (on, repeat) = (pause::resolve(client, which).await?.0, IfNeeded { if_needed: true });
-    rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await
+        require_promotable(one)?;
+    }
+    let (live, stopped): (Vec<_>, Vec<_>) = releases.into_iter().partition(|it| promotion::is_promotable(it));
+    stopped.iter().for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
+    let active = Vec::from_iter(live.into_iter().filter(|it| it.rollout.state == RolloutState::Active && !steps(it).is_empty()));
+    let devices = which.env.iter().fold("all devices".to_owned(), |all, name| format!("{all} with env={name}"));
+    if !yes.yes && !active.is_empty() {
+        confirm::ask(&format!("Skip the remaining stages of {}, and offer it to {devices}?", plural(active.len(), "rollout")))?;
+    }
+    let done = if active.iter().all(|it| steps(it) == [Verb::Complete]) { "completed" } else { "opened the last stage of" };
+    pause::transition_all(client, output, which, active.into_iter(), (steps, done)).await
+}
+
+fn require_promotable(release: &Release) -> Outcome {
+    let message = format!("ILLEGAL_TRANSITION: {} is stopped; resume it, or choose another with --version", release.id);
+    if promotion::is_promotable(release) { Ok(()) } else { Err(Failure::Refused(message)) }
 }
 
 async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promote) -> Outcome {
@@ -57,21 +66,14 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
     let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref(), None).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
-    if let [stopped] = releases[..]
-        && !promotion::is_promotable(stopped)
-    {
-        return Err(Failure::Refused(format!(
-            "ILLEGAL_TRANSITION: {} is stopped; resume it, or choose another with --version",
-            stopped.id
-        )));
+    if let [one] = releases[..] {
+        require_promotable(one)?;
     }
     releases
         .iter()
         .filter(|it| !promotion::is_promotable(it))
         .for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
-    let is_gated = |it: &Release| first_gate(&graph::policy(&catalog, &it.id).stages).is_some();
-    let is_unproven = |it: &Release| !it.rollout.was_completed && it.rollout.stage_state != StageState::Passed && is_gated(it);
-    if let Some(unproven) = releases.iter().find(|it| is_unproven(it)) {
+    if let Some(unproven) = releases.iter().find(|it| promotion::is_unproven(&catalog, it)) {
         note(format!("warning: {} has not passed its gates yet", unproven.id));
     }
     let has_boards = catalog.products().get(&selection.product).is_some_and(|product| product.body.has(Feature::Boards));

@@ -108,9 +108,16 @@ pub async fn create(
     }
     let mut job = Job { client, output, arguments, caller, target, contents, shown: Vec::new(), is_confirmed: arguments.yes.yes };
     let mut all: Option<Created> = None;
-    for request in boards::requests(&wanted) {
-        let mut created = job.run(request).await.inspect_err(|_| {
-            if let Some(earlier) = all.as_ref().filter(|_| !arguments.dry_run) {
+    let requests = boards::requests(&wanted);
+    let count = requests.len();
+    for (index, request) in requests.into_iter().enumerate() {
+        let mut created = job.run(request).await.inspect_err(|failure| {
+            if matches!(failure, Failure::AwaitsReview(..)) && index + 1 < count {
+                note(format!(
+                    "warning: this proposal is part {} of {count}; after its approval, repeat the command for the other boards",
+                    index + 1
+                ));
+            } else if let Some(earlier) = all.as_ref().filter(|_| !arguments.dry_run) {
                 let count = plural(earlier.boards.len(), "board");
                 note(format!("warning: only {count} have this version so far; repeating the command adds the others"));
             }

@@ -29,12 +29,6 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     let product = names::product(client, arguments.product.as_deref()).await?;
     let until = arguments.until.as_deref().map(ReleaseId::new).transpose();
     let until = until.map_err(Failure::flag("--until"))?;
-    if let Some(on) = &arguments.on {
-        let (catalog, _) = lookup::catalog(client, &product).await?;
-        if !catalog.releases().keys().any(|id| id.as_str() == on) {
-            note(format!("warning: product {product} has no release {on}; see `tidegate get release --product {product}`"));
-        }
-    }
     let time = |flag: &str, input: &str| duration(flag, input).map(|span| Duration::from_millis(span.as_millis()));
     let behaviour = Behaviour {
         product,
@@ -44,6 +38,15 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     };
     let deadline = Instant::now() + time("--for", &arguments.duration)?;
     let mut devices = devices(client, &behaviour, arguments).await?;
+    if let Some(on) = &arguments.on {
+        let (product, (catalog, _)) = (&behaviour.product, lookup::catalog(client, &behaviour.product).await?);
+        match catalog.releases().get(on.as_str()) {
+            Some(it) => devices.iter_mut().for_each(|device| device.version = it.body.version.as_ref().map(ToString::to_string)),
+            None => {
+                note(format!("warning: product {product} has no release {on}; see `tidegate get release --product {product}`"))
+            }
+        }
+    }
     if let Some(issuer) = arguments.issuer_key.as_deref().map(super::credential::issuer_key).transpose()? {
         devices.iter_mut().for_each(|device| device.issue_credential(&behaviour.product, &issuer));
     }

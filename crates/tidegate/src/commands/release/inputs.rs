@@ -67,15 +67,23 @@ pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
                 .with_parameters(&[])
                 .filter(|_| values.len() > 1 || protocol == Some(Protocol::Tauri))
         };
-        let image = read_image(&path).unwrap_or_else(|error| {
-            if platform.or(boards).is_none() {
+        let image = match read_image(&path) {
+            Ok(image) => image,
+            Err(_) if platform.or(boards).is_some() => None,
+            Err(error @ tidegate_images::Error::Io(_)) => {
+                return Err(invalid(
+                    &path,
+                    format!("cannot be read: {error}. Build it again, or append ,board=NAME if it is intact"),
+                ));
+            }
+            Err(error) => {
                 note(format!(
                     "warning: {}: {error}, so it is offered to every board; to limit that, append ,board=NAME",
                     path.display()
                 ));
+                None
             }
-            None
-        });
+        };
         let names_board = boards.is_some() || image.as_ref().is_some_and(|image| !image.boards.is_empty());
         let platform = platform.map(str::to_owned).or_else(|| implied().filter(|_| !names_board));
         let by_name = match path.extension().and_then(|extension| extension.to_str()) {

@@ -70,7 +70,8 @@ async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {
         // With `protocols.all`, only the files tell who the clients are.
         let bundle: Bundle = lookup::get(client, &ObjectRef::Bundle(view.release.bundle.clone())).await?;
         let is_app = |file: &Artifact| {
-            file.name.ends_with(".zip") || file.target().or(Platform::of_file_name(&file.name)).os == Some("macos")
+            file.name.ends_with(".zip") && file.boards().next().is_none()
+                || file.target().or(Platform::of_file_name(&file.name)).os == Some("macos")
         };
         protocols.extend(bundle.artifacts.iter().any(is_app).then_some(Protocol::Sparkle));
     }

@@ -12,7 +12,7 @@ async function preview(page, name, label) {
   await confirm(page, label);
 }
 
-async function release(page, version, { cohort = "", stages }) {
+async function release(page, version, { cohort = "", to, stages }) {
   await page.goto("/");
   await link(page, "New release").click();
   await page.getByLabel("Product").fill("kiosk");
@@ -21,6 +21,10 @@ async function release(page, version, { cohort = "", stages }) {
   await page.getByLabel("Files").setInputFiles({ name: "kiosk.img", mimeType: "application/octet-stream", buffer: Buffer.from(version) });
   await page.getByLabel("Release notes").fill(`What is new in ${version}`);
   await page.getByLabel("Stages").fill(stages);
+  if (to) {
+    await page.getByText("More options").click();
+    await page.getByLabel("Only devices with").fill(to);
+  }
   await preview(page, "week-release", "Create and publish");
 }
 
@@ -49,6 +53,15 @@ async function ship(page) {
   pass("a build is uploaded, its stages are edited, and it is promoted");
 }
 
+async function environments(page) {
+  await release(page, "3.0.0", { to: "env=test", stages: "all=100" });
+  await link(page, "Promote to environment kiosk-3.0.0").click();
+  await page.getByLabel("To devices with").fill("env=prod");
+  await preview(page, "week-environment", "Promote");
+  assert.match(tidegate("get", "policy", "kiosk-3.0.0"), /"prod"/);
+  pass("a release for the test environment is promoted to production");
+}
+
 async function inBulk(page, action, name, fill, label = action) {
   await page.goto("/devices?product=kiosk&where=site%3Dberlin");
   await page.getByLabel("All that match").check();
@@ -66,7 +79,9 @@ async function manageDevices(page, report) {
   await page.goto(`/device?product=kiosk&key=${KEYS[0]}`);
   await link(page, "Clear failures").waitFor();
   await inBulk(page, "Clear failures", "week-retry", () => {});
-  pass("all matching devices are moved, pinned and retried");
+  await inBulk(page, "Lift overrides", "week-unpin", () => {});
+  assert(KEYS.every((key) => offer(key, "1.0.0").reason !== "OFFER_OVERRIDE"));
+  pass("all matching devices are moved, pinned, retried and unpinned");
 }
 
 async function freeze(page) {
@@ -91,7 +106,7 @@ async function freeze(page) {
     await link(page, `Lift ${hold}`).click();
     await preview(page, "week-lift", "Lift");
   }
-  assert.equal(offer(KEYS[0], "1.0.0").eligible, true);
+  assert.doesNotMatch(offer(KEYS[0], "1.0.0").reason, /^HOLD_|WINDOW/);
   pass("a freeze ends at a local time, a window is set, and both are listed and lifted");
 }
 
@@ -117,6 +132,7 @@ async function week(url) {
   await preview(page, "week-rollback", "Roll back");
   assert.equal(JSON.parse(tidegate("rollout", "status", "kiosk-stable-2.0.0")).state, "ROLLED_BACK");
   pass("the promoted release is rolled back from the product's page");
+  await environments(page);
 }
 
 module.exports = { week };

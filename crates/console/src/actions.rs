@@ -20,6 +20,7 @@ mod rollout;
 mod stages;
 mod ticket;
 mod upload;
+mod widen;
 
 use askama::Template;
 use http::StatusCode;
@@ -60,6 +61,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "publish" | "resume" | "advance" | "complete" | "approve" | "withdraw" | "discard" | "disable" | "enable" | "promote" => {
             (rollout::transition, "/rollouts")
         }
+        "widen" => (widen::plan, "/rollouts"),
         "rollback" => (rollback::plan, "/rollouts"),
         "recall" => (rollout::recall, "/releases"),
         "create" => (create::release, "/releases"),
@@ -72,6 +74,7 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "unhold" => (devices::unhold, "/devices"),
         "move" => (devices::move_to_cohort, "/devices"),
         "override" => (devices::override_bundle, "/devices"),
+        "unpin" => (devices::unpin, "/devices"),
         "clear" => (devices::clear, "/devices"),
         "delete" => (devices::delete_rule, "/holds"),
         "edit" => (manifest::edit, "/edit"),
@@ -153,6 +156,12 @@ impl ActionPage<'_> {
             _ if self.dialog.name == "edit" && error.code() == "CONFLICT" => {
                 let advice = "Load it again, or delete expected_version to preview your text against the current state";
                 return self.errors.push(format!("The object has changed since you loaded it: {error}. {advice}."));
+            }
+            _ if self.dialog.name == "create" && error.code() == "UNSIGNED" => {
+                let advice = "Keep it as a draft, have a key holder run `tidegate bundle sign`, and then publish it here";
+                return self
+                    .errors
+                    .push(format!("This product publishes only signed files, and the console has no key. {advice}."));
             }
             _ => return self.errors.push(format!("{}: {error}", error.code())), // It concerns no field.
         };

@@ -10,6 +10,7 @@ use tidegate_model::{
     BundleId, BundleState, CohortId, Command, Delete, Device, DeviceKey, HoldId, HoldKind, HoldScope, HoldSpec, ObjectKind,
     ObjectRef, OverrideId, OverrideSpec, OverrideTarget, Product, ProductId, Spec, Transition, Verb,
 };
+use tidegate_planning::promotion;
 use tidegate_replica::{RequestError, Result};
 
 use super::plan::{Dialog, Plan, duration};
@@ -66,6 +67,24 @@ pub fn unhold(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
     Ok(Some(Plan { devices, ..deletion(cx, "Lift holds", holds) }))
 }
 
+/// Deletes the overrides that name only selected devices.
+pub fn unpin(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
+    let devices = selection(dialog, "Lift the overrides of")?;
+    let selected = BTreeSet::from_iter(devices.iter().map(|(product, key)| (product, key)));
+    let own = cx.view.catalog.overrides().values().map(|stored| &stored.body).filter(|rule| {
+        matches!(&rule.target, OverrideTarget::Devices(keys) if keys.iter().all(|key| selected.contains(&(&rule.product, key))))
+    });
+    let own = Vec::from_iter(own.map(|rule| ObjectRef::Override(rule.id.clone())));
+    if own.is_empty() {
+        return Err(RequestError::field(
+            "device",
+            "",
+            "no override names only selected devices. A device's page shows the others.",
+        ));
+    }
+    Ok(Some(Plan { devices, ..deletion(cx, "Lift overrides", own) }))
+}
+
 /// Deletes a hold or override, which may apply to other devices too.
 pub fn delete_rule(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     dialog.back = "/holds".to_owned();
@@ -95,8 +114,8 @@ pub fn move_to_cohort(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Optio
         vec![format!("Cohort {cohort} decides the updates of {} from now on.", text::count(devices.len() as u64, "device"))];
     if devices.iter().any(|(product, key)| catalog.records().get(product, key.as_str()).is_none()) {
         effects.push(
-            "This registers devices, with their current tags. Once a cohort has registered devices, its canaries and other counted stages \
-             admit only those."
+            "This registers devices, with their current tags. Once a cohort has registered devices, stages with a roster \
+             admit only those; the built-in canaries are not affected."
                 .to_owned(),
         );
     }
@@ -148,10 +167,14 @@ pub fn override_bundle(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Opti
         })
     };
     let plan = Plan::apply(cx, "Override", devices.iter().map(spec).collect());
-    let effects = vec![format!(
+    let mut effects = vec![format!(
         "This pins {} to {bundle} until the override ends, regardless of stages and pauses.",
         text::count(devices.len() as u64, "device")
     )];
+    let stopped = cx.releases().map(|stored| &stored.body).find(|it| it.bundle == bundle && promotion::is_suspect(it));
+    effects.extend(
+        stopped.map(|it| format!("Warning: release {} of this bundle was paused or withdrawn, so it may be faulty.", it.id)),
+    );
     Ok(Some(Plan { effects, devices, ..plan }))
 }
 

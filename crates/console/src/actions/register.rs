@@ -27,6 +27,9 @@ pub fn devices(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>
     }
     let (product, cohort) = (product?, cohort?);
     let lines = keys.trim_start_matches('\u{feff}').lines().map(str::trim).filter(|line| !line.is_empty());
+    if let Some(list) = lines.clone().find(|line| line.contains([',', ';', '\t'])) {
+        return Err(RequestError::field("keys", list, "must be one key; put each on a line of its own"));
+    }
     let keys = lines.map(DeviceKey::new).collect::<Result<BTreeSet<_>, _>>().map_err(invalid("keys"))?;
     if keys.is_empty() {
         return Err(RequestError::field("keys", "", "enter at least one key."));

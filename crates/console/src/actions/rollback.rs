@@ -1,7 +1,7 @@
 //! The rollback of a release.
 
-use tidegate_model::Release;
 use tidegate_model::withdrawal::{self, Withdrawal};
+use tidegate_model::{Release, RolloutState};
 use tidegate_planning::rollback::{self, Options};
 use tidegate_replica::{RequestError, Result};
 
@@ -26,7 +26,10 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let (verb, effect) = match &plan.way_back {
         Ok(way) => {
             let running = way.releases.iter().filter_map(|id| cx.view.catalog.releases().get(id)).map(|it| cx.running(&it.body));
-            let names: Vec<_> = way.releases.iter().map(ToString::to_string).collect();
+            let is_withdrawn =
+                |id| catalog.releases().get(id).is_some_and(|it| it.body.rollout.state == RolloutState::RolledBack);
+            let withdrawn = way.releases.iter().filter(|other| *other == id || !is_withdrawn(*other));
+            let names: Vec<_> = withdrawn.map(ToString::to_string).collect();
             let (names, devices, target) = (names.join(" and "), text::count(running.sum(), "device"), &way.target);
             ("Roll back", format!("This withdraws {names} for good, and sends {devices} back to {target}."))
         }

@@ -5,7 +5,7 @@ use tidegate_model::{
     Stored, Transition, Verb, VersionScheme,
 };
 use tidegate_planning::deployment::Intent;
-use tidegate_planning::graph;
+use tidegate_planning::{graph, promotion};
 use tidegate_replica::{RequestError, Result};
 
 use super::deployment;
@@ -182,15 +182,20 @@ fn promote(cx: &Context<'_>, dialog: &mut Dialog<'_>, release: &Release) -> Resu
         !has_numbers || dialog.form.checkbox("keep_version", "Keep its number, instead of taking the cohort's next one");
     let name = dialog.form.text("as", "ID of the draft", "", "Optional; the default is PRODUCT-COHORT-VERSION.");
     let new_id = (!name.is_empty()).then(|| ReleaseId::new(&name)).transpose().map_err(invalid("as"))?;
-    let new_id =
-        new_id.or_else(|| tidegate_planning::promotion::release_id(&cx.view.catalog, release, &to).filter(|_| keep_version));
+    let new_id = new_id.or_else(|| promotion::release_id(&cx.view.catalog, release, &to).filter(|_| keep_version));
     let effect = if dialog.form.checkbox(DRAFT, "Keep it as a draft") {
         format!("Cohort {to} gets a draft of the same bundle, for you to publish.")
     } else {
         format!("The same bundle begins to roll out in cohort {to}.")
     };
+    let effect = unproven(cx, release).iter().fold(effect, |effect, warning| format!("{effect} {warning}"));
     let flags = flag("to", to.as_str())
         + &flag("as", new_id.as_ref().map_or("", ReleaseId::as_str))
         + &switch("keep-version", keep_version);
     Ok((Verb::Promote { to, new_id, keep_version }, "Promote", effect, flags))
+}
+
+/// The warning for the source of a promotion.
+pub(super) fn unproven(cx: &Context<'_>, release: &Release) -> Option<String> {
+    promotion::is_unproven(&cx.view.catalog, release).then(|| format!("Warning: {} has not passed its gates yet.", release.id))
 }

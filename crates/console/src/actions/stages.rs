@@ -1,6 +1,6 @@
 //! Edits the stages of a rollout that have not opened.
 
-use tidegate_model::Spec;
+use tidegate_model::{Exposure, Spec, Stage};
 use tidegate_planning::staging::parse_stages;
 use tidegate_planning::{RolloutView, later_stages};
 use tidegate_replica::{RequestError, Result};
@@ -23,7 +23,11 @@ pub fn edit(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     let shares = parse_stages(&stages).map_err(invalid("stages"))?;
     let policy = later_stages::with_shares(&view, &shares, duration("bake", &bake)?)
         .map_err(|cause| RequestError::field("stages", "", cause))?;
-    let names = Vec::from_iter(policy.stages.iter().map(|stage| stage.name.as_str())).join(", ");
+    let name = |stage: &Stage| match stage.exposure {
+        Exposure::Percent { share, .. } => format!("{} ({share}%)", stage.name),
+        _ => stage.name.clone(), // Its size is no fixed share.
+    };
+    let names = Vec::from_iter(policy.stages.iter().map(name)).join(", ");
     let effects = vec![format!("{} then has the stages {names}.", view.release.id)];
     Ok(Some(Plan { effects, ..Plan::apply(cx, "Save stages", vec![Spec::Policy(policy)]) }))
 }

@@ -161,6 +161,7 @@ fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
     let text = form.text("q", "Key or any value", "", "");
     let product =
         given(form.select("product", "Product", &choices(Some("All"), cx.view.catalog.products().keys().map(|id| id.as_str()))));
+    let cohort = given(form.text("cohort", "Cohort", "", ""));
     let state = given(form.select("state", "State", &choices(Some("All"), DeviceStatus::ALL.map(DeviceStatus::as_str))));
     let version = given(form.text("version", "Version or release", "", ""));
     let pairs = given(form.text("where", "Attributes (name=value)", "", ""));
@@ -168,6 +169,7 @@ fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
         DeviceFilter { tags: given(form.text("tag", "Tag", "", "")).into_iter().collect(), ..DeviceFilter::default() };
     let error = given(form.text("error", "Last error code", "", ""));
     let failed_on = cx.params.optional("failed_on").map(|_| ReleaseId::new(&form.text("failed_on", "Failed to install", "", "")));
+    filter.attributes.extend(cohort.map(|id| ("cohort".to_owned(), id)));
     for pair in pairs.map(|text| pairs::parse(&text)).transpose().map_err(invalid("where"))?.unwrap_or_default() {
         if filter.attributes.insert(pair.name.clone(), pair.value).is_some() {
             return Err(RequestError::field("where", "", format!("must name {} once", pair.name)));
@@ -196,7 +198,7 @@ fn command(cx: &Context<'_>) -> String {
             .concat();
     let first = || cx.view.catalog.products().keys().take(3).map(|id| id.as_str()).collect();
     let products = cx.params.optional("product").map_or_else(first, |product| vec![product]);
-    let has_more = ["q", "state", "error", "failed_on"].iter().any(|name| cx.params.optional(name).is_some())
+    let has_more = ["q", "cohort", "state", "error", "failed_on"].iter().any(|name| cx.params.optional(name).is_some())
         || cx.params.optional("version") != runs;
     let lines = products.iter().map(|product| format!("tidegate device list --known{}{flags}", flag("product", product)));
     lines.chain(has_more.then(|| "# The other filters exist only in the console.".to_owned())).collect::<Vec<_>>().join("\n")

@@ -39,8 +39,10 @@ pub fn cohorts(cx: &Context<'_>, product: &Product) -> Table {
                 Vec::new(),
             ),
         };
-        let (badge, share) =
-            (summary::badge(cx, first), format!("{} ({})", text::number(line.devices), text::percent(line.devices, total)));
+        let (badge, share) = (
+            summary::badge(cx, first),
+            format!("{} ({} of all)", text::number(line.devices), text::percent(line.devices, total)),
+        );
         let cells = [
             Cell::text(line.version).link(href).note(line.place()),
             Cell::badge(&badge),
@@ -64,6 +66,7 @@ fn buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<B
         summary::button(cx, release, Action::Pause, "Pause").filter(|_| state == RolloutState::Active),
         summary::button(cx, release, Action::Resume, "Resume").filter(|_| state == RolloutState::Paused),
         summary::button(cx, release, Action::Promote, "Promote").filter(|_| has_other_cohort && state != RolloutState::Paused),
+        summary::widen_button(cx, release),
         Some(Button::link("Roll back", id, link("/actions/rollback", &[("release", id)]))),
     ];
     buttons.into_iter().flatten().collect()

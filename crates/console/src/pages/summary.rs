@@ -6,7 +6,7 @@ use tidegate_controller::status::{Cause, Counters, State, Status};
 use tidegate_eligibility::Reason;
 use tidegate_machine::lifecycle::{self, Action, Step};
 use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState, pacing};
-use tidegate_planning::{RolloutView, graph};
+use tidegate_planning::{RolloutView, graph, promotion};
 
 use crate::context::Context;
 use crate::params::link;
@@ -88,6 +88,13 @@ pub fn button(cx: &Context<'_>, release: &Release, action: Action, label: &'stat
     })
 }
 
+/// A button that sends a release for selected devices on to others.
+pub fn widen_button(cx: &Context<'_>, release: &Release) -> Option<Button> {
+    let (id, is_live) = (release.id.as_str(), release.next.is_none() && promotion::is_promotable(release));
+    (cx.may_write() && is_live && promotion::is_targeted(&cx.view.catalog, release))
+        .then(|| Button::link("Promote to environment", id, link("/actions/widen", &[("release", id)])))
+}
+
 /// Promote, disable or enable, and recall.
 pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<Button> {
     if !cx.may_write() || graph::is_recalled(&cx.view.catalog, release) {
@@ -96,6 +103,7 @@ pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bo
     let (id, is_withdrawn) = (release.id.as_str(), release.rollout.state == RolloutState::RolledBack);
     let buttons = [
         button(cx, release, Action::Promote, "Promote").filter(|_| has_other_cohort),
+        widen_button(cx, release),
         button(cx, release, Action::Enable, "Enable").filter(|_| release.disabled),
         button(cx, release, Action::Disable, "Disable").filter(|_| !release.disabled && !is_withdrawn),
         Some(Button::link("Recall", id, link("/actions/recall", &[("release", id)]))),

@@ -43,9 +43,23 @@ async fn a_rollback_shows_its_plan_and_then_its_devices() {
 async fn a_cohort_is_created_once_and_never_replaced() {
     let (cluster, mut browser) = start(1, &[]).await;
     let url = "/actions/cohort?product=os&name=lab&with=site%3Dlab";
-    browser.act(url, &["Devices with site=lab get only the releases of cohort lab", "site: lab"]).await;
+    browser.act(url, &["Devices with site=lab get only the releases of cohort lab"]).await;
+    browser.get("/devices?cohort=lab").await.expect(200, &["No device matches"]);
     browser.get(url).await.expect(400, &["already a cohort of os"]);
     browser.get("/actions/cohort?product=os&name=x&with=lab").await.expect(400, &[]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn overrides_warn_of_a_stopped_bundle_and_are_lifted_together() {
+    let (cluster, mut browser) = start_rollout().await;
+    let page = browser.get("/rollouts/r1").await;
+    browser.submit(&page, "/pause", &[("release", "r1")]).await;
+    browser.wait_for("/rollouts/r1", "Paused by").await;
+    let devices = "device=os/d1&device=os/d2";
+    browser.act(&format!("/actions/override?{devices}&bundle=b1"), &["release r1 of this bundle was paused"]).await;
+    browser.act(&format!("/actions/unpin?{devices}"), &["This deletes 2 overrides"]).await;
+    browser.get(&format!("/actions/unpin?{devices}")).await.expect(400, &[]);
     cluster.stop().await;
 }
 

@@ -8,8 +8,10 @@ use zip::result::ZipError;
 use crate::{Android, Error, Format, Image, input, present};
 
 const METADATA: &str = "META-INF/com/android/metadata";
+const END_OF_DIRECTORY: &[u8] = b"PK\x05\x06";
 
-pub(crate) fn read(file: impl Read + Seek) -> Result<Option<Image>, Error> {
+pub(crate) fn read(mut file: impl Read + Seek) -> Result<Option<Image>, Error> {
+    input::require_end(&mut file, |end| input::contains(end, END_OF_DIRECTORY))?;
     let mut archive = ZipArchive::new(file).map_err(std::io::Error::from)?;
     let text = match archive.by_name(METADATA) {
         Err(ZipError::FileNotFound) => return Ok(None),

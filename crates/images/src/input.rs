@@ -3,7 +3,7 @@
 use std::io::{self, Read, Seek, SeekFrom};
 
 use crate::Error;
-use crate::limits::{PART_BYTES_MAX, READ_BYTES_MAX, WINDOW_LOG_MAX};
+use crate::limits::{PART_BYTES_MAX, READ_BYTES_MAX, TRAILER_BYTES_MAX, WINDOW_LOG_MAX};
 
 /// A file of which only so much can be read, wherever the reader seeks.
 pub(crate) struct Bounded<R>(io::Take<R>);
@@ -42,6 +42,19 @@ pub(crate) fn at(file: &mut (impl Read + Seek), offset: u64, length: u64) -> Res
     file.seek(SeekFrom::Start(offset))?;
     let bytes = part(file.take(length))?;
     if bytes.len() as u64 == length { Ok(bytes) } else { Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()) }
+}
+
+/// Checks the last bytes of the file, and rewinds it.
+pub(crate) fn require_end(file: &mut (impl Read + Seek), is_complete: impl FnOnce(&[u8]) -> bool) -> Result<(), Error> {
+    let size = file.seek(SeekFrom::End(0))?;
+    let end = at(file, size.saturating_sub(TRAILER_BYTES_MAX), size.min(TRAILER_BYTES_MAX))?;
+    file.rewind()?;
+    if is_complete(&end) { Ok(()) } else { Err(Error::Truncated) }
+}
+
+/// Whether the bytes have this mark anywhere.
+pub(crate) fn contains(bytes: &[u8], mark: &[u8]) -> bool {
+    bytes.windows(mark.len()).rev().any(|window| window == mark)
 }
 
 /// Decompresses gzip, zlib, xz or zstd, told apart by their first bytes; `None` for anything else.

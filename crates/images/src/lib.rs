@@ -81,8 +81,11 @@ pub enum Error {
     /// A part exceeds one of the [`limits`].
     #[error("its metadata is larger than {} MiB", limits::PART_BYTES_MAX >> 20)]
     TooLarge,
-    /// It is cut off, damaged or unreadable.
-    #[error("it is truncated or damaged ({0})")]
+    /// It lacks the end that its format requires, so no device can install it.
+    #[error("it is truncated")]
+    Truncated,
+    /// It is damaged or unreadable.
+    #[error("it is damaged or unreadable ({0})")]
     Io(#[from] io::Error),
 }
 

@@ -10,3 +10,5 @@ pub const WINDOW_LOG_MAX: u32 = 27;
 pub const DEPTH_MAX: usize = 32;
 /// Bytes that are kept of each end of a stream.
 pub const END_BYTES: usize = 8 << 20;
+/// Bytes at the end of a file in which its trailer is expected, including any padding, comment or signature after it.
+pub const TRAILER_BYTES_MAX: u64 = 1 << 20;

@@ -1,6 +1,6 @@
 //! Mender artifacts: a tar file whose compressed `header.tar` has JSON files.
 
-use std::io::Read;
+use std::io::{Read, Seek};
 
 use serde_json::Value;
 
@@ -8,8 +8,10 @@ use crate::{Error, Format, Image, input, strings};
 
 /// The header follows the version, the manifest, its signature and its augmentation.
 const HEADER_POSITION_MAX: usize = 5;
+const END_OF_TAR: [u8; 1024] = [0; 1024];
 
-pub(crate) fn read(file: impl Read) -> Result<Image, Error> {
+pub(crate) fn read(mut file: impl Read + Seek) -> Result<Image, Error> {
+    input::require_end(&mut file, |end| end.ends_with(&END_OF_TAR))?;
     for entry in tar::Archive::new(file).entries()?.take(HEADER_POSITION_MAX) {
         let entry = entry?;
         if entry.path_bytes().starts_with(b"header.tar") {

@@ -13,7 +13,7 @@ const SIGNED_DATA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 2];
 pub(crate) fn read(mut file: impl Read + Seek) -> Result<Image, Error> {
     let (end, malformed) = (file.seek(SeekFrom::End(-8))?, || Error::Malformed("signature"));
     let length = input::at(&mut file, end, 8)?.iter().fold(0, |length, byte| length << 8 | u64::from(*byte));
-    let cms = input::at(&mut file, end.checked_sub(length).ok_or_else(malformed)?, length)?;
+    let cms = input::at(&mut file, end.checked_sub(length).filter(|_| length > 0).ok_or(Error::Truncated)?, length)?;
     let manifest = match signed_content(&cms).ok_or_else(malformed)? {
         Some(manifest) => manifest.to_vec(),
         None => squashfs::file_in_root(&mut file, b"manifest.raucm")?,

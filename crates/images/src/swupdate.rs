@@ -14,6 +14,7 @@ const CONTENT: [&str; 8] = ["images", "files", "scripts", "partitions", "bootenv
 const REVISIONS: &str = "hardware-compatibility";
 
 pub(crate) fn read(mut file: impl Read + Seek) -> Result<Image, Error> {
+    input::require_end(&mut file, |end| input::contains(end, b"TRAILER!!!"))?;
     let (header, malformed) = (input::at(&mut file, 0, HEADER_BYTES)?, || Error::Malformed("archive"));
     let field = |at: usize| std::str::from_utf8(&header[at..at + 8]).ok().and_then(|digits| u64::from_str_radix(digits, 16).ok());
     let (size, name_bytes) = field(54).zip(field(94)).ok_or_else(malformed)?;

@@ -13,7 +13,8 @@ fn ota(metadata: &[u8]) -> Vec<u8> {
 }
 
 fn swu(description: &str) -> Vec<u8> {
-    format!("070702{:048}{:08X}{:032}{:08X}{:08}sw-description\0\0\0\0{description}", 0, description.len(), 0, 15, 0).into_bytes()
+    format!("070702{:048}{:08X}{:032}{:08X}{:08}sw-description\0\0\0\0{description}TRAILER!!!", 0, description.len(), 0, 15, 0)
+        .into_bytes()
 }
 
 fn tar(files: &[(&str, &[u8])]) -> Vec<u8> {
@@ -84,6 +85,20 @@ fn an_unreadable_file_is_an_error_only_if_its_name_promises_an_image() {
     assert_eq!(summary("a.SWU", &swu("ciphertext")), "it is encrypted, or in an unknown format");
     assert_eq!(summary("a.raucb", b""), "it is encrypted, or in an unknown format");
     assert_eq!([summary("initrd", &swu("ciphertext")), summary("app.tar", &tar(&[("version", b"1")]))], ["no image"; 2]);
+}
+
+#[test]
+fn a_file_that_ends_in_its_payload_is_truncated() {
+    let payload = [7; 3_000];
+    let artifact = mender("{}");
+    let artifact = [&artifact[..artifact.len() - 1024], &tar(&[("data/0000.tar", &payload)])].concat();
+    let (package, image, bundle) = (ota(OTA.as_bytes()), swu(BOARDS), raucb(MANIFEST));
+    for (name, file, missing) in
+        [("a.mender", artifact, 2_000), ("a.zip", package, 30), ("a.swu", image, 5), ("a.raucb", bundle, 20)]
+    {
+        assert!(read(name, Cursor::new(&file)).is_ok(), "{name}");
+        assert_eq!(summary(name, &file[..file.len() - missing]), "it is truncated", "{name}");
+    }
 }
 
 #[test]

@@ -78,5 +78,8 @@ async fn store(
 ) -> Result<(Artifact, Option<Image>)> {
     let mut ends = Ends::default();
     let artifact = admin.upload_file(caller, name.to_owned(), parts.inspect_ok(|part| ends.push(part)).boxed()).await?;
-    Ok((artifact, tidegate_images::read(name, ends).ok().flatten()))
+    match tidegate_images::read(name, ends) {
+        Err(error @ tidegate_images::Error::Truncated) => Err(RequestError::field("file", name, error.to_string())),
+        image => Ok((artifact, image.ok().flatten())),
+    }
 }

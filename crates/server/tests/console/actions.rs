@@ -155,8 +155,16 @@ async fn a_rejected_release_keeps_its_upload() {
 async fn an_uploaded_image_states_its_version_and_board() {
     let (cluster, mut browser) = start(1, &[]).await;
     let description = r#"software = { version = "2.0-r10"; gw100 = { images: (); }; }"#;
-    let image = format!("070702{:048}{:08X}{:032}{:08X}{:08}sw-description\0\0\0\0{description}", 0, description.len(), 0, 15, 0);
+    let image = format!(
+        "070702{:048}{:08X}{:032}{:08X}{:08}sw-description\0\0\0\0{description}TRAILER!!!",
+        0,
+        description.len(),
+        0,
+        15,
+        0
+    );
     let form = browser.get("/actions/create?product=gateway&ask=on&notes=Faster").await;
+    browser.upload(&form, &[], "a.swu", &image[..image.len() - 10]).await.expect(400, &["a.swu: it is truncated"]);
     let preview = browser.upload(&form, &[], "a.swu", &image).await.expect(200, &["a.swu is for gw100.", "--notes Faster --ask"]);
     browser.submit(&preview, "/actions/create", &[("reason", "go")]).await.expect(200, &["gateway-2.0.0-r10", "Faster"]);
     cluster.stop().await;

@@ -69,13 +69,8 @@ pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
         };
         let image = match read_image(&path) {
             Ok(image) => image,
+            Err(tidegate_images::Error::Truncated) => return Err(invalid(&path, "is truncated; build or copy it again")),
             Err(_) if platform.or(boards).is_some() => None,
-            Err(error @ tidegate_images::Error::Io(_)) => {
-                return Err(invalid(
-                    &path,
-                    format!("cannot be read: {error}. Build it again, or append ,board=NAME if it is intact"),
-                ));
-            }
             Err(error) => {
                 note(format!(
                     "warning: {}: {error}, so it is offered to every board; to limit that, append ,board=NAME",

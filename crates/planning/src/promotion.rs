@@ -91,12 +91,21 @@ pub fn is_targeted(catalog: &Catalog, release: &Release) -> bool {
 }
 
 /// The steps that offer an active release to all devices of its cohort, or only to those of `environment` if it shares the cohort.
-pub fn to_all(catalog: &Catalog, release: &Release, environment: Option<&str>) -> Vec<Verb> {
+pub fn to_all(catalog: &Catalog, release: &Release, environment: Option<&str>) -> Result<Vec<Verb>, Invalid> {
     let parent = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
     let rules = catalog.cohorts().get(&(release.product.clone(), parent.clone())).map_or(&[][..], |it| &it.body.rules);
     let Some(rule) = environment.map(environment::rule).filter(|rule| rules != std::slice::from_ref(rule)) else {
-        return vec![Verb::Complete];
+        return Ok(vec![Verb::Complete]);
     };
-    let last = graph::policy(catalog, &release.id).stages.iter().rposition(|stage| rule.covers(&stage.selector));
-    vec![Verb::Advance { domain: None }; last.unwrap_or(0).saturating_sub(release.rollout.stage_index as usize)]
+    let stages = graph::policy(catalog, &release.id).stages;
+    let last = stages.iter().rposition(|stage| rule.covers(&stage.selector)).unwrap_or(0);
+    let opened = stages.get(release.rollout.stage_index as usize + 1..=last).unwrap_or_default();
+    if let Some(other) = opened.iter().find(|stage| !rule.covers(&stage.selector)) {
+        let rule = format!(
+            "comes after stage {} of {}, which is for other devices; wait for it, or promote those first",
+            other.name, release.id
+        );
+        return Err(Invalid::new("environment", environment.unwrap_or_default(), rule));
+    }
+    Ok(vec![Verb::Advance { domain: None }; opened.len()])
 }

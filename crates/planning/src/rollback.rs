@@ -58,7 +58,8 @@ impl Selection {
         match &self.matches(catalog)?[..] {
             [release] => self.require_own_environment(catalog, release).map(|()| *release),
             several => {
-                let names = Vec::from_iter(several.iter().map(|release| format!("{} in cohort {}", release.id, release.cohort)));
+                let state = |it: &Release| if it.rollout.state == RolloutState::RolledBack { ", withdrawn" } else { "" };
+                let names = Vec::from_iter(several.iter().map(|it| format!("{} in cohort {}{}", it.id, it.cohort, state(it))));
                 let rule = format!(
                     "has several releases that match ({}): choose one with --env, --cohort or --version",
                     names.join(", ")

@@ -27,6 +27,8 @@ pub struct Device {
     pub runs: Option<String>,
     /// The version of that release, which locates the device in another cohort.
     pub version: Option<String>,
+    /// The bundle that it has from an override.
+    pinned: Option<String>,
     fault: Option<Fault>,
     pub has_failed: bool,
     next_check_at: Instant,
@@ -85,6 +87,7 @@ impl Device {
             facts,
             runs,
             version: None,
+            pinned: None,
             fault,
             has_failed: false,
             next_check_at: Instant::now() + delay,
@@ -115,6 +118,10 @@ impl Device {
                 events.push(self.event(behaviour, &release, InstallEventKind::Installing));
                 self.installs = Some((release, version, now + behaviour.install_in));
             }
+            // An override has no release, so no gate awaits its report.
+            Ok(CheckResponse { eligible: true, target_release: None, target_bundle: bundle @ Some(_), version, .. }) => {
+                (self.runs, self.pinned, self.version) = (None, bundle, version);
+            }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Ok(_) | Err(_) => {} // It has no offer, or retries at its next check.
         }
@@ -127,6 +134,7 @@ impl Device {
             device: Some(self.key.clone()),
             release: self.runs.clone(),
             version: self.version.clone(),
+            bundle: self.pinned.clone(),
             attributes: self.facts.attributes.clone(),
             tags: self.facts.tags.iter().cloned().collect(),
             ..CheckRequest::default()
@@ -142,7 +150,7 @@ impl Device {
                 (event.kind, event.code, event.message) =
                     (InstallEventKind::Failed.into(), fault.code.to_owned(), fault.message.to_owned())
             }
-            None => (self.runs, self.version) = (Some(release), version),
+            None => (self.runs, self.version, self.pinned) = (Some(release), version, None),
         }
         event
     }

@@ -50,7 +50,7 @@ async fn a_full_promotion_completes_every_board_that_is_not_stopped() {
         site.run(&format!("deploy {},board={board} --product app --version 2.0.0 --no-wait", file.display()), 0).await;
     }
     site.run("pause app --board nuc", 0).await;
-    for completed in ["completed 2 rollouts", "completed 0 rollouts"] {
+    for completed in ["completed 2 rollouts", "nothing was changed"] {
         assert_has(&site.run("promote app --full --reason shipped", 0).await.1, &["is stopped, and is not promoted", completed]);
     }
     site.run("promote app --full --board nuc --reason shipped", 1).await;
@@ -135,5 +135,5 @@ async fn a_truncated_image_is_refused() {
     let image = site.cluster.folder.path().join("cut.swu");
     std::fs::write(&image, "07070100000001").expect("it is writable");
     let (_, stderr) = site.run(&format!("deploy {} --product app --version 2.0.0 --no-wait", image.display()), 2).await;
-    assert_has(&stderr, &["truncated or damaged"]);
+    assert_has(&stderr, &["is truncated"]);
 }

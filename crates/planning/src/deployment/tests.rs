@@ -903,8 +903,8 @@ fn a_full_promotion_of_one_environment_reaches_no_other() {
     cluster.deploy(NewRelease { stages: Some("first=0.0001,all=100".to_owned()), ..to("2.0.0", "test") });
     for _ in 0..2 {
         let release = &cluster.catalog().releases().get("web-2.0.0").unwrap().body;
-        assert_eq!(crate::promotion::to_all(cluster.catalog(), release, None), [Verb::Complete]);
-        for verb in crate::promotion::to_all(cluster.catalog(), release, Some("test")) {
+        assert_eq!(crate::promotion::to_all(cluster.catalog(), release, None).unwrap(), [Verb::Complete]);
+        for verb in crate::promotion::to_all(cluster.catalog(), release, Some("test")).unwrap() {
             cluster.transition("web-2.0.0", verb);
         }
         assert_eq!(cluster.offers(), ["2.0.0", "1.0.0", "1.0.0"]);
@@ -923,4 +923,19 @@ fn a_cohort_that_starts_with_copies_can_roll_back_its_first_release() {
     let release = &cluster.catalog().releases().get(&plan.release).unwrap().body;
     let rollback = crate::rollback::plan(cluster.catalog(), release, &Default::default(), cluster.version());
     assert_eq!(rollback.way_back.unwrap().target.as_str(), "web-1.0.0@beta");
+}
+
+#[test]
+fn a_full_promotion_does_not_open_the_stages_of_an_earlier_environment() {
+    let mut cluster = Cluster::with_versions(&["1.0.0"]);
+    for env in ["test", "prod"] {
+        cluster.deploy(NewRelease { stages: Some("first=1,all=100".to_owned()), ..to("2.0.0", env) });
+    }
+    let steps = |cluster: &Cluster| {
+        let release = &cluster.catalog().releases().get("web-2.0.0").unwrap().body;
+        crate::promotion::to_all(cluster.catalog(), release, Some("prod")).map(|steps| steps.len())
+    };
+    assert!(steps(&cluster).unwrap_err().rule.contains("other devices"));
+    cluster.transition("web-2.0.0", ADVANCE);
+    assert_eq!(steps(&cluster), Ok(2));
 }

@@ -1,6 +1,7 @@
 //! `promote`: publishes a version in another cohort or environment, or offers it to all of its own. Repeating it changes nothing.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use tidegate_client::Client;
 use tidegate_client::admin::v1::DeployAction;
@@ -11,6 +12,7 @@ use tidegate_planning::deployment::{Intent, NewRelease};
 use tidegate_planning::rollback::Selection;
 use tidegate_planning::{plural, promotion};
 
+use super::backup::abridged;
 use super::release::{boards, operation};
 use super::rollout::{ramp, reach_summary, rollout};
 use super::{apply, pause, which};
@@ -35,7 +37,9 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
     let catalog = which::catalog(client, &selection.product).await?;
     let of_boards = selection.resolve_boards(&catalog, which.board.as_deref(), None).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| selection.resolve(&catalog).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
-    let steps = |release: &Release| promotion::to_all(&catalog, release, which.env.as_deref());
+    let planned = releases.iter().map(|it| Ok((&it.id, promotion::to_all(&catalog, it, which.env.as_deref())?)));
+    let planned = planned.collect::<Result<BTreeMap<_, _>, Invalid>>().map_err(Failure::usage)?;
+    let steps = |release: &Release| planned[&release.id].clone();
     if let [one] = releases[..] {
         if steps(one) == [Verb::Complete] {
             let (on, repeat) = (pause::resolve(client, &which::only(which, one)).await?.0, IfNeeded { if_needed: true });
@@ -43,11 +47,15 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
         }
         require_promotable(one)?;
     }
-    let (live, stopped): (Vec<_>, Vec<_>) = releases.into_iter().partition(|it| promotion::is_promotable(it));
+    let (live, stopped): (Vec<_>, Vec<_>) = releases.iter().copied().partition(|it| promotion::is_promotable(it));
     stopped.iter().for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
     let active = Vec::from_iter(live.into_iter().filter(|it| it.rollout.state == RolloutState::Active && !steps(it).is_empty()));
     let devices = which.env.iter().fold("all devices".to_owned(), |all, name| format!("{all} with env={name}"));
-    if !yes.yes && !active.is_empty() {
+    if active.is_empty() {
+        let names = Vec::from_iter(releases.iter().map(|it| &it.id));
+        note(format!("nothing was changed: no stage of {} is left to open", abridged(&names)));
+        return Ok(());
+    } else if !yes.yes {
         confirm::ask(&format!("Skip the remaining stages of {}, and offer it to {devices}?", plural(active.len(), "rollout")))?;
     }
     let done = if active.iter().all(|it| steps(it) == [Verb::Complete]) { "completed" } else { "opened the last stage of" };

@@ -102,7 +102,7 @@ async fn dev_comes_up_and_its_suggestions_work_as_printed() {
     assert!(answers.windows(2).all(|pair| pair[0] == pair[1]), "nodes differ: {answers:?}");
 
     let commands: Vec<&String> = printed.iter().filter(|line| line.starts_with("  ") && !line.starts_with("  #")).collect();
-    assert_eq!(commands.len(), 4 + 9, "{printed:#?}");
+    assert_eq!(commands.len(), 5 + 9, "{printed:#?}");
     for command in commands {
         let command = &if command.ends_with(" demo") { format!("{command} --for 1s") } else { command.clone() };
         let run = Command::new("sh").args(["-c", command]).current_dir(folder.path()).output().await.expect("a shell starts");

@@ -56,7 +56,7 @@ follow_doctor() {
   done < advice
 }
 
-has_caught_up() { tidegate cluster verify && ! { tidegate doctor || true; } | grep -E 'timestamp.json.*expire|problem +clock'; }
+has_caught_up() { tidegate cluster verify && ! { tidegate doctor || true; } | grep -Ei 'timestamp.json.*expire|problem +clock'; }
 ship() {
   echo "1.$week.0" > file
   reviewed tidegate release create "1.$week.0" --product app --file file --sign keys --publish --yes &&

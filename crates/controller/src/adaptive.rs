@@ -1,5 +1,17 @@
 //! The adaptive gate. Every device has one [`Standing`]; a [`Population`] counts them; sequential tests on its slices give the verdict,
 //! and the same tests pace the roster. `docs/reference/gate-details.md` derives the error rates.
+//!
+//! Thresholds that have no constant in `limits.rs`:
+//!
+//! - **Missing.** A device is overdue for its proof counted from 7/6 of the soak plus 10 s. After completion, it has three intervals
+//!   plus five minutes from its success; one that waits to finish installing gets up to half the time that it has waited, too.
+//! - **Lost contact.** Silent devices count as missing, not failed, unless their share clearly exceeds twice that of overdue control
+//!   devices. Beside a waitlist, the release pauses if at least five new devices, and clearly more than a quarter, lose contact.
+//! - **Comparisons.** "Clearly" is p < 0.001 per look, also for the test that denies canaries their proof by time.
+//! - **Passing.** Each slice needs as many proven as pending devices. Without further evidence, more than one unfinished device
+//!   in eight holds the rollout.
+//! - **Learning.** The stop rate rises about twice as much as the tolerance. The early limit on slow installations ends once the
+//!   test rules out a fifth more unfinished ones than usual: 90 successes of 100.
 
 mod assessment;
 mod census;

@@ -37,6 +37,11 @@ fn is_read_only(command: &str) -> bool {
     .any(|verb| command.starts_with(&format!("tidegate {verb}")))
 }
 
+/// The path, from the guides, of a transcript with checks that a reader of the manual does not need.
+fn session(name: &str) -> String {
+    format!("../../tests/cluster/sessions/{name}.txt")
+}
+
 async fn follow(name: &str) {
     follow_with_flags(&[name], &[]).await;
 }
@@ -115,6 +120,8 @@ async fn installation() {
     const PAGE: &str = "install.md";
     let _permit = permit::shared().await;
     let mut text = std::fs::read_to_string(Path::new(GUIDES).join(PAGE)).expect("the guide is part of the repository");
+    let before_tokens = text.find("## Create the first token").expect("the guide has this section");
+    text.insert_str(before_tokens, include_str!("sessions/first-release.txt"));
     let mut endpoints = Vec::new();
     for node in 1..=3 {
         for base in [7_400, 7_500, 7_600] {
@@ -265,32 +272,32 @@ async fn desktop() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_os_release_in_stages() {
-    follow("os-release-in-stages.md").await;
+    follow(&session("manual-stages")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn staged_click_packages() {
-    follow("staged-click-packages.md").await;
+    follow(&session("app-after-image")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sparkle_appcast() {
-    follow("sparkle-appcast.md").await;
+    follow(&session("appcast")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn services_by_fault_domain() {
-    follow("services-by-fault-domain.md").await;
+    follow_with_flags(&["services-by-fault-domain.md", session("fault-domains").as_str()], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rollouts_that_judge_themselves() {
-    follow("rollouts-that-judge-themselves.md").await;
+    follow_with_flags(&["rollouts-that-judge-themselves.md", session("gates").as_str()], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cohorts_and_release_graphs() {
-    follow("cohorts-and-release-graphs.md").await;
+    follow_with_flags(&["cohorts-and-release-graphs.md", session("release-graphs").as_str()], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

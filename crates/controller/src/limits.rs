@@ -248,6 +248,8 @@ pub const MISSING_NAMES_MAX: usize = 10;
 pub const FAILED_NAMES_MAX: usize = 100;
 /// The devices that it reads to find them.
 pub const MISSING_SEARCH_MAX: usize = 2_000;
+/// Devices of overrides whose cohorts a status looks up. Further overrides are reported for all cohorts of their product.
+pub const STATUS_PINNED_DEVICES_MAX: usize = 1_024;
 /// Rows that one step of a query reads.
 pub const QUERY_STEP_ROWS: usize = 4_096;
 /// Devices that a search lists. It counts the others.

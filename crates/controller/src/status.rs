@@ -230,7 +230,7 @@ impl Statuses {
     }
 
     fn restrictions(&self) -> &Restrictions {
-        self.restrictions.get_or_init(|| Restrictions::of(&self.catalog, self.now))
+        self.restrictions.get_or_init(|| Restrictions::of(&self.catalog, self.health.as_ref(), self.now))
     }
 
     fn counts(&self, status: &Status<'_>, counters: Option<&Counters>) -> DeviceCounts {

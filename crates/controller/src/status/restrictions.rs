@@ -1,15 +1,19 @@
 //! An index of the holds, overrides and other releases that restrict offers, so that a status costs a few lookups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_eligibility::Reason;
+use tidegate_eligibility::{Membership, Reason};
 use tidegate_model::environment::is_within;
 use tidegate_model::{
-    BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Timestamp,
+    BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, OverrideTarget, ProductId, Release, ReleaseId,
+    RolloutState, Timestamp,
 };
 
 use super::cause::{Cause, Condition};
+use crate::fleet::Loaded;
+use crate::health::Health;
 use crate::hold_origin::HoldOrigin;
+use crate::limits::STATUS_PINNED_DEVICES_MAX;
 
 /// The restrictions that are in force.
 #[derive(Default)]
@@ -28,12 +32,12 @@ type Holds = BTreeMap<(Option<CohortId>, Cause), Condition>;
 struct ProductRestrictions {
     /// By the bundle that they are limited to.
     holds: BTreeMap<Option<BundleId>, Holds>,
-    /// By the bundle that they offer.
-    overrides: BTreeMap<BundleId, Condition>,
+    /// By the cohort of their devices, or `None` if that may be any, and by the bundle that they offer.
+    overrides: BTreeMap<(Option<CohortId>, BundleId), Condition>,
 }
 
 impl Restrictions {
-    pub(super) fn of(catalog: &Catalog, now: Timestamp) -> Self {
+    pub(super) fn of(catalog: &Catalog, health: Option<&Health>, now: Timestamp) -> Self {
         let mut index = Self::default();
         for hold in catalog.holds_without_automatic_backoffs().filter(|hold| hold.is_in_force(now)) {
             let condition = Condition { until: hold.until, ..cause_of(hold).by(ObjectRef::Hold(hold.id.clone())) };
@@ -41,15 +45,36 @@ impl Restrictions {
             let (cohort, bundle) = scope_of(catalog, hold);
             keep_longest(product.holds.entry(bundle).or_default(), (cohort, condition.cause), condition);
         }
-        for pin in catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.is_in_force(now)) {
-            let condition = Condition { until: pin.ends_at, ..Cause::Pinned.by(ObjectRef::Override(pin.id.clone())) };
-            keep_longest(&mut index.products.entry(pin.product.clone()).or_default().overrides, pin.bundle.clone(), condition);
-        }
+        index.add_overrides(catalog, health, now);
         for (origin, copies) in tidegate_eligibility::copies_of_paused(catalog) {
             index.paused_origins.extend(copies.into_iter().map(|copy| (copy, origin.clone())));
         }
         index.barriers = index.find_barriers(catalog);
         index
+    }
+
+    fn add_overrides(&mut self, catalog: &Catalog, health: Option<&Health>, now: Timestamp) {
+        let (mut memberships, mut lookups_left) = (BTreeMap::new(), STATUS_PINNED_DEVICES_MAX);
+        for pin in catalog.overrides().values().map(|stored| &stored.body).filter(|pin| pin.is_in_force(now)) {
+            let cohorts = match (&pin.target, health, catalog.products().get(&pin.product)) {
+                (OverrideTarget::Devices(keys), Some(health), Some(product)) if keys.len() <= lookups_left => {
+                    lookups_left -= keys.len();
+                    let membership = memberships.entry(&pin.product).or_insert_with(|| Membership::of(catalog, &product.body));
+                    BTreeSet::from_iter(keys.iter().map(|key| {
+                        let device = Loaded::find(catalog, health, &pin.product, key);
+                        let known = device.known();
+                        let is_known = known.record.is_some() || known.seen.is_some();
+                        membership.cohort_of(known.record, &known).filter(|_| is_known).cloned()
+                    }))
+                }
+                _ => BTreeSet::from([None]), // Its devices may be in any cohort.
+            };
+            let condition = Condition { until: pin.ends_at, ..Cause::Pinned.by(ObjectRef::Override(pin.id.clone())) };
+            let overrides = &mut self.products.entry(pin.product.clone()).or_default().overrides;
+            for cohort in cohorts {
+                keep_longest(overrides, (cohort, pin.bundle.clone()), condition.clone());
+            }
+        }
     }
 
     /// The conditions that other objects put on a release, including its bundle.
@@ -60,7 +85,8 @@ impl Restrictions {
             let holds =
                 [None, Some(release.bundle.clone())].into_iter().filter_map(|bundle| product.holds.get(&bundle)).flatten();
             let holds = holds.filter(|((cohort, _), _)| cohort.as_ref().is_none_or(covers)).map(|(_, hold)| hold);
-            let pins = product.overrides.iter().filter(|(bundle, _)| **bundle != release.bundle).map(|(_, pin)| pin);
+            let pins = product.overrides.iter().filter(|((_, bundle), _)| *bundle != release.bundle);
+            let pins = pins.filter(|((cohort, _), _)| cohort.as_ref().is_none_or(|id| *id == release.cohort)).map(|(_, pin)| pin);
             holds.chain(pins).for_each(|condition| keep_longest(&mut found, condition.cause, condition.clone()));
         }
         let releases = [(Cause::OriginPaused, &self.paused_origins), (Cause::RequiredRelease, &self.barriers)];

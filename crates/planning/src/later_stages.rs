@@ -1,6 +1,6 @@
 //! Changes the stages of a rollout that have not opened. The others are immutable.
 
-use tidegate_model::{Basis, Exposure, Gate, Policy, Ppm, RolloutState, Span, Stage};
+use tidegate_model::{Basis, Exposure, Gate, Invalid, Policy, Ppm, RolloutState, Span, Stage};
 
 use crate::RolloutView;
 
@@ -35,8 +35,8 @@ pub fn replace(view: &RolloutView<'_>, stages: &[Stage]) -> Result<Policy, &'sta
 /// The policy with percentage stages from the next one on. They keep that stage's gate, with another `bake` if one is given.
 ///
 /// # Errors
-/// As for [`replace`].
-pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Option<Span>) -> Result<Policy, &'static str> {
+/// As for [`replace`], or the first share admits no more devices than the open stage.
+pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Option<Span>) -> Result<Policy, Invalid> {
     let policy = view.policy();
     let gate = policy.stages.get(opened(view)).and_then(|stage| stage.gate.clone());
     let gate = gate
@@ -47,7 +47,25 @@ pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Optio
             if *share == Ppm::EVERYBODY { Exposure::All } else { Exposure::Percent { share: *share, basis: Basis::Hash } };
         Stage { name: name.clone(), exposure, gate: gate.clone(), ..Stage::everybody() }
     };
-    replace(view, &Vec::from_iter(shares.iter().map(stage)))
+    let edited = replace(view, &Vec::from_iter(shares.iter().map(stage))).map_err(|rule| Invalid::new("stages", "", rule))?;
+    shares.first().map_or(Ok(()), |(name, share)| require_growth(view, name, *share))?;
+    Ok(edited)
+}
+
+/// Shares are cumulative, so the next stage must exceed the open one, or admit everybody.
+fn require_growth(view: &RolloutView<'_>, name: &str, share: Ppm) -> Result<(), Invalid> {
+    let policy = view.policy();
+    let Some(open) = opened(view).checked_sub(1).and_then(|index| policy.stages.get(index)) else { return Ok(()) };
+    let admitted = match open.exposure {
+        Exposure::All => Some(Ppm::EVERYBODY),
+        Exposure::Percent { share, .. } => Some(share),
+        Exposure::Ramp(_) => view.release.share(&open.exposure, view.as_of),
+        Exposure::Count(_) | Exposure::Tags(_) | Exposure::Proven(_) => None,
+    };
+    admitted.filter(|admitted| share <= *admitted && share != Ppm::EVERYBODY).map_or(Ok(()), |admitted| {
+        let rule = format!("must exceed the {admitted}% of stage {}, which is already open", open.name);
+        Err(Invalid::new("stages", format!("{name}={share}"), rule))
+    })
 }
 
 /// The stages that have not opened, as `pilot=10,all=100`; `None` unless all are percentages.

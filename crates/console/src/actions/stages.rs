@@ -3,7 +3,7 @@
 use tidegate_model::{Exposure, Spec, Stage};
 use tidegate_planning::staging::parse_stages;
 use tidegate_planning::{RolloutView, later_stages};
-use tidegate_replica::{RequestError, Result};
+use tidegate_replica::Result;
 
 use super::plan::{Dialog, Plan, duration};
 use crate::context::Context;
@@ -21,8 +21,7 @@ pub fn edit(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
         return Ok(None);
     }
     let shares = parse_stages(&stages).map_err(invalid("stages"))?;
-    let policy = later_stages::with_shares(&view, &shares, duration("bake", &bake)?)
-        .map_err(|cause| RequestError::field("stages", "", cause))?;
+    let policy = later_stages::with_shares(&view, &shares, duration("bake", &bake)?).map_err(invalid("stages"))?;
     let name = |stage: &Stage| match stage.exposure {
         Exposure::Percent { share, .. } => format!("{} ({share}%)", stage.name),
         _ => stage.name.clone(), // Its size is no fixed share.

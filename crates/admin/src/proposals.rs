@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_eligibility::Reason;
 use tidegate_machine::State;
 use tidegate_model::{
     Catalog, Command, Exposure, JoinRole, Object, ObjectRef, Permit, ProductChange, ProductId, Proposal, ProposalState,
@@ -74,7 +75,7 @@ impl Admin {
                         .map_or_else(|error| vec![format!("cannot count the devices: {error}")], |counted| reach(&counted.value)),
                 );
             }
-            Err(error) => response.effects.push(format!("it cannot be approved now: {}: {error}", error.code())),
+            Err(error) => response.effects.push(format!("it cannot be approved now: {error}")),
         }
         Ok(response)
     }
@@ -167,8 +168,10 @@ fn reach(counts: &FleetComparison) -> Vec<String> {
     let total =
         format!("the offer changes at once for {} of {}{later}", counts.changed(), plural(counts.devices, "known device"));
     let moves = counts.moves.iter().filter(|((before, after), _)| before != after).map(|((before, after), devices)| {
-        let [before, after] =
-            [before, after].map(|(offer, code)| format!("{} ({code})", offer.as_deref().unwrap_or("no update")));
+        let [before, after] = [before, after].map(|(offer, code)| {
+            let why = Reason::parse(code).map_or(*code, Reason::meaning);
+            format!("{} ({why})", offer.as_deref().unwrap_or("no update"))
+        });
         format!("{}: from {before} to {after}", plural(*devices, "device"))
     });
     [total].into_iter().chain(moves).collect()

@@ -6,7 +6,9 @@ use std::future::ready;
 use futures_util::StreamExt as _;
 use futures_util::stream::{self, BoxStream};
 use tidegate_controller::KnownDevice;
-use tidegate_controller::scans::{Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan};
+use tidegate_controller::scans::{
+    Census, CensusScan, Found, Hit, Matcher, Overview, OverviewScan, Query, Search, SortBy, Timeline, TimelineScan,
+};
 use tidegate_model::{DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{CheckRequest, CheckResponse, InstallEventKind};
@@ -33,6 +35,13 @@ impl Admin {
             own.troubles.retain(|release, _| view.catalog.releases().contains_key(release));
         }
         Ok(scanned)
+    }
+
+    /// The devices of a product, by their cohort and their release.
+    pub async fn census(&self, caller: &Caller, view: &View, product: &ProductId, demand: Demand) -> Result<Scanned<Census>> {
+        let node = self.authorize_for(caller, Action::ReadFleet, Some(product.as_str()))?;
+        let rows = view.health.usage(product).devices;
+        node.scans.get(format!("census {product}"), (demand, rows), ready(Ok(CensusScan::new(product.clone())))).await
     }
 
     /// The attempts at a release, over time and by model.

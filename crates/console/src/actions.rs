@@ -3,6 +3,7 @@
 //! An action declares its fields and returns a [`Plan`]. The page shows a dry run of it, and carries the exact command in a `Ticket`.
 //! Submitting the page executes that ticket, unless a field was edited: then the user gets a new preview. Only [`pause()`] skips this.
 
+mod boards;
 mod cohort;
 mod create;
 mod deployment;
@@ -35,7 +36,7 @@ pub use self::preview::impact_fragment;
 use self::ticket::Ticket;
 pub use self::upload::read_upload;
 use crate::context::Context;
-use crate::response::{Page, Reply, status_of};
+use crate::response::{Page, Reply, explain, status_of};
 use crate::widgets::Form;
 use crate::{pages, text};
 
@@ -54,15 +55,18 @@ struct ActionPage<'a> {
 
 type Planner = fn(&Context<'_>, &mut Dialog<'_>) -> Result<Option<Plan>>;
 
-pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply> {
-    let (planner, section): (Planner, _) = match name {
-        // Its planner waits for the cluster, and is called below.
+/// The planner of an action, and its section of the navigation.
+fn find(name: &str) -> Result<(Planner, &'static str)> {
+    let found: (Planner, _) = match name {
+        // Its planner waits for the cluster, so `handle` calls it.
         "prune" => (|_, _| Ok(None), "/releases"),
         "publish" | "resume" | "advance" | "complete" | "approve" | "withdraw" | "discard" | "disable" | "enable" | "promote" => {
             (rollout::transition, "/rollouts")
         }
         "widen" => (widen::plan, "/rollouts"),
         "rollback" => (rollback::plan, "/rollouts"),
+        "resume-boards" => (boards::resume, "/releases"),
+        "rollback-boards" => (boards::roll_back, "/releases"),
         "recall" => (rollout::recall, "/releases"),
         "create" => (create::release, "/releases"),
         "cohort" => (cohort::create, "/releases"),
@@ -81,6 +85,11 @@ pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply
         "transfer" | "drain" | "undrain" => (nodes::plan, "/cluster"),
         _ => return Err(RequestError::NotFound("this action".to_owned(), None)),
     };
+    Ok(found)
+}
+
+pub async fn handle(cx: &Context<'_>, name: &str, is_post: bool) -> Result<Reply> {
+    let (planner, section) = find(name)?;
     cx.admin.permit(cx.caller, if section == "/cluster" { Action::ManageCluster } else { Action::WriteCatalog })?;
     let dialog = Dialog {
         name,
@@ -163,7 +172,7 @@ impl ActionPage<'_> {
                     .errors
                     .push(format!("This product publishes only signed files, and the console has no key. {advice}."));
             }
-            _ => return self.errors.push(format!("{}: {error}", error.code())), // It concerns no field.
+            _ => return self.errors.push(explain(error)), // It concerns no field.
         };
         for field in fields {
             let message = if field.value.is_empty() {

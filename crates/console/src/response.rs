@@ -15,6 +15,7 @@ use tidegate_model::Digest;
 use tidegate_replica::{ErrorClass, RequestError, Result};
 
 use crate::params::Params;
+use crate::text;
 use crate::widgets::Html;
 
 pub type Response = http::Response<UnsyncBoxBody<Bytes, RequestError>>;
@@ -91,6 +92,18 @@ impl Page {
         };
         let body = ErrorPage { title, message, typed: form.0.iter().filter(is_typed).collect() };
         Self { status, is_live: false, ..Self::new(title, "", &body, "") }
+    }
+}
+
+/// An error in sentences, without its code.
+pub fn explain(error: &RequestError) -> String {
+    let message = text::sentence(&error.to_string());
+    match error.code() {
+        _ if matches!(error, RequestError::Forbidden { .. }) => format!("Token {error}."),
+        "REQUEST_ID_REUSED" => "This form was already submitted, so nothing more was done.".to_owned(),
+        "ILLEGAL_TRANSITION" => format!("This is not possible in the current state, or is already done. {message}"),
+        "CONFLICT" => format!("The state has changed since this page was loaded. {message}"),
+        _ => message,
     }
 }
 

@@ -17,9 +17,9 @@ use crate::guards::{self, Cookie, header};
 use crate::limits::{FORM_BYTES_MAX, SIGN_IN_BYTES_MAX};
 use crate::options::{Console, Options};
 use crate::params::{Params, body_parts, collect};
-use crate::response::{ASSETS_VERSION, HTML, Page, Reply, Response, TEXT, asset, plain, status_of};
+use crate::response::{ASSETS_VERSION, HTML, Page, Reply, Response, TEXT, asset, explain, plain, status_of};
 use crate::widgets::Html;
-use crate::{actions, pages, sign_in, text};
+use crate::{actions, pages, sign_in};
 
 /// Our script sets this header to `refresh` or `submit`.
 const SCRIPT: &str = "tidegate-request";
@@ -91,14 +91,7 @@ async fn exchange(console: &Console, request: Request<Incoming>) -> Response {
         params: Params::default(),
         warnings: Vec::new(),
     };
-    let reply = exchange.handle(body).await.unwrap_or_else(|error| {
-        let message = if matches!(error, RequestError::Forbidden { .. }) {
-            format!("Token {error}.")
-        } else {
-            text::sentence(&error.to_string())
-        };
-        exchange.error(status_of(&error), &message)
-    });
+    let reply = exchange.handle(body).await.unwrap_or_else(|error| exchange.error(status_of(&error), &explain(&error)));
     let mut response = exchange.frame(reply);
     new_browser.iter().for_each(|value| Cookie::Browser.set(&console.options, response.headers_mut(), value));
     response
@@ -219,7 +212,7 @@ async fn route(cx: &Context<'_>, is_post: bool) -> Result<Reply> {
         (false, ["devices.csv"]) => return pages::devices::export(cx).await,
         (false, ["device"]) => pages::device::page(cx).await?,
         (false, ["releases"]) => pages::releases::products(cx),
-        (false, ["releases", product]) => pages::releases::page(cx, product)?,
+        (false, ["releases", product]) => pages::releases::page(cx, product).await?,
         (false, ["holds"]) => pages::holds::page(cx),
         (false, ["changes"]) => pages::changes::list(cx)?,
         (false, ["changes", id]) => pages::changes::page(cx, id).await?,

@@ -91,18 +91,34 @@ pub struct Button {
     label: &'static str,
     /// What it acts on, for screen readers.
     subject: String,
-    /// `None` pauses the subject.
-    href: Option<String>,
+    target: Target,
     is_primary: bool,
+}
+
+enum Target {
+    Link(String),
+    /// The field and the value that it submits to `/pause`.
+    Pause(&'static str, String),
 }
 
 impl Button {
     pub fn link(label: &'static str, subject: &str, href: String) -> Self {
-        Self { label, subject: subject.to_owned(), href: Some(href), is_primary: false }
+        Self { label, subject: subject.to_owned(), target: Target::Link(href), is_primary: false }
     }
 
     pub fn pause(release: &str) -> Self {
-        Self { label: "Pause", subject: release.to_owned(), href: None, is_primary: false }
+        Self {
+            label: "Pause",
+            subject: release.to_owned(),
+            target: Target::Pause("release", release.to_owned()),
+            is_primary: false,
+        }
+    }
+
+    /// Pauses all boards that have the version of `release`.
+    pub fn pause_boards(subject: &str, release: &str) -> Self {
+        let target = Target::Pause("boards", release.to_owned());
+        Self { label: "Pause all boards", subject: subject.to_owned(), target, is_primary: false }
     }
 
     pub fn primary(self) -> Self {

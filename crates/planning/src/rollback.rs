@@ -1,6 +1,6 @@
 //! Finds the release that an operator means by a product, and plans its rollback for the cluster's version.
 
-mod boards;
+pub mod boards;
 
 use std::collections::BTreeSet;
 

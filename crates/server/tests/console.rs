@@ -1,6 +1,7 @@
 //! The web console, over HTTP.
 
 mod actions;
+mod boards;
 pub mod browser;
 mod guards;
 mod pages;

@@ -10,6 +10,9 @@ use crate::response::Reply;
 
 /// Stops the offers of a release, whatever has happened to it since the button was shown.
 pub async fn pause(admin: &Admin, caller: &Caller, params: &Params) -> Result<Reply> {
+    if let Some(id) = params.optional("boards") {
+        return super::boards::pause(admin, caller, ReleaseId::new(id).map_err(invalid("boards"))?).await;
+    }
     let id = ReleaseId::new(params.get("release")).map_err(invalid("release"))?;
     let execute = |verb| admin.execute(caller, "", Command::Transition(Transition::new(id.clone(), verb)));
     let notice = match execute(Verb::Pause).await {

@@ -24,8 +24,10 @@ pub struct Dialog<'a> {
 
 #[derive(Default)]
 pub struct Plan {
-    /// `None` for an operation on a node.
+    /// `None` for an operation on a node, or if it has `parts`.
     pub command: Option<Command>,
+    /// Commands that succeed or fail independently. Their devices are not counted.
+    pub parts: Vec<Command>,
     /// The command followed by the automatic step that it allows. If set, devices are counted for this one.
     pub consequence: Option<Command>,
     /// The label of the button.
@@ -43,6 +45,12 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Executes one or more independent commands.
+    pub fn of_parts(mut parts: Vec<Command>) -> Self {
+        let command = if parts.len() == 1 { parts.pop() } else { None };
+        Self { command, parts, ..Self::default() }
+    }
+
     /// Applies specs, each on condition that its object is as the user sees it.
     pub fn apply(cx: &Context<'_>, verb: &'static str, specs: Vec<Spec>) -> Self {
         let documents: Vec<Document> =

@@ -6,13 +6,13 @@ use askama::Template;
 use http::StatusCode;
 use tidegate_admin::Scanned;
 use tidegate_eligibility::Reason;
-use tidegate_model::{CatalogChange, Command, Object, RolloutState};
+use tidegate_model::{CatalogChange, Command, Object, ObjectRef, RolloutState};
 use tidegate_planning::RolloutView;
 use tidegate_planning::comparison::{Decision, FleetComparison};
 use tidegate_planning::reach::Reach;
 use tidegate_proto::admin::v1::GetStatusRequest;
 use tidegate_proto::types::v1 as types;
-use tidegate_replica::{DryRun, Result};
+use tidegate_replica::{DryRun, RequestError, Result};
 
 use super::plan::{Dialog, Plan};
 use super::ticket::{self, Ticket};
@@ -61,11 +61,7 @@ impl Preview {
         let mut preview = Self { plan, ..Self::default() };
         if let Some(command) = preview.plan.command.clone() {
             let run = cx.admin.preview(cx.caller, command.clone()).await?;
-            let objects = run.changes.iter().map(CatalogChange::reference).chain(preview.plan.depends_on.iter().cloned());
-            for object in objects {
-                let version = run.before.catalog().get(&object).map_or(0, |object| object.version());
-                ticket.revisions.push(types::ObjectOutcome { object: Some((&object).into()), version, effect: 0 });
-            }
+            ticket.revisions = revisions(&run, &preview.plan.depends_on);
             let mut counted = (command, run.clone());
             // If the later step cannot be tried yet, the action itself is still possible.
             if let Some(consequence) = preview.plan.consequence.take()
@@ -75,10 +71,33 @@ impl Preview {
             }
             preview.describe(&run, ticket.consequence.is_some());
             preview.count(cx, &counted.0, &counted.1).await;
+        } else if !preview.plan.parts.is_empty() {
+            ticket.parts = preview.try_parts(cx, &ticket.request_id).await?;
         } else {
             ticket.leader = cx.admin.get_status(cx.caller, GetStatusRequest {}).await?.leader;
         }
         Ok(Self { ticket: ticket::encode(&ticket), ..preview })
+    }
+
+    /// Returns a ticket for each part that is possible. Fails if none is.
+    async fn try_parts(&mut self, cx: &Context<'_>, request_id: &str) -> Result<Vec<Ticket>> {
+        let (mut tickets, mut refusal) = (Vec::new(), None);
+        for (number, part) in std::mem::take(&mut self.plan.parts).into_iter().enumerate() {
+            let (command, core_command) = tidegate_proto::convert::command_out(&part);
+            match cx.admin.preview(cx.caller, part).await {
+                Ok(run) => {
+                    self.describe(&run, false);
+                    let (request_id, revisions) = (format!("{request_id}-{number}"), revisions(&run, &[]));
+                    tickets.push(Ticket { command, core_command, request_id, revisions, ..Ticket::default() });
+                }
+                Err(error @ RequestError::Rejected(_)) => {
+                    self.warnings.push(format!("one board is left out: {error}."));
+                    refusal = Some(error);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        refusal.filter(|_| tickets.is_empty()).map_or(Ok(tickets), Err)
     }
 
     async fn count(&mut self, cx: &Context<'_>, command: &Command, run: &DryRun) {
@@ -96,13 +115,14 @@ impl Preview {
     }
 
     fn describe(&mut self, run: &DryRun, counts_consequence: bool) {
-        self.changed = run.changes.len();
-        self.plan.effects.extend(run.review_notice().map(|notice| text::sentence(&notice)));
+        self.changed += run.changes.len();
+        let review = run.review_notice().map(|notice| text::sentence(&notice)).filter(|it| !self.plan.effects.contains(it));
+        self.plan.effects.extend(review);
         let warnings = run.outcome.warnings.iter().filter(|warning| warning.code != "NOTHING_TO_CLEAR");
-        self.warnings = warnings.map(|warning| warning.message.clone()).collect();
+        self.warnings.extend(warnings.map(|warning| warning.message.clone()));
         let opened = run.impact.opens_to_all.iter().take(SUMMARY_ROWS);
         self.warnings.extend(opened.map(|release| format!("no stage will limit {release}: its entire cohort can take it.")));
-        for name in run.changes.iter().take(PAGE_ROWS).map(CatalogChange::reference) {
+        for name in run.changes.iter().take(PAGE_ROWS - self.diffs.len()).map(CatalogChange::reference) {
             let (before, after) = (run.before.catalog().get(&name), run.after.get(&name));
             self.diffs.push(Diff::of(&name, before.as_ref(), after.as_ref()));
             if let Some(Object::Release(stored)) = after.filter(|_| !counts_consequence) {
@@ -110,6 +130,15 @@ impl Preview {
             }
         }
     }
+}
+
+/// The current revisions of the objects that a dry run changes, and of `others`.
+fn revisions(run: &DryRun, others: &[ObjectRef]) -> Vec<types::ObjectOutcome> {
+    let revision = |object: ObjectRef| {
+        let version = run.before.catalog().get(&object).map_or(0, |object| object.version());
+        types::ObjectOutcome { object: Some((&object).into()), version, effect: 0 }
+    };
+    run.changes.iter().map(CatalogChange::reference).chain(others.iter().cloned()).map(revision).collect()
 }
 
 /// Whom a running rollout admits.

@@ -1,7 +1,8 @@
 //! The rollback of a release.
 
+use tidegate_machine::rollback::Plan as WayBack;
 use tidegate_model::withdrawal::{self, Withdrawal};
-use tidegate_model::{Release, RolloutState};
+use tidegate_model::{Release, ReleaseId, RolloutState};
 use tidegate_planning::rollback::{self, Options};
 use tidegate_replica::{RequestError, Result};
 
@@ -11,35 +12,19 @@ use crate::text::{self, flag, switch};
 
 pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
     "Roll back".clone_into(&mut dialog.title);
-    let release @ Release { id, product, rollout, .. } = &super::rollout::subject(cx, dialog)?.body;
-    let to =
-        dialog.form.text("to", "To version", "", "Optional; the default is the last version that was healthy for these devices.");
-    let catalog = &cx.view.catalog;
-    let is_halted = |id: &_| catalog.releases().get(id).is_some_and(|copy| withdrawal::is_halted(&copy.body.rollout));
-    let is_suspect = |other: &Release| other.product == *product && Withdrawal::of(&other.rollout) == Some(Withdrawal::Suspect);
-    let acknowledge = (withdrawal::is_halted(rollout)
-        || tidegate_eligibility::copies(catalog, id).iter().any(is_halted)
-        || catalog.releases().values().any(|other| is_suspect(&other.body)))
-        && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
-    let options = Options { to: Some(to.clone()).filter(|to| !to.is_empty()), acknowledge, ..Options::default() };
+    let release @ Release { id, product, .. } = &super::rollout::subject(cx, dialog)?.body;
+    let options = options(cx, dialog, &[release]);
     let plan = rollback::plan(&cx.view.catalog, release, &options, cx.admin.write_version(cx.caller)?);
     let (verb, effect) = match &plan.way_back {
-        Ok(way) => {
-            let running = way.releases.iter().filter_map(|id| cx.view.catalog.releases().get(id)).map(|it| cx.running(&it.body));
-            let is_withdrawn =
-                |id| catalog.releases().get(id).is_some_and(|it| it.body.rollout.state == RolloutState::RolledBack);
-            let withdrawn = way.releases.iter().filter(|other| *other == id || !is_withdrawn(*other));
-            let names: Vec<_> = withdrawn.map(ToString::to_string).collect();
-            let (names, devices, target) = (names.join(" and "), text::count(running.sum(), "device"), &way.target);
-            ("Roll back", format!("This withdraws {names} for good, and sends {devices} back to {target}."))
-        }
+        Ok(way) => ("Roll back", effect(cx, release, way)),
         Err(refusal) if plan.command.is_none() => return Err(RequestError::field("to", "", refusal.to_string())),
         Err(refusal) => {
             dialog.title = format!("Stop {id}");
             ("Only stop it", format!("Its devices cannot go back: {refusal}."))
         }
     };
-    let flags = flag("version", id.as_str()) + &flag("to", &to) + &switch("acknowledge", acknowledge);
+    let flags =
+        flag("version", id.as_str()) + &flag("to", &options.to.unwrap_or_default()) + &switch("acknowledge", options.acknowledge);
     Ok(Some(Plan {
         verb,
         is_permanent: plan.way_back.is_ok(),
@@ -48,4 +33,28 @@ pub fn plan(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>> {
         command: plan.command,
         ..Plan::default()
     }))
+}
+
+/// Declares the fields for a rollback of these releases.
+pub(super) fn options(cx: &Context<'_>, dialog: &mut Dialog<'_>, releases: &[&Release]) -> Options {
+    let to =
+        dialog.form.text("to", "To version", "", "Optional; the default is the last version that was healthy for these devices.");
+    let catalog = &cx.view.catalog;
+    let is_halted = |id: &ReleaseId| catalog.releases().get(id).is_some_and(|it| withdrawal::is_halted(&it.body.rollout));
+    let has_halted = |it: &&Release| is_halted(&it.id) || tidegate_eligibility::copies(catalog, &it.id).iter().any(is_halted);
+    let is_suspect = |other: &Release| {
+        Withdrawal::of(&other.rollout) == Some(Withdrawal::Suspect) && releases.iter().any(|it| it.product == other.product)
+    };
+    let acknowledge = (releases.iter().any(has_halted) || catalog.releases().values().any(|other| is_suspect(&other.body)))
+        && dialog.form.checkbox("acknowledge", "Continue, although the old version has failed");
+    Options { to: Some(to).filter(|to| !to.is_empty()), acknowledge, ..Options::default() }
+}
+
+/// What the rollback of a release does, in words.
+pub(super) fn effect(cx: &Context<'_>, release: &Release, way: &WayBack) -> String {
+    let releases = || way.releases.iter().filter_map(|id| cx.view.catalog.releases().get(id)).map(|stored| &stored.body);
+    let withdrawn = releases().filter(|other| other.id == release.id || other.rollout.state != RolloutState::RolledBack);
+    let names = Vec::from_iter(withdrawn.map(|other| other.id.as_str())).join(" and ");
+    let devices = text::count(releases().map(|other| cx.running(other)).sum(), "device");
+    format!("This withdraws {names} for good, and sends {devices} back to {}.", way.target)
 }

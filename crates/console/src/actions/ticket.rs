@@ -13,7 +13,8 @@ use tidegate_replica::{RequestError, Result, codec};
 use super::nodes;
 use crate::context::Context;
 use crate::params::Params;
-use crate::response::Reply;
+use crate::response::{Reply, explain};
+use crate::text;
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Ticket {
@@ -40,6 +41,9 @@ pub struct Ticket {
     /// Instead of `command`.
     #[prost(message, optional, tag = "9")]
     pub core_command: Option<tidegate_proto::storage::v1::CoreCommand>,
+    /// Instead of a command: those of several boards, each with its own request id and revisions.
+    #[prost(message, repeated, tag = "10")]
+    pub parts: Vec<Ticket>,
 }
 
 impl Ticket {
@@ -68,24 +72,57 @@ impl Ticket {
     }
 
     pub async fn execute(self, cx: &Context<'_>, action: &str, reason: &str) -> Result<Reply> {
-        if self.command.is_none() && self.core_command.is_none() {
+        if !self.parts.is_empty() {
+            return self.execute_parts(cx, action, reason).await;
+        } else if self.command.is_none() && self.core_command.is_none() {
             nodes::execute(cx, action, self.leader).await?;
             cx.admin.record_reason(cx.caller, &self.request_id, reason).await?;
         } else {
-            let mut command = self.command()?;
-            if let ("hold" | "freeze" | "window", Command::Apply(documents)) = (action, &mut command) {
-                for Document { spec, .. } in documents {
-                    let Spec::Hold(hold) = spec else { continue };
-                    hold.reason = reason.to_owned();
-                }
-            }
-            let revisions = self.revisions.into_iter().map(|seen| Ok((codec::reference_in(seen.object)?, seen.version)));
-            let revisions = revisions.collect::<Result<_>>()?;
-            cx.admin
-                .confirm(cx.caller, Confirmation { command, request_id: self.request_id, revisions, reason: reason.to_owned() })
-                .await?;
+            self.confirm(cx, action, reason).await?;
         }
         Ok(Reply::Redirect { to: self.next, notice: format!("Done: {}.", self.title), session: None })
+    }
+
+    /// A part that is rejected does not hold up the others. After any other failure, a retry executes those that are missing.
+    async fn execute_parts(self, cx: &Context<'_>, action: &str, reason: &str) -> Result<Reply> {
+        let (mut proposed, mut rejections) = (0, Vec::new());
+        for part in &self.parts {
+            match part.confirm(cx, action, reason).await {
+                Err(error) if error.code() == "REVIEW_REQUIRED" => proposed += 1,
+                Err(error @ RequestError::Rejected(_)) => rejections.push(error),
+                result => result?,
+            }
+        }
+        let (to, notice) = match rejections.first() {
+            Some(first) if rejections.len() == self.parts.len() => return Err(first.clone()),
+            Some(first) => {
+                let (accepted, all) = (self.parts.len() - rejections.len(), self.parts.len());
+                let message = format!("only {accepted} of {all} boards accepted this. {} Review it again.", explain(first));
+                return Err(RequestError::field("boards", "", message));
+            }
+            None if proposed > 0 => {
+                let changes = text::count(proposed, "change");
+                (
+                    "/changes".to_owned(),
+                    format!("Proposed {changes}. Any stops are already in effect. The rest waits for a reviewer."),
+                )
+            }
+            None => (self.next, format!("Done: {}.", self.title)),
+        };
+        Ok(Reply::Redirect { to, notice, session: None })
+    }
+
+    async fn confirm(&self, cx: &Context<'_>, action: &str, reason: &str) -> Result<()> {
+        let mut command = self.command()?;
+        if let ("hold" | "freeze" | "window", Command::Apply(documents)) = (action, &mut command) {
+            for Document { spec, .. } in documents {
+                let Spec::Hold(hold) = spec else { continue };
+                hold.reason = reason.to_owned();
+            }
+        }
+        let revisions = self.revisions.iter().map(|seen| Ok((codec::reference_in(seen.object.clone())?, seen.version)));
+        let (request_id, revisions) = (self.request_id.clone(), revisions.collect::<Result<_>>()?);
+        cx.admin.confirm(cx.caller, Confirmation { command, request_id, revisions, reason: reason.to_owned() }).await.map(drop)
     }
 }
 

@@ -1,59 +1,98 @@
 //! The summary of a product: what each cohort runs, how healthy that is, and how the versions have spread.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
+mod adoption;
+mod placement;
 
+use std::collections::BTreeSet;
+
+use tidegate_controller::scans::Census;
 use tidegate_machine::lifecycle::Action;
-use tidegate_model::{Product, Release, RolloutState, Span, Timestamp};
-use tidegate_planning::{graph, overview};
+use tidegate_model::{CohortId, Product, Release, RolloutState};
+use tidegate_planning::overview::{self, Line};
+use tidegate_planning::rollback::boards;
 
+pub use self::adoption::adoption;
+use self::placement::Placement;
 use super::summary;
 use crate::context::Context;
 use crate::limits::PAGE_ROWS;
 use crate::params::link;
 use crate::text;
-use crate::widgets::{Bar, Button, Cell, Table, TimelineChart, VERSION_TONES};
+use crate::widgets::{Badge, Bar, Button, Cell, Table, Tone};
 
-const ADOPTION_PERIOD: Span = Span::from_days(30);
-
-pub fn cohorts(cx: &Context<'_>, product: &Product) -> Table {
+/// A row for each version in each cohort.
+pub fn cohorts(cx: &Context<'_>, product: &Product, census: &Census) -> Table {
     let mut table =
         Table::new("Cohorts", &["Version", "State", "Devices", "Installations", "Actions"], "No release is published.");
-    let (index, counts) = (cx.index(), BTreeMap::from_iter(cx.view.health.current_versions(&product.id)));
-    let (total, devices) = (counts.values().sum(), |release: &Release| counts.get(&Some(&release.id)).copied().unwrap_or(0));
-    let lines =
-        overview::lines(&cx.view.catalog, index.of_product(&product.id), devices, |release| summary::label(&cx.status(release)));
-    let has_other_cohort = cx.cohorts(&product.id).len() > 1;
+    let (index, catalog, total) = (cx.index(), &cx.view.catalog, census.values().sum());
+    let placement = Placement::of(catalog, index.of_product(&product.id), census);
+    let devices = |release: &Release| placement.own.get(&release.id).copied().unwrap_or(0);
+    let lines = overview::lines(catalog, index.of_product(&product.id), devices, |release| summary::label(&cx.status(release)));
+    let (has_other_cohort, mut versions, mut rows) = (cx.cohorts(&product.id).len() > 1, BTreeSet::new(), Vec::new());
     for line in lines.iter().take(PAGE_ROWS) {
-        let (first, mut outcomes) = (line.releases[0], [0; 3]);
-        for own in line.releases.iter().filter_map(|release| cx.status(release).outcomes()) {
-            outcomes = [outcomes[0] + own.succeeded, outcomes[1] + own.failed, outcomes[2] + own.running];
+        let first = line.releases[0];
+        let mut own = if line.releases.len() == 1 { buttons(cx, first, has_other_cohort) } else { Vec::new() };
+        // Boards in different states have a row each.
+        if cx.may_write() && versions.insert((line.cohort, line.version)) {
+            own.extend(board_buttons(cx, line));
         }
-        let (href, buttons) = match line.releases[..] {
-            [one] => (summary::rollout_link(&one.id), buttons(cx, one, has_other_cohort)),
-            _ => (
-                link(
-                    "/rollouts",
-                    &[("product", product.id.as_str()), ("q", first.id.as_str().rsplit_once(':').map_or("", |it| it.0))],
-                ),
-                Vec::new(),
-            ),
-        };
-        let (badge, share) = (
-            summary::badge(cx, first),
-            format!("{} ({} of all)", text::number(line.devices), text::percent(line.devices, total)),
-        );
-        let cells = [
-            Cell::text(line.version).link(href).note(line.place()),
-            Cell::badge(&badge),
-            Cell::bar(&Bar::new(&[(badge.tone, line.devices)], total)).note(share),
-            summary::outcomes_cell(outcomes, 0),
-            Cell::buttons(buttons),
-        ];
-        table.row(&first.id, cells);
+        rows.push((Some(line.cohort), first.id.to_string(), cells(cx, line, total, own)));
     }
-    table.mention_rest(lines.len());
+    for (&(cohort, version), &devices) in placement.foreign.iter().take(PAGE_ROWS) {
+        let place = cohort.map_or("No cohort", CohortId::as_str);
+        let cells = [
+            Cell::text(version).note(place),
+            Cell::badge(&Badge::new(Tone::Neutral, "Not published here")),
+            share_cell(Tone::Neutral, devices, total),
+            Cell::default(),
+            Cell::buttons(None),
+        ];
+        rows.push((cohort, format!("{place}/{version}"), cells));
+    }
+    rows.sort_by_key(|(cohort, ..)| (cohort.is_none(), *cohort));
+    rows.into_iter().take(PAGE_ROWS).for_each(|(_, key, cells)| table.row(key, cells));
+    table.mention_rest(lines.len() + placement.foreign.len());
     table
+}
+
+fn cells(cx: &Context<'_>, line: &Line<'_>, total: u64, buttons: Vec<Button>) -> [Cell; 5] {
+    let (first, mut outcomes) = (line.releases[0], [0; 3]);
+    for own in line.releases.iter().filter_map(|release| cx.status(release).outcomes()) {
+        outcomes = [outcomes[0] + own.succeeded, outcomes[1] + own.failed, outcomes[2] + own.running];
+    }
+    let href = if line.releases.len() == 1 {
+        summary::rollout_link(&first.id)
+    } else {
+        link("/rollouts", &[("product", first.product.as_str()), ("q", first.id.as_str().rsplit_once(':').map_or("", |it| it.0))])
+    };
+    let badge = summary::badge(cx, first);
+    [
+        Cell::text(line.version).link(href).note(line.place()),
+        Cell::badge(&badge),
+        share_cell(badge.tone, line.devices, total),
+        summary::outcomes_cell(outcomes, 0),
+        Cell::buttons(buttons),
+    ]
+}
+
+fn share_cell(tone: Tone, devices: u64, total: u64) -> Cell {
+    let share = format!("{} ({} of all)", text::number(devices), text::percent(devices, total));
+    Cell::bar(&Bar::new(&[(tone, devices)], total)).note(share)
+}
+
+/// The actions for all boards of a version, if it has several.
+fn board_buttons(cx: &Context<'_>, line: &Line<'_>) -> Vec<Button> {
+    let (id, subject) = (line.releases[0].id.as_str(), format!("of {} in {}", line.version, line.cohort));
+    let all = boards::of_version(&cx.view.catalog, line.releases[0]).unwrap_or_default();
+    let has = |state| all.iter().any(|release| release.rollout.state == state);
+    let is_current = all.iter().any(|release| release.next.is_none() && release.rollout.state != RolloutState::RolledBack);
+    let preview = |label, path| Button::link(label, &subject, link(path, &[("release", id)]));
+    let buttons = [
+        has(RolloutState::Active).then(|| Button::pause_boards(&subject, id)),
+        has(RolloutState::Paused).then(|| preview("Resume all boards", "/actions/resume-boards")),
+        is_current.then(|| preview("Roll back all boards", "/actions/rollback-boards")),
+    ];
+    buttons.into_iter().flatten().filter(|_| all.len() > 1).collect()
 }
 
 /// What a release manager does with the latest release of a cohort.
@@ -70,28 +109,4 @@ fn buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<B
         Some(Button::link("Roll back", id, link("/actions/rollback", &[("release", id)]))),
     ];
     buttons.into_iter().flatten().collect()
-}
-
-/// The newest versions that devices have run in the period, summed over cohorts and boards.
-pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
-    let (health, catalog, now) = (&cx.view.health, &cx.view.catalog, cx.view.now);
-    let since = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(ADOPTION_PERIOD.as_millis()));
-    let past = health.past_versions(&product.id, since);
-    let past = past.iter().map(|change| (change.at().clamp(since, now), change.runs.as_ref(), change.devices));
-    let mut changes =
-        Vec::from_iter(past.chain(health.current_versions(&product.id).map(|(runs, devices)| (now, runs, devices))));
-    changes.sort_by_key(|(at, ..)| *at);
-    let (mut counts, mut versions) = (BTreeMap::new(), BTreeMap::<_, (_, BTreeMap<_, u64>)>::new());
-    for (at, runs, devices) in changes {
-        let stored = runs.and_then(|id| catalog.releases().get(id));
-        let name = stored
-            .map_or("Other", |it| graph::version_of(catalog, &it.body).map_or(it.body.id.as_str(), |version| version.as_str()));
-        let (_, sums) = versions.entry(name).or_insert_with(|| (stored.map(|it| it.created), BTreeMap::new()));
-        let sum = sums.values().next_back().copied().unwrap_or(0) + devices;
-        sums.insert(at, sum.saturating_sub(counts.insert(runs, devices).unwrap_or(0)));
-    }
-    let mut versions = Vec::from_iter(versions.into_iter().filter(|(_, (_, sums))| sums.values().any(|sum| *sum > 0)));
-    versions.sort_by_key(|(_, (created, _))| Reverse(*created));
-    let series = versions.into_iter().take(VERSION_TONES.len()).map(|(name, (_, sums))| (name.to_owned(), Vec::from_iter(sums)));
-    TimelineChart::of_versions(&Vec::from_iter(series), cx.clock)
 }

@@ -15,7 +15,7 @@ use crate::limits::SUMMARY_ROWS;
 use crate::params::link;
 use crate::response::Page;
 use crate::text;
-use crate::widgets::{Bar, Button, Cell, Form, Node, Table, TimelineChart, Tone, layout};
+use crate::widgets::{Bar, Button, Cell, Form, Freshness, Node, Table, TimelineChart, Tone, layout};
 
 /// So many of the newest releases are never folded.
 const UNFOLDED: usize = 5;
@@ -28,6 +28,7 @@ struct Releases<'a> {
     cohorts: Vec<(&'a str, String)>,
     buttons: Vec<Button>,
     summary: Table,
+    freshness: Freshness,
     adoption: Option<TimelineChart>,
     holds: Table,
     graph: Table,
@@ -80,7 +81,7 @@ pub fn products(cx: &Context<'_>) -> Page {
     )
 }
 
-pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
+pub async fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     let product = cx.product(id)?;
     let cohorts = cx.cohorts(&product.id);
     let default = product.default_cohort.as_ref().map(|id| id.as_str()).or(cohorts.first().copied());
@@ -88,6 +89,8 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
     if !cohort.is_empty() && !cohorts.contains(&cohort) {
         return Err(RequestError::NotFound(format!("cohort {id}/{cohort}"), None));
     }
+    // The layout says why device data is missing.
+    let census = cx.admin.census(cx.caller, cx.view, &product.id, cx.demand).await.ok();
     let index = cx.index();
     let own = index.of_product(&product.id).filter(|release| release.cohort.as_str() == cohort);
     let (linked, unlinked): (Vec<_>, Vec<_>) = own.partition(|release| release.linked);
@@ -126,7 +129,8 @@ pub fn page(cx: &Context<'_>, id: &str) -> Result<Page> {
         graph: graph(cx, &linked, cohorts.len() > 1),
         cohorts: cohorts.iter().copied().filter(is_listed).map(|name| (name, link(cx.path, &[("cohort", name)]))).collect(),
         drafts,
-        summary: product::cohorts(cx, product),
+        summary: product::cohorts(cx, product, &census.as_ref().map(|scanned| scanned.value.clone()).unwrap_or_default()),
+        freshness: census.map(|scanned| Freshness::of(&scanned, cx.view.now)).unwrap_or_default(),
         adoption: product::adoption(cx, product),
         holds,
         more: if cx.may_write() { more } else { Vec::new() },

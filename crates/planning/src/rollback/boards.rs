@@ -7,6 +7,30 @@ use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, 
 use super::{Selection, is_named};
 use crate::graph;
 
+/// The releases of all boards that have the version of `release` in its cohort. Empty if boards have no releases of their own there.
+pub fn of_version<'c>(catalog: &'c Catalog, release: &Release) -> Result<Vec<&'c Release>, Invalid> {
+    let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
+    let version = graph::version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
+    let selection = Selection {
+        product: release.product.clone(),
+        environment: None,
+        cohort: Some(cohort.clone()),
+        version: Some(version.to_owned()),
+    };
+    Ok(selection.resolve_boards(catalog, None, None)?.unwrap_or_default())
+}
+
+/// The releases that a pause of all boards stops.
+pub fn to_pause<'r>(releases: impl IntoIterator<Item = &'r Release>) -> Vec<&'r Release> {
+    releases.into_iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed)).collect()
+}
+
+/// The releases that a resume of all boards continues, and those that stay paused because their failed gate is not acknowledged.
+pub fn to_resume<'r>(releases: impl IntoIterator<Item = &'r Release>, acknowledge: bool) -> (Vec<&'r Release>, Vec<&'r Release>) {
+    let paused = releases.into_iter().filter(|it| it.rollout.state == RolloutState::Paused);
+    paused.partition(|it| acknowledge || !it.rollout.gate_failed)
+}
+
 impl Selection {
     /// The release of one `board`, or else those of all boards that have the version. Without a version, that is the newest one, and
     /// the latest release of a board that lags behind if it is in the state `lagging`. `None` if no board has a release of its own there.

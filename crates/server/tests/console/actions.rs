@@ -255,3 +255,30 @@ async fn old_releases_are_deleted_unless_a_device_has_come_to_need_one() {
     browser.get(&format!("{url}&older_than=soon")).await.expect(400, &["must be a duration"]);
     cluster.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn later_stages_must_exceed_the_open_one() {
+    let (cluster, mut browser) = start(1, &[]).await;
+    apply(&mut browser, "{kind: policy, release: r1, stages: [{name: canary, exposure: {percent: 10}}, {name: all}]}").await;
+    let (action, form) = ("/actions/stages", browser.get("/actions/stages?release=r1").await);
+    browser.submit(&form, action, &[("stages", "pilot=5,all=100")]).await.expect(200, &["pilot (5%)"]);
+    cluster.clients[0].publish("r1").await;
+    for stages in ["pilot=5,all=100", "pilot=10"] {
+        browser.submit(&form, action, &[("stages", stages)]).await.expect(400, &["must exceed the 10% of stage canary"]);
+    }
+    browser.submit(&form, action, &[("stages", "pilot=11,all=100")]).await.expect(200, &["canary (10%), pilot (11%), all"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_form_that_is_submitted_again_is_refused_in_words() {
+    let (cluster, mut browser) = start_rollout().await;
+    let (action, preview) = ("/actions/complete", browser.get("/actions/complete?release=r1").await);
+    let other = browser.get("/actions/complete?release=r1").await;
+    browser.submit(&preview, action, &[("reason", "first")]).await.expect(200, &["Done: "]);
+    for (form, sentence) in [(&preview, "This form was already submitted"), (&other, "changed after your preview")] {
+        let page = browser.submit(form, action, &[("reason", "second")]).await;
+        page.expect(409, &[sentence, "or is already done", "!REQUEST_ID_REUSED", "!ILLEGAL_TRANSITION", "!CONFLICT"]);
+    }
+    cluster.stop().await;
+}

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::types::v1 as types;
 
+use super::browser::Page;
 use super::{apply, check_in, outcome, start, start_rollout};
 use crate::nodes::gated_policy;
 
@@ -164,5 +166,46 @@ async fn a_device_from_before_the_first_release_counts_and_a_freeze_needs_attent
     browser.get("/").await.expect(200, &["Product os is frozen indefinitely"]);
     browser.get("/rollouts/r1").await.expect(200, &["Not offered, because of freeze winter"]);
     browser.act("/actions/delete?kind=hold&id=winter", &["for 1 of 1 known device"]).await.expect(200, &["!frozen"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_device_counts_in_the_cohort_that_it_is_in() {
+    let (cluster, mut browser) = start_rollout().await;
+    let row = |page: &Page, key: &str| {
+        let rest = page.body.split_once(&format!("data-key=\"{key}\"")).unwrap().1;
+        rest.split_once("</tr>").unwrap().0.to_owned()
+    };
+    apply(&mut browser, "{kind: cohort, id: beta, product: os}").await;
+    browser.act("/actions/move?device=os/d3&cohort=beta", &[]).await;
+    let page = browser.wait_for("/releases/os", "Not published here").await;
+    assert!(row(&page, "r0").contains("2 (66.7% of all)") && row(&page, "beta/1.0.0").contains("1 (33.3% of all)"));
+
+    apply(&mut browser, "{kind: release, id: beta0, product: os, cohort: beta, bundle: b0, version: 1.0.0, adopt: completed}")
+        .await;
+    let page = browser.get("/releases/os").await.expect(200, &["!Not published here"]);
+    assert!(row(&page, "r0").contains("2 (66.7% of all)") && row(&page, "beta0").contains("1 (33.3% of all)"));
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_adoption_chart_has_a_version_that_devices_left_within_the_hour() {
+    let (cluster, mut browser) = start_rollout().await;
+    cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
+    browser.wait_for("/releases/os", "1.1.0: 1").await;
+    let back = InstallEvent { event_id: "back".into(), release: Some("r0".into()), ..outcome("d1", "") };
+    cluster.clients[0].report(vec![back]).await.unwrap();
+    browser.wait_for("/releases/os", "1.0.0: 3").await.expect(200, &["1.1.0: 0"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollout_mentions_only_the_overrides_of_its_cohort() {
+    let (cluster, mut browser) = start_rollout().await;
+    apply(&mut browser, "{kind: override, id: bench, product: os, devices: [d3], bundle: b0}").await;
+    browser.get("/rollouts/r1").await.expect(200, &["under override bench"]);
+    apply(&mut browser, "{kind: cohort, id: lab, product: os}").await;
+    browser.act("/actions/move?device=os/d3&cohort=lab", &[]).await;
+    browser.get("/rollouts/r1").await.expect(200, &["!under override"]);
     cluster.stop().await;
 }

@@ -61,7 +61,7 @@ async fn one_person_pauses_and_a_second_one_approves_the_resume() {
     bob.sign_in("bob-secret").await;
     let mut approve = async |shown: &str| {
         let path = bob.get("/").await.links().into_iter().find(|link| link.starts_with("/changes/")).unwrap();
-        let page = bob.wait_for(&path, shown).await;
+        let page = bob.wait_for(&path, shown).await.expect(200, &["!(PAUSED)", "!(OFFER_LATEST)"]);
         bob.submit(&page, &format!("{path}/approve"), &[]).await.expect(200, &["Approved"]);
     };
     approve("person bob").await;

@@ -90,9 +90,13 @@ impl Shared {
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<IngestCounts, EventLogError> {
         // Validation needs a catalog.
         let compiled = self.snapshots.load().ok_or(EventLogError::Unavailable)?;
-        event_rules::check_senders(&compiled.verified.catalog, &report.events)?;
+        let unknown = event_rules::check_senders(&compiled.verified.catalog, &report.events).err();
         drop(compiled);
-        self.reports.record(report, self.freshness.decision_wall_ms(), |report| self.admits(report)).await
+        // This catalog may lack a new product or device, so only a node refuses one. Its refusal names no field.
+        match (self.reports.record(report, self.freshness.decision_wall_ms(), |report| self.admits(report)).await, unknown) {
+            (Err(EventLogError::Invalid { .. }), Some(unknown)) => Err(unknown.into()),
+            (result, _) => result,
+        }
     }
 
     /// Whether this edge's catalog admits all events. Queueing others would promise a delivery that the node is expected to discard.

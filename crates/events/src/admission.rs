@@ -35,10 +35,18 @@ impl Events {
         if !self.uses_log() || self.replica.consensus.freshness().ensure_fresh(self.replica.config.max_staleness).await.is_err() {
             return Err(RequestError::NoLeader);
         }
-        event_rules::check_senders(self.replica.published()?.state.catalog(), &events)?;
+        if event_rules::check_senders(self.replica.published()?.state.catalog(), &events).is_err() {
+            event_rules::check_senders(self.read_before_refusing().await?.state.catalog(), &events)?;
+        }
         let RecordInstallEventResponse { accepted, duplicates, discarded, .. } =
             self.record_events(events, |index| Sender::Device(token_of(index))).await?;
         Ok(IngestCounts { accepted, duplicates, discarded, queued: 0 })
+    }
+
+    /// The current state. Another node or an edge can learn of a product, device or token before this node does, and a sender does not
+    /// repeat a report that was refused or discarded.
+    async fn read_before_refusing(&self) -> Result<Arc<Published>> {
+        self.replica.read_linearizable().await
     }
 
     /// Records the admitted events and counts the others. One malformed event refuses all.
@@ -50,12 +58,20 @@ impl Events {
         events.iter_mut().for_each(event_rules::normalize);
         let now = self.replica.now();
         let parsed = convert::events_in(events.clone(), now)?;
+        let admit_all = |published: &Published| {
+            let numbered = events.iter().enumerate();
+            Vec::from_iter(numbered.map(|(index, it)| admit(rules(published, now), &it.product, &it.device, sender_of(index))))
+        };
+        let mut verdicts = admit_all(&self.replica.snapshots.load());
+        if verdicts.iter().any(|verdict| verdict.is_err()) {
+            verdicts = admit_all(&*self.read_before_refusing().await?);
+        }
         let (mut admitted, mut discarded, mut unproven) = (Vec::new(), Vec::new(), Vec::new());
         {
             let published = self.replica.snapshots.load();
             let catalog = published.state.catalog();
-            for (index, (event, parsed)) in events.into_iter().zip(parsed).enumerate() {
-                match admit(rules(&published, now), &event.product, &event.device, sender_of(index)) {
+            for ((event, parsed), verdict) in events.into_iter().zip(parsed).zip(verdicts) {
+                match verdict {
                     Ok(cause) => {
                         unproven.extend(cause.map(|cause| (event.product.clone(), event.device.clone(), cause)));
                         admitted.push((event, parsed));
@@ -104,8 +120,7 @@ impl Events {
         freshness.ensure_fresh(self.replica.config.max_staleness).await.map_err(|_| RequestError::NoLeader)?;
         let mut verdicts = admit_sightings(rules(&*self.replica.published()?, self.replica.now()), &sightings).await;
         if verdicts.iter().any(|verdict| verdict.is_err()) {
-            // An edge can learn of a new device or token before this node does, and would not repeat the sighting soon.
-            let published = self.replica.read_linearizable().await?;
+            let published = self.read_before_refusing().await?;
             verdicts = admit_sightings(rules(&published, self.replica.now()), &sightings).await;
         }
         let (mut admitted, mut discarded, mut unproven, mut invalid) = (Vec::new(), Vec::new(), Vec::new(), 0);

@@ -319,6 +319,29 @@ async fn the_device_listener_ingests_events_of_admitted_devices_only() {
     }
 }
 
+/// A follower applies a write after the leader has acknowledged it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_node_accepts_the_events_of_a_product_or_device_as_soon_as_its_write_is_acknowledged() {
+    let cluster = Cluster::start().await;
+    let clients = [cluster.clients(0).await, cluster.clients(1).await, cluster.clients(2).await];
+    for number in 0..27 {
+        let product = format!("p{}", number / 3);
+        let device = types::Device { key: format!("d{number}"), product: product.clone(), ..types::Device::default() };
+        let mut specs = vec![types::document::Spec::Device(device)];
+        if number % 3 == 0 {
+            let version_scheme = types::VersionScheme::Semver.into();
+            specs.push(types::document::Spec::Product(types::Product {
+                id: product.clone(),
+                version_scheme,
+                ..Default::default()
+            }));
+        }
+        clients[number / 9].apply(specs, "").await.unwrap();
+        let event = InstallEvent { product, ..event(number, InstallEventKind::Running) };
+        assert_eq!(clients[number / 3 % 3].report(vec![event]).await.unwrap().accepted, 1, "device {number}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_event_log_keeps_its_quorum_across_membership_changes() {
     let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];

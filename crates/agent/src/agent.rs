@@ -103,7 +103,7 @@ struct Agent {
     identity: Identity,
     renewal_due_ms: i64,
     /// Why the last enrolment failed, and when the check was due that it preceded.
-    enrol_failure: Option<(UpstreamError, i64)>,
+    enrol_failure: Option<(UpstreamError, Option<i64>)>,
     /// What ran at the last refresh of the TUF metadata, and when the next one is due.
     refreshed: (Option<Target>, i64),
     /// Up to when the age of the TUF timestamp is recorded.
@@ -346,7 +346,7 @@ impl Agent {
 
     /// Submits the next check for a batch, unless it is queued already.
     fn queue_check(&mut self, now: i64) {
-        let Some(batcher) = self.host.batcher.clone().filter(|_| !self.must_enrol()) else { return };
+        let Some(batcher) = self.host.batcher.clone().filter(|_| !self.check_awaits_enrolment()) else { return };
         let (context, earliest_ms) = self.machine.early_check();
         let key = (context.clone(), self.machine.state().checks.due_ms);
         if self.queued_check.as_ref().is_some_and(|queued| queued.key == key) {

@@ -41,13 +41,17 @@ impl Agent {
         self.identity.token.is_none() && self.settings.enrol_token_file.is_some() && self.enrol_failure.is_none()
     }
 
+    /// Whether the next check must wait for another attempt to enrol. Without a credential, it would be sent under another device key.
+    pub(super) fn check_awaits_enrolment(&self) -> bool {
+        let due_ms = self.machine.state().checks.due_ms;
+        self.must_enrol() || self.enrol_failure.as_ref().is_some_and(|(_, failed_for)| *failed_for != Some(due_ms))
+    }
+
     /// Enrols, or trades the enrolled credential for one of a current node, if that is due.
     pub(super) fn enrolment(&self, now: i64) -> Option<Work<Exchange>> {
-        let is_next_check = |(_, due_ms): &(_, i64)| *due_ms != self.machine.state().checks.due_ms;
         let token = match (&self.identity.token, &self.settings.enrol_token_file) {
             (None, Some(path))
-                if self.renewal_due_ms <= now
-                    || self.machine.due_check(now).is_some() && self.enrol_failure.as_ref().is_some_and(is_next_check) =>
+                if self.renewal_due_ms <= now || self.machine.due_check(now).is_some() && self.check_awaits_enrolment() =>
             {
                 token::read(self.dir.vfs(), path).map_err(UpstreamError::new)
             }
@@ -61,14 +65,14 @@ impl Agent {
     }
 
     pub(super) fn enrolled(&mut self, result: Result<String, UpstreamError>, now: i64) {
-        let result = result.and_then(|credential| self.store_credential(&credential).map_err(UpstreamError::new));
+        let result = result.and_then(|credential| self.store_credential(&credential, now).map_err(UpstreamError::new));
         self.renewal_due_ms = now + if result.is_ok() { RENEWAL_INTERVAL_MS } else { RENEWAL_RETRY_MS };
         let error = result.err().inspect(|error| tracing::warn!(error = error.message, "cannot obtain a device credential"));
-        self.enrol_failure =
-            error.filter(|_| self.identity.token.is_none()).map(|error| (error, self.machine.state().checks.due_ms));
+        let due_check_ms = Some(self.machine.state().checks.due_ms).filter(|due_ms| *due_ms <= now);
+        self.enrol_failure = error.filter(|_| self.identity.token.is_none()).map(|error| (error, due_check_ms));
     }
 
-    fn store_credential(&mut self, credential: &str) -> io::Result<()> {
+    fn store_credential(&mut self, credential: &str, now: i64) -> io::Result<()> {
         let token = token::parse(credential.as_bytes());
         let device = token
             .as_ref()
@@ -79,7 +83,7 @@ impl Agent {
             self.dir.vfs().replace(&credential_path(&self.dir), credential.as_bytes())?;
             tracing::info!(device, previous_device = &*self.identity.device, "stored a device credential");
         }
-        self.machine.set_device(&device);
+        self.machine.set_device(&device, now);
         (self.identity.device, self.identity.token) = (device.into(), token);
         Ok(())
     }

@@ -105,9 +105,12 @@ impl Machine {
         }
     }
 
-    /// An enrolment has assigned the device key.
-    pub fn set_device(&mut self, key: &str) {
-        self.state.device = Some(key.to_owned());
+    /// An enrolment has assigned the device key. The delays of an earlier key do not apply to it.
+    pub fn set_device(&mut self, key: &str, now: i64) {
+        if self.state.device.replace(key.to_owned()).is_some_and(|earlier| earlier != key) {
+            self.state.checks = CheckSchedule { due_ms: now, ..CheckSchedule::default() };
+            self.state.report_due_ms = now;
+        }
     }
 
     /// A response has failed its verification: it counts as one without an offer. The failure is reported once per release, code and installed version.

@@ -101,3 +101,17 @@ fn the_frozen_state_file_is_read_and_written() {
     let incompatible = later.replace("\"min_reader\":2", "\"min_reader\":3");
     assert!(matches!(open(&incompatible), Err(DataDirError::Format { found: 3, .. })));
 }
+
+#[tokio::test]
+async fn a_service_without_a_credential_tries_to_enrol_before_each_check() {
+    let device = Device::service().await;
+    let (services, token) = (device.temp.path().join("services"), device.temp.path().join("token"));
+    std::fs::create_dir(&services).unwrap();
+    std::fs::write(services.join("os.toml"), "product = 'os'\ninstall = 'true'\n").unwrap();
+    std::fs::write(&token, "secret").unwrap();
+    let _agent = device.spawn(&["--services", services.to_str().unwrap(), "--enrol-token-file", token.to_str().unwrap()]);
+    device.until("it has checked four times", |device| device.upstream.recorded.lock().unwrap().checks.len() >= 4).await;
+    let paths = device.upstream.recorded.lock().unwrap().paths.clone();
+    let enrols = Vec::from_iter(paths.iter().map(|path| path.starts_with("/v1/enrol/")));
+    assert!(enrols[0] && enrols.windows(2).all(|pair| pair[0] || pair[1]), "{paths:?}");
+}

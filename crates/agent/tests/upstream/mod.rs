@@ -35,6 +35,8 @@ pub struct Recorded {
     /// The next download is cut after this many bytes.
     pub cut_after: Option<usize>,
     pub authorizations: Vec<Option<http::HeaderValue>>,
+    /// The path of each request.
+    pub paths: Vec<String>,
     pub checks: Vec<Value>,
     pub events: Vec<Value>,
     /// The `Range` of each download.
@@ -81,6 +83,7 @@ impl Upstream {
             files: BTreeMap::new(),
             cut_after: None,
             authorizations: vec![],
+            paths: vec![],
             checks: vec![],
             events: vec![],
             ranges: vec![],
@@ -160,6 +163,7 @@ impl Upstream {
             drop(self.downloads.lock().await);
         }
         let mut recorded = self.recorded.lock().unwrap();
+        recorded.paths.push(head.uri.path().to_owned());
         recorded.authorizations.push(head.headers.get("authorization").cloned());
         let json = |status: u16, value: &Value| {
             let body = Full::new(Bytes::from(value.to_string())).map_err(|never| match never {}).boxed();

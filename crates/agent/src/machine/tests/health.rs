@@ -128,3 +128,16 @@ fn a_product_that_does_not_exist_yet_is_checked_every_few_minutes() {
     assert_eq!(device.machine.state.last_error.as_ref().unwrap().code, "UNKNOWN_PRODUCT");
     assert_eq!(device.pass(240_000).receives(&nothing("ALREADY_LATEST")).machine.state.last_error, None);
 }
+
+#[test]
+fn a_new_device_key_ends_the_backoff_and_a_renewal_does_not() {
+    let mut device = Device::new(SERVICE);
+    device.machine.set_device("revoked", device.now);
+    for _ in 0..20 {
+        device.machine.unauthenticated("the device is revoked", device.now, 0);
+    }
+    device.machine.set_device("revoked", device.now);
+    assert!(device.machine.due_check(device.now).is_none());
+    device.machine.set_device("rejoined", device.now);
+    assert!(device.machine.due_check(device.now).is_some());
+}

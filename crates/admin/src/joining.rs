@@ -46,7 +46,7 @@ impl Admin {
         response.settings = node.shared_settings.iter().map(ToString::to_string).collect();
         let highest = members.iter().map(|it| it.member.id).max().unwrap_or_default();
         let action = format!("send the cluster's keys to the new node at {}", request.peer_addr);
-        let assign = async { if request.node == 0 { node.next_node_id(highest).await } else { Ok(request.node) } };
+        let assign = async { if request.node == 0 { node.node_id_for(&request.claim, highest).await } else { Ok(request.node) } };
         (response.node, response.keyring) = (replica.audited(&joiner.principal, &action, assign).await?, keys.keyring.to_json());
         Ok(response)
     }
@@ -142,11 +142,19 @@ impl Backends {
         self.update_register(claims_key, remember).await.map(drop)
     }
 
-    /// An id above those of the members and of all earlier joins.
-    async fn next_node_id(&self, highest: u64) -> Result<u64> {
-        let key = format!("{}{}:last-id", Enrolment::REGISTERS, JoinRole::Node.product_name());
+    /// An id above those of the members and of all earlier joins. A retry of the last join gets the same one.
+    async fn node_id_for(&self, claim: &str, highest: u64) -> Result<u64> {
+        let key = |name: &str| format!("{}{}:{name}", Enrolment::REGISTERS, JoinRole::Node.product_name());
+        let assignment = |id: u64| [&id.to_be_bytes()[..], &Digest::of("join claim", claim.as_bytes()).0].concat();
+        let stored = |name: &str| self.events.read_registers(|registers| registers.get(&key(name))).map(|(_, value)| value);
+        let last = Enrolment::used(&stored("last-id")?);
+        if last > highest && stored("last-claim")? == assignment(last) {
+            return Ok(last);
+        }
         let next = |value: &[u8]| Ok((Enrolment::used(value).max(highest) + 1).to_be_bytes().to_vec());
-        Ok(Enrolment::used(&self.update_register(key, next).await?))
+        let id = Enrolment::used(&self.update_register(key("last-id"), next).await?);
+        self.update_register(key("last-claim"), |_| Ok(assignment(id))).await?;
+        Ok(id)
     }
 
     async fn update_register(&self, key: String, change: impl Fn(&[u8]) -> Result<Vec<u8>>) -> Result<Bytes> {

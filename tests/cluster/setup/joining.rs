@@ -200,3 +200,19 @@ async fn review_revokes_earlier_node_tokens_and_says_what_a_new_one_grants() {
         ...";
     machines.run(steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_join_that_lost_its_response_keeps_its_id_and_doctor_finds_the_recovery_key() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ $(cat node) --address 10.0.0.2 --config-dir lost --data-dir lost/data > /dev/null 2>&1; rm lost/node.toml
+        $ $(cat node) --address 10.0.0.2 --config-dir lost --data-dir lost/data > /dev/null 2>&1; grep -o 'id = [0-9]*' lost/node.toml
+        id = 2
+        $ $(cat node) --address 10.0.0.3 --config-dir next --data-dir next/data > /dev/null 2>&1; grep -o 'id = [0-9]*' next/node.toml
+        id = 3
+        $ tidegate doctor | grep -c 'move .*recovery.key'; mv $(find . -name recovery.key) safe; tidegate doctor | grep recovery | wc -l
+        1
+        0";
+    machines.run(steps).await;
+}

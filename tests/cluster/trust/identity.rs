@@ -192,3 +192,18 @@ async fn simulated_devices_prove_themselves_and_a_misspelled_revocation_gets_a_w
         never seen device simulatde-2";
     run(&start().await, steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_batch_is_named_before_it_is_revoked() {
+    let cluster = start_with_credentials().await;
+    let steps = "
+        $ tidegate credential enrol --product app --batch line-1 --count 1 --expires 1h --secret-file enrol > out 2>&1 || cat out
+        $ tidegate credential revoke --product app --batch line1
+        warning: product app has no known device or enrolment token of batch line1; known batches: line-1
+        done: [..]
+        ...
+        $ tidegate credential revoke --product app --batch line-1
+        done: [..]
+        ...";
+    run(&cluster, steps).await;
+}

@@ -200,14 +200,10 @@ fn revocable(flags: &DeviceKeys, product: &ProductId) -> Outcome<BTreeSet<Device
 async fn revoke(client: &Client, product: &ProductId, change: ProductChange) -> Outcome {
     let before = status::table(&client.trust(Some(product), false).await?)?.get(product).cloned().unwrap_or_default();
     change_product(client, product.as_str(), change.clone()).await?;
-    match change {
-        ProductChange::RevokeBatch(batch) if before.enrolments.iter().all(|token| token.batch != batch) => note(format!(
-            "warning: the cluster has no record of batch {batch}; check the spelling against a credential, which begins with tgd1.{product}/BATCH/"
-        )),
-        ProductChange::RevokeDevices(keys) if before.revoked_devices.len() + keys.len() > REVOCATIONS_MAX / 10 * 9 => {
-            note(format!("warning: product {product} is at or near its limit of {REVOCATIONS_MAX} revocations"))
-        }
-        _ => {}
+    if let ProductChange::RevokeDevices(keys) = change
+        && before.revoked_devices.len() + keys.len() > REVOCATIONS_MAX / 10 * 9
+    {
+        note(format!("warning: product {product} is at or near its limit of {REVOCATIONS_MAX} revocations"));
     }
     if before.identity < IdentityMode::All && JoinRole::of_product(product.as_str()).is_none() {
         note(format!("warning: device identity is {}, so revoked devices still get updates", before.identity.as_str()));

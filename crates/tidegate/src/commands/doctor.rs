@@ -47,6 +47,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             let tokens = client.tokens().await.ok().map(|response| response.tokens);
             findings.extend(of_cluster(&nodes, tokens.as_ref().map(Vec::len), time::now()));
             findings.extend(context(global, client, &nodes));
+            findings.extend(recovery_key(global));
             findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings
@@ -114,6 +115,13 @@ fn context(global: &Global, client: &Client, nodes: &[NodeProbe]) -> Option<Find
     let endpoints = Vec::from_iter(client.options().endpoints.iter().map(Endpoint::authority));
     let members = Vec::from_iter(nodes.iter().map(|node| node.member.admin_addr.as_str()));
     of_context(&context.name, if client.options().is_tls() { "https" } else { "http" }, &endpoints, &members)
+}
+
+/// Warns while the recovery key is where `init` has written it, on the first node.
+fn recovery_key(global: &Global) -> Option<Finding> {
+    let path = Some(Context::find(global.context.as_ref()?).ok()?.file("recovery.key")).filter(|path| path.exists())?;
+    let found = "it is still on this machine; if the machine is lost, a restore cannot decrypt the cluster's keys";
+    Some(Finding::warning("recovery key", found, format!("move {} to a safe place", path.display())))
 }
 
 /// Checks the file storage through every reachable node: each has its own bucket credentials.

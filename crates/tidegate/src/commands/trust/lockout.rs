@@ -1,5 +1,7 @@
 //! Counts the known devices that a change of a product's guards would refuse, and asks before it locks any out.
 
+use std::collections::BTreeSet;
+
 use tidegate_client::{Client, Consistency};
 use tidegate_model::identity::{BATCH_ATTRIBUTE, ISSUER_ATTRIBUTE};
 use tidegate_model::{IdentityMode, ProductChange, ProductId};
@@ -23,7 +25,7 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
     };
     let counts = match client.versions(product, Some(attribute), None, Consistency::Linearizable).await {
         Ok(counts) => counts.now,
-        Err(error) if error.code() == "NOT_FOUND" => return Ok(()),
+        Err(error) if error.code() == "NOT_FOUND" => Vec::new(),
         Err(error) => {
             note(format!("warning: cannot count the devices that this refuses: {error}"));
             return Ok(());
@@ -33,6 +35,21 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
     let is_refused = |own: &str| own == value || attribute == ISSUER_ATTRIBUTE && own.split('+').any(|issuer| issuer == value);
     let known: u64 = counts.iter().map(|count| count.devices).sum();
     let refused: u64 = counts.iter().filter(|count| is_refused(&count.value)).map(|count| count.devices).sum();
+    if let ProductChange::RevokeBatch(batch) = change {
+        let table = super::status::table(&client.trust(Some(product), false).await?)?;
+        let enrolled = table.get(product).into_iter().flat_map(|trust| &trust.enrolments).map(|token| token.batch.as_str());
+        let batches: BTreeSet<&str> =
+            counts.iter().map(|count| &*count.value).filter(|it| !it.is_empty()).chain(enrolled).collect();
+        // Devices on a shelf are unknown too, so this is no error.
+        if !batches.contains(batch.as_str()) {
+            let names =
+                if batches.is_empty() { "none".to_owned() } else { Vec::from_iter(batches.into_iter().take(10)).join(", ") };
+            note(format!(
+                "warning: product {product} has no known device or enrolment token of batch {batch}; known batches: {names}"
+            ));
+            return if is_confirmed { Ok(()) } else { confirm::ask("Revoke it anyway?") };
+        }
+    }
     if known == 0 {
         return Ok(());
     }

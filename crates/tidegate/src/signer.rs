@@ -5,12 +5,13 @@
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use tidegate_client::Client;
 use tidegate_client::admin::v1::PushMetadataRequest;
 use tidegate_model::ProductId;
-use tidegate_platform::{OsRandom, Random as _};
+use tidegate_platform::{Backoff, OsRandom, Random as _};
 use tidegate_signing::SigningKey;
 use tidegate_tuf::{Key, Root, Targets, Unsigned};
 
@@ -19,8 +20,9 @@ use crate::exit::{Failure, Outcome};
 use crate::output::note;
 use crate::{files, time};
 
-/// Attempts against concurrent signers.
-const ATTEMPTS_MAX: usize = 20;
+/// Attempts against concurrent signers. Each conflict means that one of them has finished, so this many jobs can sign at once.
+const ATTEMPTS_MAX: u32 = 1_000;
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// Signs for one product.
 pub struct Signer {
@@ -64,7 +66,9 @@ impl Signer {
                 break;
             }
             match self.push(client, &current, &self.sign_targets(&current)?).await {
-                Err(error) if error.code() == "CONFLICT" && attempt < ATTEMPTS_MAX => {}
+                Err(error) if error.code() == "CONFLICT" && attempt < ATTEMPTS_MAX => {
+                    tokio::time::sleep(RETRY_BACKOFF.jittered(attempt - 1, OsRandom.u64())).await;
+                }
                 result => return Ok(result?),
             }
         }

@@ -146,11 +146,7 @@ impl Targets {
                 "root.json must have no consistent snapshots, and a threshold of 1 for snapshot and timestamp",
             ));
         }
-        if self.files.len() > FILES_MAX {
-            return Err(Error::invalid(format!(
-                "at most {FILES_MAX} files of versions that can still be offered can be signed; remove some with `tidegate bundle unsign`"
-            )));
-        }
+        self.require_room(0)?;
         let ids = self
             .files
             .iter()
@@ -202,6 +198,21 @@ impl Targets {
     #[must_use]
     pub fn lacks_room(&self, files: usize) -> bool {
         self.files.len() + files > FILES_MAX
+    }
+
+    /// Checks that so many more files fit.
+    ///
+    /// # Errors
+    /// They would exceed the limit.
+    pub fn require_room(&self, files: usize) -> Result<(), Error> {
+        if self.lacks_room(files) {
+            return Err(Error::invalid(format!(
+                "at most {FILES_MAX} files of versions that can still be offered can be signed, and this makes {}; \
+                 remove some with `tidegate bundle unsign`",
+                self.files.len() + files
+            )));
+        }
+        Ok(())
     }
 
     /// Removes the lowest obsolete versions if there are too many files, and returns them. A device needs no signature of what it runs.

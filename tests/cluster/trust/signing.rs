@@ -263,3 +263,19 @@ async fn status_doctor_and_the_audit_log_show_that_the_offered_release_was_unsig
         2";
     run(&start_signed().await, steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parallel_jobs_sign_their_boards_and_too_many_files_change_nothing() {
+    let cluster = start_signed().await;
+    let steps = "
+        $ tidegate rollout complete app-1.0.0 > out 2>&1 || cat out
+        $ seq 1001 | while read n; do echo $n > b$n.img; done
+        $ seq 24 | xargs -P 24 -I N sh -c 'tidegate deploy bN.img,board=bN --product app --version 2.0.0 --sign keys --no-wait > N.out 2>&1 || cat N.out'
+        $ tidegate deploy $(seq 1001 | sed 's/.*/b&.img,board=b&/') --product app --version 3.0.0 --sign keys --no-wait
+        ...
+        error: UNSIGNED: nothing was changed: [..]at most 1000 files[..]
+        ...
+        $ tidegate get bundle | awk '$3 ~ /^[23]/ {print $3}' | uniq -c | xargs
+        24 2.0.0";
+    run(&cluster, steps).await;
+}

@@ -18,7 +18,7 @@ use tidegate_model::{
     Bundle, BundleId, CohortId, Document, MaxUnavailable, MetricLimit, ObjectKind, ObjectRef, Product, ProductId, Protocol,
     ReleaseId, Selector, Spec,
 };
-use tidegate_planning::deployment::NewRelease;
+use tidegate_planning::deployment::{NewRelease, files_by_board};
 use tidegate_planning::plural;
 use tidegate_planning::release::Target;
 use tidegate_planning::wait::Until;
@@ -110,6 +110,12 @@ pub async fn create(
     let mut all: Option<Created> = None;
     let requests = boards::requests(&wanted);
     let count = requests.len();
+    if let Sign { sign: Some(directory), signers } = &arguments.signing
+        && count > 1
+    {
+        let files = Vec::from_iter(files_by_board(&wanted.artifacts).into_values().flatten());
+        sign::require_room(client, &Signer::open(&wanted.product, directory, signers)?, arguments.number.trim(), &files).await?;
+    }
     for (index, request) in requests.into_iter().enumerate() {
         let mut created = job.run(request).await.inspect_err(|failure| {
             if matches!(failure, Failure::AwaitsReview(..)) && index + 1 < count {

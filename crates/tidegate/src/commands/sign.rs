@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_client::Client;
 use tidegate_machine::retention::obsolete_bundles;
-use tidegate_model::{Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, Scheme, VersionText};
+use tidegate_model::{Artifact, Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, Scheme, VersionText};
 use tidegate_planning::graph;
 use tidegate_planning::release::version;
 use tidegate_tuf::{Statement, Target, Targets};
@@ -38,16 +38,9 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
     let stable = graph::stable_versions(&releases, &stored);
     let (reverts, removed) = (std::cell::Cell::new(String::new()), std::cell::Cell::new(Vec::new()));
     let files = bundles.iter().map(|bundle| bundle.artifacts.len()).sum();
-    let is_full = signer.current(client).await?.targets.lacks_room(files);
     let is_changed = std::cell::Cell::new(false);
-    let catalog = if is_full { Some(lookup::catalog(client, &signer.product).await?.0) } else { None };
-    let obsolete = catalog.map(|catalog| obsolete_bundles(&catalog, &signer.product));
-    // A version without bundles has been pruned.
-    let is_obsolete = |version: &str| {
-        let mut own = stored.iter().filter(|bundle| bundle.version.as_ref().is_some_and(|own| own.as_str() == version));
-        version != wanted.version.as_str()
-            && obsolete.as_ref().is_some_and(|obsolete| own.all(|bundle| obsolete.contains(&bundle.id)))
-    };
+    let obsolete = obsolete_versions(client, signer, &signer.current(client).await?.targets, files).await?;
+    let is_obsolete = |version: &str| version != wanted.version.as_str() && obsolete.contains(version);
     let edit = |targets: &mut Targets| {
         let before = targets.clone();
         let revert_to =
@@ -67,6 +60,28 @@ pub async fn sign(client: &Client, signer: &Signer, bundles: &[Bundle], wanted: 
     let already = if is_changed.get() { "" } else { "already " };
     note(format!("version {} of {} is {already}signed{}", wanted.version, signer.product, reverts.unwrap_or_default()));
     Ok(())
+}
+
+/// The signed versions that can no longer be offered; none if so many more files fit without removing any.
+async fn obsolete_versions(client: &Client, signer: &Signer, targets: &Targets, files: usize) -> Outcome<BTreeSet<String>> {
+    if !targets.lacks_room(files) {
+        return Ok(BTreeSet::new());
+    }
+    let (catalog, _) = lookup::catalog(client, &signer.product).await?;
+    let obsolete = obsolete_bundles(&catalog, &signer.product);
+    let needed = catalog.bundles().values().map(|stored| &stored.body).filter(|bundle| !obsolete.contains(&bundle.id));
+    let needed = BTreeSet::from_iter(needed.filter_map(|bundle| Some(bundle.version.as_ref()?.as_str())));
+    // A version without bundles has been pruned.
+    Ok(targets.files.keys().map(|(version, _)| version).filter(|version| !needed.contains(version.as_str())).cloned().collect())
+}
+
+/// Fails unless all of these files can be signed. A version whose boards take several writes must not stop halfway.
+pub async fn require_room(client: &Client, signer: &Signer, version: &str, files: &[&Artifact]) -> Outcome {
+    let mut targets = signer.current(client).await?.targets;
+    let obsolete = obsolete_versions(client, signer, &targets, files.len()).await?;
+    let digests = BTreeSet::from_iter(files.iter().map(|file| &file.sha256));
+    targets.files.retain(|(own, _), file| if own == version { !digests.contains(&file.sha256) } else { !obsolete.contains(own) });
+    targets.require_room(files.len()).map_err(|error| Failure::Refused(format!("UNSIGNED: nothing was changed: {error}")))
 }
 
 fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: BTreeSet<String>) -> Outcome {

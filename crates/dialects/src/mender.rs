@@ -6,6 +6,7 @@
 mod session;
 pub mod state;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -72,6 +73,9 @@ fn text(value: &Value) -> String {
     }
 }
 
+/// A name and value that a device reports.
+pub type Attribute<'b> = (Cow<'b, str>, Cow<'b, str>);
+
 /// The poll of current clients, if no text needs unescaping. It is read without building a JSON tree.
 #[derive(serde::Deserialize)]
 struct Poll<'b> {
@@ -83,15 +87,15 @@ struct Poll<'b> {
 ///
 /// # Errors
 /// It names no artifact or device type.
-pub fn read_provides(body: &[u8], query: &str) -> Result<Vec<(String, String)>, String> {
-    let provides: Vec<_> = if body.is_empty() {
-        state::REQUIRED.iter().filter_map(|name| Some(((*name).to_owned(), query_parameter(query, name)?))).collect()
+pub fn read_provides<'b>(body: &'b [u8], query: &str) -> Result<Vec<Attribute<'b>>, String> {
+    let provides: Vec<Attribute<'b>> = if body.is_empty() {
+        state::REQUIRED.iter().filter_map(|name| Some(((*name).into(), query_parameter(query, name)?.into()))).collect()
     } else if let Ok(Poll { device_provides }) = serde_json::from_slice(body) {
-        device_provides.into_iter().map(|(name, value)| (name.to_owned(), value.trim().to_owned())).collect()
+        device_provides.into_iter().map(|(name, value)| (name.into(), value.trim().into())).collect()
     } else {
         let body = read_json(body)?;
         let all = body.get("device_provides").unwrap_or(&body).as_object().into_iter().flatten();
-        all.map(|(name, value)| (name.clone(), text(value))).collect()
+        all.map(|(name, value)| (name.clone().into(), text(value).into())).collect()
     };
     let missing = state::REQUIRED.iter().find(|name| !provides.iter().any(|(own, value)| own == *name && !value.is_empty()));
     missing.map_or(Ok(provides), |name| Err(format!("{name} is required")))
@@ -101,9 +105,9 @@ pub fn read_provides(body: &[u8], query: &str) -> Result<Vec<(String, String)>, 
 ///
 /// # Errors
 /// The body is no JSON list.
-pub fn read_inventory(body: &[u8]) -> Result<Vec<(String, String)>, String> {
+pub fn read_inventory(body: &[u8]) -> Result<Vec<Attribute<'static>>, String> {
     let items: Vec<Value> = serde_json::from_slice(body).map_err(|error| format!("the body is no JSON list: {error}"))?;
-    Ok(items.iter().map(|item| (text(&item["name"]), text(&item["value"]))).collect())
+    Ok(items.iter().map(|item| (text(&item["name"]).into(), text(&item["value"]).into())).collect())
 }
 
 /// The errors in the log of a deployment and what its update module wrote to stderr, or else its last lines.

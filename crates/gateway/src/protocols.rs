@@ -92,7 +92,7 @@ impl ProtocolHandler<'_> {
     async fn with_snapshot<T: Send>(
         &self,
         http: &ProtocolRequest<'_>,
-        work: impl Fn(&SnapshotView<'_>) -> T + Send + Sync,
+        work: impl FnOnce(&SnapshotView<'_>) -> T + Send,
     ) -> Result<T, Refusal> {
         let (guard, started) = self.checks.pin_snapshot().await?;
         let view = SnapshotView::new(self.checks, guard, http.origin(self), started);

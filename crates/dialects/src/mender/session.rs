@@ -66,7 +66,9 @@ impl Session {
     /// Reads a token, or an `Authorization` value with one.
     #[must_use]
     pub fn parse(authorization: &str) -> Option<Self> {
-        let bytes = URL_SAFE_NO_PAD.decode(authorization.split_whitespace().last()?.strip_prefix(PREFIX)?).ok()?;
+        let authorization = authorization.trim();
+        let token = authorization.split_once(' ').map_or(authorization, |(_, token)| token.trim_start());
+        let bytes = URL_SAFE_NO_PAD.decode(token.strip_prefix(PREFIX)?).ok()?;
         let mut parts = std::str::from_utf8(&bytes).ok()?.splitn(4, '\n').map(str::to_owned);
         Some(Self { product: parts.next()?, device: parts.next()?, proof: parts.next()?, secret: parts.next()? })
     }

@@ -7,7 +7,7 @@ use tidegate_model::Digest;
 use tidegate_model::limits::{ATTRIBUTE_BYTES_MAX, ATTRIBUTES_MAX};
 use tidegate_proto::device::v1::InstallEventKind;
 
-use super::text;
+use super::{Attribute, text};
 use crate::ddi::action::{self, CurrentOffer};
 use crate::ddi::fallback::attribute;
 use crate::ddi::{DdiActionState as State, DdiDevice, Fact, read_json};
@@ -60,20 +60,20 @@ fn is_provided(name: &str) -> bool {
 
 /// Whether the device's stored attributes have all of these.
 #[must_use]
-pub fn has_attributes(device: &DdiDevice, pairs: &[(String, String)]) -> bool {
-    pairs.iter().filter(|pair| is_storable(pair)).all(|(name, value)| attribute(&device.attributes, name) == Some(value))
+pub fn has_attributes(device: &DdiDevice, pairs: &[Attribute<'_>]) -> bool {
+    pairs.iter().filter(|pair| is_storable(pair)).all(|(name, value)| attribute(&device.attributes, name) == Some(&**value))
 }
 
-fn is_storable((name, value): &(String, String)) -> bool {
+fn is_storable((name, value): &Attribute<'_>) -> bool {
     !is_reserved(name) && [name, value].iter().all(|text| (1..=ATTRIBUTE_BYTES_MAX).contains(&text.len()))
 }
 
 /// Stores attributes. With `replaces`, those of an earlier inventory are removed. The client cannot act on a refusal, so a value that is
 /// too long is left out, and so are the last inventory attributes of more than a check may have.
-pub fn set_attributes(device: &mut DdiDevice, pairs: &[(String, String)], replaces: bool) {
+pub fn set_attributes(device: &mut DdiDevice, pairs: &[Attribute<'_>], replaces: bool) {
     let earlier = std::mem::take(&mut device.attributes).into_iter().filter(|fact| !replaces || is_provided(&fact.name));
     let mut all: BTreeMap<_, _> = earlier.map(|fact| (fact.name, fact.value)).collect();
-    all.extend(pairs.iter().filter(|pair| is_storable(pair)).cloned());
+    all.extend(pairs.iter().filter(|pair| is_storable(pair)).map(|(name, value)| (name.to_string(), value.to_string())));
     let mut facts = Vec::from_iter(all.into_iter().map(|(name, value)| Fact { name, value }));
     facts.sort_by_key(|fact| (!is_reserved(&fact.name) && !REQUIRED.contains(&fact.name.as_str()), !is_provided(&fact.name)));
     facts.truncate(ATTRIBUTES_MAX);
@@ -216,12 +216,13 @@ mod tests {
 
     #[test]
     fn an_inventory_replaces_the_last_one_and_cannot_change_the_session() {
-        let pairs =
-            |pairs: &[(&str, &str)]| Vec::from_iter(pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())));
+        let pairs = |pairs: &[(&'static str, &'static str)]| {
+            Vec::from_iter(pairs.iter().map(|(name, value)| ((*name).into(), (*value).into())))
+        };
         let mut device = DdiDevice::default();
         authenticate(&mut device, &Digest([1; 32]), &Digest([2; 32]), false).unwrap();
         set_attributes(&mut device, &pairs(&[("artifact_name", "r1"), ("device_type", "pi"), ("env", "prod")]), false);
-        let many = Vec::from_iter((0..99).map(|number| (format!("a{number}"), "1".to_owned())));
+        let many = Vec::from_iter((0..99).map(|number| (format!("a{number}").into(), "1".into())));
         set_attributes(&mut device, &[pairs(&[(PROOF, "other")]), many].concat(), true);
         let request = check_request("os", "d1", &device.attributes).unwrap();
         assert_eq!(

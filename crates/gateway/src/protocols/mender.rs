@@ -128,30 +128,28 @@ impl Device<'_, '_> {
     ) -> HttpResult {
         for _ in 0..ATTEMPTS_MAX {
             let is_recent = std::mem::replace(&mut consistency, ReadConsistency::Linearizable) == ReadConsistency::Recent;
-            let read = self.register.load(if is_recent { ReadConsistency::Recent } else { consistency }).await;
+            let read = self.register.load_encoded(if is_recent { ReadConsistency::Recent } else { consistency }).await;
             // Another node may just have started the session.
-            let (revision, before, state) = match read {
-                Ok(read) if state::has_session(&read.1, &self.proof_hash) => read,
+            let (mut device, stored, state) = match read.and_then(|(stored, state)| Ok((stored.decode()?, stored, state))) {
+                Ok(read) if state::has_session(&read.0, &self.proof_hash) => read,
                 _ if is_recent => continue,
                 Ok(_) => return Ok(refused(NO_SESSION)),
                 Err(refusal) => return Err(refusal),
             };
             let decided = self.handler.with_snapshot(self.http, |view| {
-                let mut device = before.clone();
                 let product = self.handler.product(view.catalog(), self.product.as_str(), Updater::Mender);
-                let step = match product.map(|product| admit(view, product, &self.key, &self.token).map(|()| product)) {
+                match product.map(|product| admit(view, product, &self.key, &self.token).map(|()| product)) {
                     Some(Ok(product)) => work(&Basis { view, product, state: &*state }, &mut device),
                     Some(Err(cause)) => Ok((refused((StatusCode::UNAUTHORIZED, &cause)), None)),
                     None => Ok((refused(NO_SESSION), None)),
-                };
-                step.map(|step| (step, device))
+                }
             });
-            let ((response, event), device) = decided.await??;
+            let (response, event) = decided.await??;
             // Record the event first: a retry is deduplicated.
             if let Some(event) = event {
                 self.handler.events.record(vec![event], self.token.clone()).await?;
             }
-            if device == before || self.register.write(revision, &device).await? {
+            if stored.is(&device) || self.register.write(stored.revision, &device).await? {
                 return Ok(response);
             }
         }
@@ -174,7 +172,7 @@ impl Device<'_, '_> {
         &self,
         Basis { view, product, state }: &Basis<'_, '_>,
         device: &mut DdiDevice,
-        provides: &[(String, String)],
+        provides: &[mender::Attribute<'_>],
     ) -> Step {
         if !state::has_attributes(device, provides) {
             state::set_attributes(device, provides, false);

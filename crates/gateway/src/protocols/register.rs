@@ -51,6 +51,24 @@ pub(super) fn current_offer<'o>(
     CurrentOffer { offer, needs_consent: false, has_failed, is_retried: product.retry.is_some() }
 }
 
+/// The stored state of a device.
+pub(super) struct Encoded {
+    pub(super) revision: u64,
+    value: bytes::Bytes,
+}
+
+impl Encoded {
+    /// Fields of newer builds are ignored.
+    pub(super) fn decode(&self) -> Result<DdiDevice, Refusal> {
+        DdiDevice::decode(&self.value[..]).map_err(|_| BUSY)
+    }
+
+    /// Whether it equals `device`. Most requests change nothing, and encoding is cheaper than keeping a decoded copy.
+    pub(super) fn is(&self, device: &DdiDevice) -> bool {
+        device.encode_to_vec() == self.value || self.decode().is_ok_and(|stored| stored == *device)
+    }
+}
+
 pub(super) struct Register<'r, 's> {
     handler: &'r ProtocolHandler<'s>,
     key: String,
@@ -64,11 +82,17 @@ impl<'r, 's> Register<'r, 's> {
     }
 
     pub(super) async fn load(&self, consistency: ReadConsistency) -> Result<(u64, DdiDevice, Box<dyn DeviceStateView>), Refusal> {
+        let (stored, state) = self.load_encoded(consistency).await?;
+        Ok((stored.revision, stored.decode()?, state))
+    }
+
+    pub(super) async fn load_encoded(
+        &self,
+        consistency: ReadConsistency,
+    ) -> Result<(Encoded, Box<dyn DeviceStateView>), Refusal> {
         let state = self.handler.checks.source().device_state(consistency).await.ok_or(BUSY)?;
         let (revision, value) = state.register(&self.key).ok_or(BUSY)?;
-        // Fields of newer builds are ignored.
-        let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
-        Ok((revision, device, state))
+        Ok((Encoded { revision, value }, state))
     }
 
     pub(super) async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
@@ -87,10 +111,10 @@ impl<'r, 's> Register<'r, 's> {
     pub(super) async fn change<T>(&self, work: impl Fn(&mut DdiDevice) -> T) -> Result<T, Refusal> {
         let mut consistency = ReadConsistency::Recent;
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, _) = self.load(consistency).await?;
-            let mut device = before.clone();
+            let (stored, _) = self.load_encoded(consistency).await?;
+            let mut device = stored.decode()?;
             let done = work(&mut device);
-            if device == before || self.write(revision, &device).await? {
+            if stored.is(&device) || self.write(stored.revision, &device).await? {
                 return Ok(done);
             }
             consistency = ReadConsistency::Linearizable;

@@ -1,10 +1,13 @@
 //! What each cohort of a product runs and is being offered.
 
+mod placement;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Artifact, Catalog, CohortId, Release, RolloutState, board};
 
+pub use self::placement::Placement;
 use crate::{graph, plural};
 
 /// The releases of one version in one cohort: one, or those of the boards that are in the same state.

@@ -29,6 +29,14 @@ async fn a_version_is_promoted_once_unless_it_is_stopped() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_device_counts_in_the_cohort_that_it_has_moved_to() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    site.cluster.apply("- {kind: cohort, id: beta, product: app}\n- {kind: device, id: d1, product: app, cohort: beta}").await;
+    assert_eq!(status(&site).await.0, ["stable 1.0.0 COMPLETED 4", "beta 1.0.0 null 1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn all_boards_that_are_not_stopped_are_promoted() {
     let site = Site::start("").await;
     site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
@@ -82,6 +90,33 @@ async fn environments_need_no_flag_until_a_rollback() {
     site.run("rollback app --no-wait", 2).await;
     assert_has(&site.run("rollback app --env prod --no-wait", 0).await.1, &["cohort test still offers this version"]);
     assert_has(&site.run("rollback ap", 1).await.1, &["product ap does not exist"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_version_that_one_cohort_has_withdrawn_is_paused_in_the_other() {
+    let site = Site::start("").await;
+    site.cluster.apply("{kind: cohort, id: beta, product: app}").await;
+    site.run(&format!("{DEPLOY} --cohort beta --no-wait"), 0).await;
+    site.run("promote app --to stable", 0).await;
+    site.run("promote app --full --cohort beta --reason tested", 0).await;
+    site.run("rollback app --cohort stable --no-wait", 0).await;
+    site.run("pause app", 0).await;
+    assert_eq!(status(&site).await.0[0], "beta 2.0.0 PAUSED 0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_names_a_deadline_and_promises_only_what_will_happen() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --to env=test --stages all=100 --ask --deadline 2999-01-01T00:00:00Z --no-wait"), 0).await;
+    let (stdout, stderr) = (site.run("rollout status app-2.0.0", 0).await.0, site.run("get release app-2.0.0", 0).await.1);
+    assert_has(&stdout, &["deadline: from 2999-01-01T00:00:00Z", "the last stage passes"]);
+    assert_has(&stderr, &["deadline: from 2999-01-01T00:00:00Z"]);
+
+    site.cluster.apply("{kind: override, id: pin, product: app, bundle: app-2.0.0, devices: [d1]}").await;
+    site.run("rollback app --no-wait", 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["unless an override pins them"]);
+    let (_, stderr) = site.run("deploy FILE --product app --version 3.0.0 --supersede --no-wait", 0).await;
+    assert_has(&stderr, &["app-2.0.0 is withdrawn already"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,18 +1,16 @@
 //! The summary of a product: what each cohort runs, how healthy that is, and how the versions have spread.
 
 mod adoption;
-mod placement;
 
 use std::collections::BTreeSet;
 
 use tidegate_controller::scans::Census;
 use tidegate_machine::lifecycle::Action;
 use tidegate_model::{CohortId, Product, Release, RolloutState};
-use tidegate_planning::overview::{self, Line};
+use tidegate_planning::overview::{self, Line, Placement};
 use tidegate_planning::rollback::boards;
 
 pub use self::adoption::adoption;
-use self::placement::Placement;
 use super::summary;
 use crate::context::Context;
 use crate::limits::PAGE_ROWS;

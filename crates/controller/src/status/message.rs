@@ -179,7 +179,9 @@ impl Status<'_> {
         match self.policy.stages.get(index) {
             _ if rollout.cells.values().any(|cell| cell.state == CellState::Closed) => "the next domain opens".to_owned(),
             Some(next) => format!("stage {} ({}) opens", index + 1, next.name),
-            None if self.policy.auto_complete => "the rollout completes".to_owned(),
+            None if self.policy.auto_complete && self.stage().is_some_and(|stage| stage.selector.is_everybody()) => {
+                "the rollout completes".to_owned()
+            }
             None => "the last stage passes".to_owned(),
         }
     }
@@ -214,7 +216,8 @@ impl Status<'_> {
                     Some(_) => "at their next check, also during a freeze",
                     None => "at their next check that no hold blocks",
                 };
-                format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}.")
+                let except = if self.has(Cause::Pinned) { ", unless an override pins them" } else { "" };
+                format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}{except}.")
             }
             None => {
                 format!("Withdrawn{because}; devices that installed it keep it until you revert them or publish a newer release.")

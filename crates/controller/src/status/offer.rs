@@ -61,15 +61,16 @@ fn revert_limits(inputs: &Statuses, status: &Status<'_>) -> Vec<Condition> {
     if tidegate_model::withdrawal::is_halted(&release.rollout) {
         return [by_target(Cause::RollbackFailed)].into_iter().chain(unsigned).chain(incomplete).collect();
     }
-    let is_origin_paused = || inputs.restrictions().on(catalog, target).iter().any(|it| it.cause == Cause::OriginPaused);
-    if !can_revert_to(catalog, target) || is_origin_paused() {
+    let restrictions = inputs.restrictions().on(catalog, target);
+    if !can_revert_to(catalog, target) || restrictions.iter().any(|it| it.cause == Cause::OriginPaused) {
         return [by_target(Cause::RevertBlocked)].into_iter().chain(incomplete).collect();
     }
     let staged =
         (continuous::has_stages(catalog, target) && needs_monitoring(catalog, target)).then(|| by_target(Cause::RevertStaged));
     let missed = missed_by_revert(catalog, &release.id).pop();
     let missed = missed.map(|(_, cohort)| Cause::CopyNotReverted.by(ObjectRef::Cohort(release.product.clone(), cohort)));
-    staged.into_iter().chain(missed).chain(unsigned).chain(incomplete).collect()
+    let pinned = restrictions.into_iter().filter(|it| it.cause == Cause::Pinned);
+    pinned.chain(staged).chain(missed).chain(unsigned).chain(incomplete).collect()
 }
 
 fn withdrawal(release: &Release) -> Condition {

@@ -17,6 +17,8 @@ use crate::output::{map, note, number, print, print_documents, print_line, text}
 use crate::{confirm, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A version for 50 boards has hundreds of objects.
+const DIFFS_BEFORE_APPROVAL: usize = 10;
 const OPEN: &str = ProposalState::Open.as_str();
 
 /// Runs a change command.
@@ -35,7 +37,7 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
             print_documents(output, rows, &columns);
             Ok(())
         }
-        Change::Show { id } => show(client, output, id).await.map(drop),
+        Change::Show { id } => show(client, output, id, usize::MAX).await.map(drop),
         Change::Reject { id } => {
             commit(client, &TrustChange::Reject(id)).await?;
             note("any pause, withdrawal, recall or hold that it applied at once stays in effect");
@@ -44,7 +46,7 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
         Change::Approve { ref ids, yes } => {
             let mut open = Vec::new();
             for id in ids {
-                open.extend((show(client, output, *id).await?.state == OPEN).then_some(id));
+                open.extend((show(client, output, *id, DIFFS_BEFORE_APPROVAL).await?.state == OPEN).then_some(id));
             }
             if !open.is_empty() && !yes {
                 confirm::ask(&format!("Approve change {}?", abridged(&open)))?;
@@ -98,7 +100,8 @@ async fn find(client: &Client, id: u64) -> Outcome<Proposal> {
     found.ok_or_else(|| Failure::Refused(format!("NOT_FOUND: change {id} no longer exists")))
 }
 
-async fn show(client: &Client, output: Output, id: u64) -> Outcome<Proposal> {
+/// Prints a proposal with all of its effects, and in a table the differences of at most `diffs_max` objects.
+async fn show(client: &Client, output: Output, id: u64, diffs_max: usize) -> Outcome<Proposal> {
     let mut response = client.proposal(id).await?;
     while !response.is_counted {
         note("counting the devices that it reaches");
@@ -136,11 +139,16 @@ async fn show(client: &Client, output: Output, id: u64) -> Outcome<Proposal> {
     let token = format!("token {proposer}");
     let author = if *owner == token { token } else { format!("{owner} ({token})") };
     print_line(format!("proposed by {author}; {} of 2 people agree; {state} {detail}", approvals.len()));
+    let others = objects.split_off(diffs_max.min(objects.len()));
     for (name, fields) in objects {
         print_line(name);
         for (sign, hunk) in fields.iter().flat_map(diff::Field::hunks) {
             hunk.lines().for_each(|line| print_line(format!("  {sign} {line}")));
         }
+    }
+    if !others.is_empty() {
+        let counts = super::objects::counts(others.iter().map(|(name, _)| name));
+        print_line(format!("further objects: {counts}; `tidegate change show {id}` prints all"));
     }
     response.effects.iter().for_each(print_line);
     Ok(proposal)

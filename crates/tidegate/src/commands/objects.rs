@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_client::{Client, Consistency, Run, Written};
+use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::appcast;
 use tidegate_manifest::print::{self as manifest_print, Value, view};
 use tidegate_model::{
@@ -34,6 +34,9 @@ pub async fn get(client: &Client, output: Output, arguments: &Get) -> Outcome {
             let reference = names::resolve(client, kind, id, product, consistency).await?;
             let object = client.get(&reference, consistency).await?.value;
             show(output, kind, vec![view(&object)], true);
+            if let Object::Release(stored) = &object {
+                super::rollout::status::deadline(client, &stored.body, consistency).await.into_iter().for_each(note);
+            }
         }
         None => {
             let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
@@ -120,7 +123,10 @@ async fn delete_cascading(client: &Client, output: Output, arguments: &Delete, r
     if !arguments.yes {
         match client.submit(&batch, &client.request_id(), Run::Dry).await {
             Ok(plan) => {
-                note(format!("this deletes product {product}, its fleet state and its events; objects: {}", counts(&plan)));
+                note(format!(
+                    "this deletes product {product}, its fleet state and its events; objects: {}",
+                    counts(plan.objects.iter().map(|it| &it.object))
+                ));
                 confirm::ask("This cannot be undone. Continue?")?;
             }
             Err(error) if confirm::is_interactive() => return Err(error.into()),
@@ -134,10 +140,10 @@ async fn delete_cascading(client: &Client, output: Output, arguments: &Delete, r
 }
 
 /// The number of objects of each kind, such as `bundle 2, product 1`.
-fn counts(written: &Written) -> String {
+pub fn counts<'o>(objects: impl Iterator<Item = &'o ObjectRef>) -> String {
     let mut counts = BTreeMap::<_, usize>::new();
-    for outcome in &written.objects {
-        *counts.entry(outcome.object.kind().as_str()).or_default() += 1;
+    for object in objects {
+        *counts.entry(object.kind().as_str()).or_default() += 1;
     }
     counts.iter().map(|(kind, count)| format!("{kind} {count}")).collect::<Vec<_>>().join(", ")
 }

@@ -4,6 +4,7 @@ use tidegate_client::{Client, Consistency, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
 use tidegate_model::{Command, ObjectRef, Release, ReleaseId, RolloutState, Transition, Verb};
+use tidegate_planning::rollback::boards;
 use tidegate_planning::{graph, plural};
 
 use super::backup::abridged;
@@ -21,7 +22,7 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         [] => return pause_cohorts(client, output, which).await,
         [one] => which::only(which, one),
         several => {
-            let live = several.iter().filter(|it| matches!(it.rollout.state, RolloutState::Active | RolloutState::Completed));
+            let live = boards::to_pause(several).into_iter();
             return transition_all(client, output, which, live, (|_: &Release| vec![Verb::Pause], "paused")).await;
         }
     };
@@ -33,7 +34,14 @@ async fn pause_cohorts(client: &Client, output: Output, which: &Which) -> Outcom
     let is_in_progress = |it: &Release| matches!(it.rollout.state, RolloutState::Active | RolloutState::Paused);
     let (open, others): (Vec<_>, Vec<_>) = ambiguous(client, which).await?.into_iter().partition(is_in_progress);
     if open.is_empty() {
-        return pause_one(client, output, which).await;
+        let completed = Vec::from_iter(others.iter().filter(|it| it.rollout.state == RolloutState::Completed));
+        return match completed[..] {
+            // The other cohorts have withdrawn this version already.
+            [last] if others.iter().all(|it| it.bundle == last.bundle) => {
+                pause_one(client, output, &which::only(which, last)).await
+            }
+            _ => pause_one(client, output, which).await,
+        };
     }
     for release in &open {
         let mut only = which::only(which, release);
@@ -78,8 +86,7 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
         }
         [one] => which::only(which, one),
         several => {
-            let paused = several.iter().filter(|it| it.rollout.state == RolloutState::Paused);
-            let (failed, others): (Vec<_>, Vec<_>) = paused.partition(|it| it.rollout.gate_failed && !acknowledge);
+            let (others, failed) = boards::to_resume(several, *acknowledge);
             if !failed.is_empty() {
                 let ids = Vec::from_iter(failed.iter().map(|it| &it.id));
                 note(format!(

@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tidegate_client::admin::v1::RolloutSummary;
+use tidegate_client::admin::v1::{RolloutSummary, VersionCount};
 use tidegate_client::{Client, Consistency};
+use tidegate_controller::scans::Census;
 use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Catalog, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, RolloutState};
-use tidegate_planning::{diagnosis, holds, overview};
+use tidegate_model::{
+    Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState,
+};
+use tidegate_planning::overview::{self, Placement};
+use tidegate_planning::{diagnosis, holds};
 
 use super::rollout::{fetch, render};
 use super::which;
@@ -21,6 +25,7 @@ use crate::{drawing, lookup, time};
 const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
 /// Lines about what needs attention in a table. JSON has all.
 const ATTENTION_MAX: usize = 20;
+const SCANNED_DEVICES_MAX: u64 = 100_000;
 const BAR_WIDTH: usize = 20;
 
 #[derive(Default)]
@@ -89,13 +94,13 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         fetch::many(client, Some(product), true, Consistency::Linearizable)
     );
     let (catalog, rollouts, mut report) = (catalog?, rollouts?, Report::default());
-    let counts = counts.unwrap_or_else(|failure| {
+    let census = async { census(client, &catalog, product, counts?).await }.await.unwrap_or_else(|failure| {
         report.attention.push(format!("{product}: its devices cannot be counted: {failure}"));
-        Vec::new()
+        Census::new()
     });
     let rollouts = BTreeMap::from_iter(rollouts.iter().map(|rollout| (rollout.release.as_str(), rollout)));
-    let counts = BTreeMap::from_iter(counts.iter().map(|count| (count.release.as_str(), count.devices)));
-    let (devices, total) = (|id: &str| counts.get(id).copied().unwrap_or(0), counts.values().sum());
+    let releases = || catalog.releases().values().map(|stored| &stored.body);
+    let (placement, total) = (Placement::of(&catalog, releases(), &census), census.values().sum());
     let row = |[cohort, version, state, stage]: [&str; 4], devices: u64| {
         let mut row = vec![("product", text(product.as_str())), ("cohort", text(cohort)), ("version", text(version))];
         row.extend([("state", text(state)), ("stage", text(stage)), ("devices", number(devices))]);
@@ -103,8 +108,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         Value::Map(row.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     };
     let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
-    let releases = catalog.releases().values().map(|stored| &stored.body);
-    for line in overview::lines(&catalog, releases, |release| devices(release.id.as_str()), state) {
+    for line in overview::lines(&catalog, releases(), |release| placement.own.get(&release.id).copied().unwrap_or(0), state) {
         let own =
             Vec::from_iter(line.releases.iter().filter_map(|release| Some((*release, *rollouts.get(release.id.as_str())?))));
         let stage = match own[..] {
@@ -121,9 +125,26 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
             }),
         );
     }
-    report.rows.extend((devices("") > 0).then(|| row(["", "other", "", ""], devices(""))));
+    for ((cohort, version), devices) in &placement.foreign {
+        report.rows.push(row([cohort.map_or("", CohortId::as_str), version, "", ""], *devices));
+    }
+    let others = total - placement.own.values().chain(placement.foreign.values()).sum::<u64>();
+    report.rows.extend((others > 0).then(|| row(["", "other", "", ""], others)));
     report.attention.extend(freezes(&catalog));
     Ok(report)
+}
+
+/// The devices by cohort and release. If that scan would take too long, each counts in the cohort of its release.
+async fn census(client: &Client, catalog: &Catalog, product: &ProductId, mut counts: Vec<VersionCount>) -> Outcome<Census> {
+    if catalog.cohorts().len() > 1 && counts.iter().map(|count| count.devices).sum::<u64>() <= SCANNED_DEVICES_MAX {
+        counts = client.versions(product, Some("cohort"), None, Consistency::Linearizable).await?.now;
+    }
+    let mut census = Census::new();
+    for VersionCount { release, value, devices } in counts {
+        let of_release = || Some(catalog.releases().get(release.as_str())?.body.cohort.clone());
+        *census.entry((CohortId::new(&value).ok().or_else(of_release), ReleaseId::new(&release).ok())).or_default() += devices;
+    }
+    Ok(census)
 }
 
 /// The state, or the name that the operator knows a freeze by.

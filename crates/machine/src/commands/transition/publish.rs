@@ -100,7 +100,9 @@ fn replace_latest(
     }
     if stages::is_unconstrained(&former.body, &policy.body, edit.now) {
         if supersede && behind.is_empty() {
-            let text = format!("{latest} already admits all devices: nothing was withdrawn, and no salt inherited");
+            let is_withdrawn = former.body.rollout.state == RolloutState::RolledBack;
+            let state = if is_withdrawn { "is withdrawn already" } else { "already admits all devices" };
+            let text = format!("{latest} {state}: nothing was withdrawn, and no salt inherited");
             edit.warn(WarningCode::NothingSuperseded, request.name(), text);
         }
         return Ok(None);

@@ -124,7 +124,7 @@ async fn failure_advice(client: &Client, target: &str, device: &str, reason: &st
     let remedy = match Reason::parse(reason).is_some_and(Reason::is_offer) {
         _ if is_halted => "The rollback has stopped".to_owned(),
         true if failure.as_ref().is_some_and(|what| what.starts_with(DOWNGRADE_REFUSED)) => {
-            "It goes back at its first check after the signature allows that".to_owned()
+            "If the downgrade has been signed since, it goes back at its next check".to_owned()
         }
         true => format!("If it does not retry by itself, {clear}"),
         false => format!("Repair it and {clear}"),

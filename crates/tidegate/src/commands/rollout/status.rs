@@ -9,7 +9,9 @@ use tidegate_client::device::v1::InstallEventKind;
 use tidegate_client::{Client, Consistency, Error, Filter, RolloutStatus, WatchError, WatchPosition};
 use tidegate_controller::status::Cause;
 use tidegate_manifest::print::{Value, view};
-use tidegate_model::{CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState};
+use tidegate_model::{
+    Attestation, CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState, StoredBody as _,
+};
 use tidegate_planning::plural;
 use tidegate_planning::reach::Reach;
 use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, RolloutSummary, StageProgress};
@@ -69,6 +71,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     if output == Output::Table {
         print_details(&summary, &status);
         render::estimate(&summary).into_iter().for_each(|time| print_line(format!("estimated finish: in {time}")));
+        deadline(client, &stored.body, Consistency::Local).await.into_iter().for_each(print_line);
         print_crashes(client, release, &status).await;
         if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
@@ -79,6 +82,14 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         }
     }
     Ok(())
+}
+
+/// A line about the install deadline of a release. It is no field of the release, but an attestation of its bundle.
+pub async fn deadline(client: &Client, release: &Release, consistency: Consistency) -> Option<String> {
+    let all = client.list(ObjectKind::Attestation, Some(&release.product), consistency).await.ok()?.value;
+    let own = all.iter().filter_map(Attestation::of).map(|stored| &stored.body).filter(|it| it.bundle == release.bundle);
+    let at = tidegate_eligibility::deadline(&Vec::from_iter(own))?;
+    Some(format!("deadline: from {at}, devices install it without asking"))
 }
 
 /// Prints the codes and messages of the newest crash reports.

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use tidegate_controller::scans::Census;
 use tidegate_model::{Catalog, CohortId, Release, ReleaseId, board};
-use tidegate_planning::graph;
+
+use crate::graph;
 
 /// Devices, counted in the cohort that they are in.
 #[derive(Default)]

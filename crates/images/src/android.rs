@@ -9,9 +9,19 @@ use crate::{Android, Error, Format, Image, input, present};
 
 const METADATA: &str = "META-INF/com/android/metadata";
 const END_OF_DIRECTORY: &[u8] = b"PK\x05\x06";
+/// Of that record, without its comment. The last two are the comment's length.
+const END_OF_DIRECTORY_BYTES: usize = 22;
+
+/// Whether the end of a zip file has its last record and that record's comment, which holds the signature of an OTA package.
+fn has_trailer(end: &[u8]) -> bool {
+    end.windows(END_OF_DIRECTORY_BYTES).enumerate().any(|(at, record)| {
+        let comment_bytes = usize::from(u16::from_le_bytes([record[record.len() - 2], record[record.len() - 1]]));
+        record.starts_with(END_OF_DIRECTORY) && at + record.len() + comment_bytes <= end.len()
+    })
+}
 
 pub(crate) fn read(mut file: impl Read + Seek) -> Result<Option<Image>, Error> {
-    input::require_end(&mut file, |end| input::contains(end, END_OF_DIRECTORY))?;
+    input::require_end(&mut file, has_trailer)?;
     let mut archive = ZipArchive::new(file).map_err(std::io::Error::from)?;
     let text = match archive.by_name(METADATA) {
         Err(ZipError::FileNotFound) => return Ok(None),

@@ -88,6 +88,16 @@ fn an_unreadable_file_is_an_error_only_if_its_name_promises_an_image() {
 }
 
 #[test]
+fn a_package_that_lacks_any_part_of_its_trailer_or_signature_is_truncated() {
+    let mut package = ota(OTA.as_bytes());
+    package.splice(package.len() - 2.., 300_u16.to_le_bytes().into_iter().chain([7; 300]));
+    assert!(read("a.zip", Cursor::new(&package)).is_ok());
+    for missing in 1..400 {
+        assert_eq!(summary("a.zip", &package[..package.len() - missing]), "it is truncated", "{missing} bytes");
+    }
+}
+
+#[test]
 fn a_file_that_ends_in_its_payload_is_truncated() {
     let payload = [7; 3_000];
     let artifact = mender("{}");

@@ -16,7 +16,7 @@ use crate::limits::{EDGE_NAMES_MAX, JOIN_ATTEMPTS_MAX};
 
 /// Begins the name of the API token of an edge that has joined. The token's owner lists the names of its certificate.
 const EDGE_PREFIX: &str = "edge:";
-/// Claims that are remembered for each role. An older one counts as a new use.
+/// Claims that are remembered for each token. An older one counts as a new use.
 const CLAIMS_MAX: usize = 16;
 
 impl Admin {
@@ -123,38 +123,34 @@ impl Backends {
         tokens.find(|(token, terms)| edge_names(token, terms).is_some_and(has_name)).map(|(token, _)| format!("token {token}"))
     }
 
-    /// Counts one use, unless this claim has one. The count comes first, so an interruption can only waste a use.
+    /// Counts one use, unless this claim has one. The register has the count and then the latest claims, so that an interrupted request
+    /// writes both or neither.
     async fn count_use(&self, role: JoinRole, token: &Enrolment, claim: &[u8]) -> Result<()> {
-        let (claims_key, claim) =
-            (format!("{}{}:claims", Enrolment::REGISTERS, role.product_name()), [&token.hash.0, claim].concat());
-        let claim = Digest::of("join claim", &claim).0;
+        let claim = Digest::of("join claim", claim).0;
         self.events.ensure_loaded().await?;
-        self.events.sync_registers().await?;
-        if self.events.read_registers(|registers| registers.get(&claims_key))?.1.chunks(claim.len()).any(|known| known == claim) {
-            return Ok(());
-        }
-        let count = |value: &[u8]| match Enrolment::used(value) {
-            used if used < token.count => Ok((used + 1).to_be_bytes().to_vec()),
-            _ => Err(JoinRefusal::UsedUp(role, token.count).into()),
+        let count = |value: &[u8]| {
+            let (used, claims) = (Enrolment::used(value), value.get(size_of::<u64>()..).unwrap_or_default());
+            if claims.chunks(claim.len()).any(|known| known == claim) {
+                Ok(value.to_vec())
+            } else if used < token.count {
+                Ok([&(used + 1).to_be_bytes(), &claim[..], &claims[..claims.len().min(claim.len() * CLAIMS_MAX)]].concat())
+            } else {
+                Err(JoinRefusal::UsedUp(role, token.count).into())
+            }
         };
-        self.update_register(token.register(role.product_name()), count).await?;
-        let remember = |value: &[u8]| Ok([&claim[..], &value[..value.len().min(claim.len() * CLAIMS_MAX)]].concat());
-        self.update_register(claims_key, remember).await.map(drop)
+        self.update_register(token.register(role.product_name()), count).await.map(drop)
     }
 
-    /// An id above those of the members and of all earlier joins. A retry of the last join gets the same one.
+    /// An id above those of the members and of all earlier joins. The register has the last one and its claim, whose retry gets it again.
     async fn node_id_for(&self, claim: &str, highest: u64) -> Result<u64> {
-        let key = |name: &str| format!("{}{}:{name}", Enrolment::REGISTERS, JoinRole::Node.product_name());
-        let assignment = |id: u64| [&id.to_be_bytes()[..], &Digest::of("join claim", claim.as_bytes()).0].concat();
-        let stored = |name: &str| self.events.read_registers(|registers| registers.get(&key(name))).map(|(_, value)| value);
-        let last = Enrolment::used(&stored("last-id")?);
-        if last > highest && stored("last-claim")? == assignment(last) {
-            return Ok(last);
-        }
-        let next = |value: &[u8]| Ok((Enrolment::used(value).max(highest) + 1).to_be_bytes().to_vec());
-        let id = Enrolment::used(&self.update_register(key("last-id"), next).await?);
-        self.update_register(key("last-claim"), |_| Ok(assignment(id))).await?;
-        Ok(id)
+        let key = format!("{}{}:last-id", Enrolment::REGISTERS, JoinRole::Node.product_name());
+        let claim = Digest::of("join claim", claim.as_bytes()).0;
+        let next = |value: &[u8]| {
+            let last = Enrolment::used(value);
+            let id = if last > highest && value.ends_with(&claim) { last } else { last.max(highest) + 1 };
+            Ok([&id.to_be_bytes(), &claim[..]].concat())
+        };
+        Ok(Enrolment::used(&self.update_register(key, next).await?))
     }
 
     async fn update_register(&self, key: String, change: impl Fn(&[u8]) -> Result<Vec<u8>>) -> Result<Bytes> {
@@ -162,7 +158,9 @@ impl Backends {
             self.events.sync_registers().await?;
             let (expected_revision, stored) = self.events.read_registers(|registers| registers.get(&key))?;
             let value = Bytes::from(change(&stored)?);
-            if self.events.write_register(RegisterWrite { key: key.clone(), expected_revision, value: value.clone() }).await? {
+            if value == stored
+                || self.events.write_register(RegisterWrite { key: key.clone(), expected_revision, value: value.clone() }).await?
+            {
                 return Ok(value);
             }
         }

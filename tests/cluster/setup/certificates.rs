@@ -37,6 +37,8 @@ async fn a_certificate_proves_its_own_device_directly_or_through_a_trusted_proxy
         $ sh ship 1.0.0; tidegate agent --dir m --upstream https://10.0.0.1:7400 --ca ca.pem --cert pump-2.crt --key pump-2.key {} > m.log 2>&1 & echo $! > m.pid
         $ cmp file m.installed && tidegate device runs pump-2 | grep -o app-1.0.0 # retry
         app-1.0.0
+        $ tidegate device list --known --product app -o yaml | grep -c tidegate.issuer # retry
+        2
         $ echo "kind: device|id: pump-1|product: app|token_sha256: '$(printf secret | sha256sum | cut -c-64)'" | tr '|' '\n' > device.yaml
         $ tidegate apply -f device.yaml > /dev/null 2>&1; sh check -H 'Authorization: Bearer secret'
         200

@@ -202,6 +202,17 @@ async fn review_revokes_earlier_node_tokens_and_says_what_a_new_one_grants() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_join_that_is_killed_at_any_moment_takes_one_use_and_one_id() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ (for n in 2 3; do for t in $(seq 0.005 0.001 0.15) 60; do timeout -s KILL $t $(cat node) --address 10.0.0.$n --config-dir m$n --data-dir m$n/data && break; done; done) > /dev/null 2>&1; grep -oh 'id = [0-9]*' m?/node.toml
+        id = 2
+        id = 3";
+    machines.run(steps).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_join_that_lost_its_response_keeps_its_id_and_doctor_finds_the_recovery_key() {
     let machines = Machines::new().await;
     machines.run(ONE_NODE).await;

@@ -169,7 +169,7 @@ impl Enrolment {
     /// The count in that register.
     #[must_use]
     pub fn used(value: &[u8]) -> u64 {
-        value.try_into().map_or(0, u64::from_be_bytes)
+        value.first_chunk().copied().map_or(0, u64::from_be_bytes)
     }
 }
 

@@ -186,11 +186,11 @@ impl Agent {
         let machine_key = || token::device(&token::read(dir.vfs(), settings.enrol_token_file.as_ref()?).ok()?);
         let issued = host.certified_name.clone().or_else(|| token.as_ref().map_or_else(machine_key, token::device));
         let device = issued.or(settings.device.clone()).unwrap_or_else(|| saved.id.clone());
-        let state = State { device: Some(device.clone()), ..saved.clone() };
         let running = payloads.iter().map(|(sha256, _)| sha256.clone()).collect();
         let is_install_complete = dir.vfs().exists(&dir.completion_file()).unwrap_or(false);
         let observed = Observed { boot: dir.boot_id(), running, is_install_complete };
-        let machine = Machine::restore(settings.rules.clone(), state, &observed, wall_ms);
+        let mut machine = Machine::restore(settings.rules.clone(), saved.clone(), &observed, wall_ms);
+        machine.set_device(&device, wall_ms);
         tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
         host.site.iter().for_each(|site| site.files.add_dir(&dir));
         let downloads = Downloads {

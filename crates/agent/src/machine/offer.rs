@@ -105,7 +105,7 @@ impl Machine {
         }
     }
 
-    /// An enrolment has assigned the device key. The delays of an earlier key do not apply to it.
+    /// Sets the device key. The delays of an earlier key do not apply to it.
     pub fn set_device(&mut self, key: &str, now: i64) {
         if self.state.device.replace(key.to_owned()).is_some_and(|earlier| earlier != key) {
             self.state.checks = CheckSchedule { due_ms: now, ..CheckSchedule::default() };

@@ -115,3 +115,16 @@ async fn a_service_without_a_credential_tries_to_enrol_before_each_check() {
     let enrols = Vec::from_iter(paths.iter().map(|path| path.starts_with("/v1/enrol/")));
     assert!(enrols[0] && enrols.windows(2).all(|pair| pair[0] || pair[1]), "{paths:?}");
 }
+
+#[tokio::test]
+async fn an_agent_that_restarts_with_a_new_key_checks_at_once() {
+    let mut device = Device::service().await;
+    device.upstream.responds(|_| json!({"eligible": false, "reason": "UP_TO_DATE", "retry_after_s": 3_600}));
+    for key in ["revoked", "rejoined"] {
+        device.settings.device = Some(key.to_owned());
+        device.start();
+        let has_checked = |device: &Device| device.upstream.recorded.lock().unwrap().checks.iter().any(|it| it["device"] == key);
+        device.until(key, |device| has_checked(device) && device.status().is_some_and(|status| status.reason.is_some())).await;
+        device.stop().await;
+    }
+}

@@ -34,6 +34,8 @@ pub struct Confirmation {
 impl Confirmation {
     /// How the action of an audit record begins if it only gives the reason for the record with the same request id.
     pub const REASON_PREFIX: &str = "reason: ";
+    /// Such a record is looked for within this many log entries after its action.
+    pub const REASON_DISTANCE: u32 = 50;
 }
 
 impl Admin {
@@ -97,11 +99,12 @@ impl Admin {
         }
         drop(state);
         let has_reason = set_reason(&mut command, &reason);
-        let outcome = self.execute(caller, &request_id, command).await?;
-        if !has_reason && !is_retry {
+        let outcome = self.execute(caller, &request_id, command).await;
+        let is_recorded = outcome.as_ref().err().is_none_or(|error| error.code() == "REVIEW_REQUIRED");
+        if is_recorded && !has_reason && !is_retry {
             self.record_reason(caller, &request_id, &reason).await?;
         }
-        Ok(outcome)
+        outcome
     }
 
     /// Records the reason for an action that has no field for it, as an audit record of its own.

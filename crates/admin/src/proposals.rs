@@ -13,11 +13,12 @@ use tidegate_planning::plural;
 use tidegate_planning::publication::Publications;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
-use tidegate_replica::{DryRun, RequestError, Result};
+use tidegate_replica::{DryRun, Replica, RequestError, Result};
 use tidegate_tuf::Root;
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
+use crate::preview::Confirmation;
 use crate::scans::Demand;
 use crate::warnings;
 
@@ -49,6 +50,7 @@ impl Admin {
             return Ok(response);
         };
         response.effects = command.parts().iter().flat_map(|part| caveats(&published.state, part, caller.role)).collect();
+        response.effects.extend(recorded_reason(replica, proposal).await);
         response.effects.extend(crate::pruning::preview_rule(replica, &node.events, command).await);
         let is_unneeded = crate::pruning::require_unneeded(replica, &node.events, command).await;
         match is_unneeded.and_then(|()| replica.preview_proposal(&published, proposal.proposer.clone(), command.clone())) {
@@ -104,6 +106,17 @@ impl Admin {
         }
         Ok(())
     }
+}
+
+/// The proposer's reason, if the command has no field for it.
+async fn recorded_reason(replica: &Replica, proposal: &Proposal) -> Option<String> {
+    let (journal, id, distance) = (replica.journal.clone(), proposal.id, Confirmation::REASON_DISTANCE);
+    journal.wait_for(replica.published().ok()?.state.applied_index(), replica.config.read_timeout).await.ok()?;
+    let read = move || journal.audit(Some(id + u64::from(distance)), distance as usize);
+    let rows = replica.blocking("audit read", read).await.ok()?.ok()?;
+    let own = rows.iter().find(|row| row.index == id)?;
+    let mut same = rows.iter().filter(|row| (&row.request_id, &row.principal) == (&own.request_id, &own.principal));
+    same.find(|row| row.action.starts_with(Confirmation::REASON_PREFIX)).map(|row| row.action.clone())
 }
 
 fn summary(proposal: &Proposal, now: Timestamp) -> types::Proposal {
@@ -196,6 +209,7 @@ fn caveats(state: &State, command: &Command, role: Role) -> Vec<String> {
             let revert = revert_to.map(|to| format!("it reverts the devices of {} to {to}", transition.release));
             revert.into_iter().chain(transition.reason.as_ref().map(|reason| format!("reason: {reason}"))).collect()
         }
+        (Command::Rollback(rollback), _) => Vec::from_iter(rollback.reason.as_ref().map(|reason| format!("reason: {reason}"))),
         (Command::Retention(change), _) => Vec::from_iter(state.trust().retention.get(&change.product).map(|old| {
             format!("it replaces the rule that keeps the {} newest releases and those of the last {}", old.keep, old.min_age)
         })),

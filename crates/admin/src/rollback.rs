@@ -4,13 +4,13 @@ use tidegate_controller::scans::RollbackScan;
 use tidegate_eligibility::{Snapshot, compile};
 use tidegate_events::{Downgrade, SignedDowngrades};
 use tidegate_model::{
-    CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, RollbackSettings, RollbackSettingsChange, RolloutState,
-    Span,
+    CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, Rollback, RollbackSettings, RollbackSettingsChange,
+    RolloutState, Span,
 };
 use tidegate_planning::graph;
 use tidegate_planning::rollback::{self, Options, Selection};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_replica::{RequestError, Result};
+use tidegate_replica::{DryRun, RequestError, Result};
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
@@ -59,8 +59,7 @@ impl Admin {
                 let run = self.dry_run(caller, "", command).await?;
                 (response.outcome, response.is_in_effect) = (Some(warnings::dry_outcome(&run)), run.changes.is_empty());
                 if let Some(way) = plan.way_back.ok().filter(|_| request.count_devices) {
-                    let snapshot = compile(&run.before, &run.after, &run.changes, run.before.stamp());
-                    response.progress = progress(node, snapshot, &way.releases, Demand::User, run.changes.is_empty()).await.ok();
+                    response.progress = planned_progress(node, &run, &way.releases, Demand::User).await.ok();
                 }
             }
             Some(command) => response.outcome = Some(self.execute(caller, &request.request_id, command).await?),
@@ -93,6 +92,20 @@ impl Admin {
             return Ok(admin::RollbackProgress::default());
         }
         progress(node, snapshot, std::slice::from_ref(release), demand, true).await
+    }
+
+    /// Counts the devices of a rollback after its dry run.
+    pub async fn preview_rollback(
+        &self,
+        caller: &Caller,
+        rollback: &Rollback,
+        run: &DryRun,
+        demand: Demand,
+    ) -> Result<admin::RollbackProgress> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        caller.require_object(&run.after, &ObjectRef::Release(rollback.release.clone()))?;
+        planned_progress(node, run, &Vec::from_iter([&rollback.release].into_iter().chain(&rollback.others).cloned()), demand)
+            .await
     }
 
     /// The cluster version for which a page plans a rollback.
@@ -148,6 +161,16 @@ pub(crate) async fn require_authenticated_reports(node: &Backends, field: &str, 
          `tidegate trust set --product {product} --device-identity reports`, or add --trust-anonymous-reports"
     );
     Err(RequestError::field(field, "true", rule))
+}
+
+async fn planned_progress(
+    node: &Backends,
+    run: &DryRun,
+    releases: &[ReleaseId],
+    demand: Demand,
+) -> Result<admin::RollbackProgress> {
+    let snapshot = compile(&run.before, &run.after, &run.changes, run.before.stamp());
+    progress(node, snapshot, releases, demand, run.changes.is_empty()).await
 }
 
 /// Counts the devices of `releases` in the background. The first is the bad one.

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use askama::Template;
 use http::StatusCode;
 use tidegate_admin::Scanned;
+use tidegate_controller::scans::Return;
 use tidegate_eligibility::Reason;
 use tidegate_model::{CatalogChange, Command, Object, ObjectRef, RolloutState};
 use tidegate_planning::RolloutView;
@@ -18,6 +19,7 @@ use super::plan::{Dialog, Plan};
 use super::ticket::{self, Ticket};
 use crate::context::Context;
 use crate::limits::{PAGE_ROWS, SUMMARY_ROWS};
+use crate::pages::rollout::rollback::obstacles;
 use crate::pages::summary::meaning;
 use crate::response::{HTML, Reply, plain};
 use crate::text;
@@ -70,6 +72,7 @@ impl Preview {
                 (ticket.consequence, counted) = (Some((&consequence).into()), (consequence, later));
             }
             preview.describe(&run, ticket.consequence.is_some());
+            preview.warn_of_stuck_devices(cx, &counted.0, &counted.1).await;
             preview.count(cx, &counted.0, &counted.1).await;
         } else if !preview.plan.parts.is_empty() {
             ticket.parts = preview.try_parts(cx, &ticket.request_id).await?;
@@ -84,9 +87,12 @@ impl Preview {
         let (mut tickets, mut refusal) = (Vec::new(), None);
         for (number, part) in std::mem::take(&mut self.plan.parts).into_iter().enumerate() {
             let (command, core_command) = tidegate_proto::convert::command_out(&part);
-            match cx.admin.preview(cx.caller, part).await {
+            match cx.admin.preview(cx.caller, part.clone()).await {
                 Ok(run) => {
                     self.describe(&run, false);
+                    if number < SUMMARY_ROWS {
+                        self.warn_of_stuck_devices(cx, &part, &run).await;
+                    }
                     let (request_id, revisions) = (format!("{request_id}-{number}"), revisions(&run, &[]));
                     tickets.push(Ticket { command, core_command, request_id, revisions, ..Ticket::default() });
                 }
@@ -98,6 +104,21 @@ impl Preview {
             }
         }
         refusal.filter(|_| tickets.is_empty()).map_or(Ok(tickets), Err)
+    }
+
+    /// Names the devices that a rollback does not reach. A failed count does not block it.
+    async fn warn_of_stuck_devices(&mut self, cx: &Context<'_>, command: &Command, run: &DryRun) {
+        let Command::Rollback(rollback) = command else { return };
+        let progress = cx.admin.preview_rollback(cx.caller, rollback, run, cx.demand).await.unwrap_or_default();
+        for devices in
+            progress.devices.iter().filter(|it| matches!(Return::parse(&it.state), Some(Return::Blocked | Return::Epoch)))
+        {
+            self.warnings.push(format!(
+                "{} will not go back. {}",
+                text::count(devices.count, "device"),
+                obstacles(devices).join(" ")
+            ));
+        }
     }
 
     async fn count(&mut self, cx: &Context<'_>, command: &Command, run: &DryRun) {

@@ -56,5 +56,5 @@ pub(super) fn effect(cx: &Context<'_>, release: &Release, way: &WayBack) -> Stri
     let withdrawn = releases().filter(|other| other.id == release.id || other.rollout.state != RolloutState::RolledBack);
     let names = Vec::from_iter(withdrawn.map(|other| other.id.as_str())).join(" and ");
     let devices = text::count(releases().map(|other| cx.running(other)).sum(), "device");
-    format!("This withdraws {names} for good, and sends {devices} back to {}.", way.target)
+    format!("This withdraws {names} for good, and goes back to {}. It is installed on {devices}.", way.target)
 }

@@ -21,8 +21,7 @@ use crate::{device_rules, text};
 
 /// Records of a long read.
 const BATCH: u32 = 1_000;
-/// A separate record with the reason is looked for within this many log entries after its action.
-const REASON_DISTANCE: u32 = 50;
+const REASON_DISTANCE: u32 = Confirmation::REASON_DISTANCE;
 
 #[derive(Template)]
 #[template(path = "audit_record.html")]

@@ -2,7 +2,7 @@
 
 mod failures;
 mod metrics;
-mod rollback;
+pub mod rollback;
 mod stages;
 
 use askama::Template;

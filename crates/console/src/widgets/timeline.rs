@@ -85,7 +85,7 @@ impl TimelineChart {
             let step = |(at, count): &(Timestamp, u64)| {
                 format!(
                     "H{:.1}V{:.1}",
-                    (100.0 * at.since(start).as_millis() as f64 / span).min(97.0),
+                    97.0 * at.since(start).as_millis() as f64 / span,
                     100.0 - 50.0 * *count as f64 / half as f64
                 )
             };

@@ -114,6 +114,20 @@ impl Return {
             Self::Blocked => Some("is not offered the old version"),
         }
     }
+
+    /// The same with a remedy, if the `reason` of the device's next check has one.
+    #[must_use]
+    pub fn obstacle_for<'a>(self, reason: &str) -> Option<&'a str> {
+        match (self, Reason::parse(reason)) {
+            (Self::Blocked, Some(Reason::UpToDateOverride | Reason::OfferOverride)) => {
+                Some("is pinned by an override, and goes back once that is deleted")
+            }
+            (Self::Blocked, Some(Reason::PositionUnknown | Reason::NoReleases | Reason::NoCohort)) => {
+                Some("is in a cohort that lacks this release; move it back, or give it an override that allows a lower version")
+            }
+            _ => self.obstacle(),
+        }
+    }
 }
 
 impl RollbackScan {

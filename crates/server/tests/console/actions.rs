@@ -31,7 +31,10 @@ async fn an_action_needs_a_reason_and_the_state_and_options_of_its_preview() {
 async fn a_rollback_shows_its_plan_and_then_its_devices() {
     let (cluster, mut browser) = start_rollout().await;
     cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
-    browser.wait_for("/actions/rollback?release=r1", "sends 1 device back to r0").await.expect(200, &["!status.flag"]);
+    browser
+        .wait_for("/actions/rollback?release=r1", "back to r0. It is installed on 1 device")
+        .await
+        .expect(200, &["!status.flag"]);
     browser.get("/rollouts/r1").await.expect(200, &[">Roll back<", "!<h2>Rollback</h2>"]);
     browser.act("/actions/rollback?release=r1", &["tidegate rollback os --version r1"]).await;
     browser.wait_for("/rollouts/r1", "PENDING").await.expect(200, &["<h2>Rollback</h2>", "!>Roll back<"]);
@@ -280,5 +283,17 @@ async fn a_form_that_is_submitted_again_is_refused_in_words() {
         let page = browser.submit(form, action, &[("reason", "second")]).await;
         page.expect(409, &[sentence, "or is already done", "!REQUEST_ID_REUSED", "!ILLEGAL_TRANSITION", "!CONFLICT"]);
     }
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rollback_names_the_moved_device_that_it_does_not_reach() {
+    let (cluster, mut browser) = start_rollout().await;
+    cluster.clients[0].report(vec![outcome("d1", "")]).await.unwrap();
+    apply(&mut browser, "- {kind: cohort, id: lab, product: os}\n- {kind: device, id: d1, product: os, cohort: lab}").await;
+    let (url, why) = ("/actions/rollback?release=r1", "Device d1 is in a cohort that lacks this release; move it back");
+    browser.wait_for(url, why).await.expect(200, &["1 device will not go back"]);
+    browser.act(url, &[]).await;
+    browser.wait_for("/rollouts/r1", why).await;
     cluster.stop().await;
 }

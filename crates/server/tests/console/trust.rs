@@ -79,6 +79,16 @@ async fn one_person_pauses_and_a_second_one_approves_the_resume() {
     assert!(!cluster.clients[0].check("r0").await.eligible);
     approve("3 of 3 known devices").await;
     assert!(cluster.clients[0].check("r0").await.eligible);
+
+    // A deletion has no field for its reason, and a rollback has.
+    let preview = root.get("/actions/freeze?product=os").await;
+    root.submit(&preview, "/actions/freeze", &[("reason", "holidays")]).await.expect(200, &["Done: "]);
+    for (action, query) in [("delete", "kind=hold&id=freeze:os"), ("rollback", "release=r1")] {
+        let (path, reason) = (format!("/actions/{action}"), format!("ticket {action}"));
+        let preview = root.get(&format!("{path}?{query}")).await.expect(200, &["second person"]);
+        root.submit(&preview, &path, &[("reason", &reason)]).await.expect(200, &[&format!("Reason: {reason}")]);
+        root.wait_for("/audit", &reason).await;
+    }
     cluster.stop().await;
 }
 

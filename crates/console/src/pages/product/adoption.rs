@@ -18,9 +18,11 @@ pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
     let (health, catalog, now) = (&cx.view.health, &cx.view.catalog, cx.view.now);
     let since = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(PERIOD.as_millis()));
     let past = health.past_versions(&product.id, since);
+    // A device can succeed more than once.
+    let known = health.current_versions(&product.id).map(|(_, devices)| devices).sum();
     let peaks = past.chunk_by(|a, b| a.runs == b.runs).filter(|hours| hours[0].at() > since).filter_map(|hours| {
         let release = &catalog.releases().get(hours[0].runs.as_ref()?)?.body;
-        let installed = health.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum();
+        let installed = health.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum::<u64>().min(known);
         let (at, devices) = hidden_peak(hours, installed, release.rollout.activated_at, now)?;
         Some((at.max(since), Some(&release.id), devices))
     });

@@ -89,7 +89,7 @@ impl Progress {
                         format!("{key} {why}: {target} is stopped or held, or does not suit it; see `tidegate check --explain`")
                     }
                 },
-                Some(Return::Blocked) => format!("{key} {why} ({reason})"),
+                Some(Return::Blocked) => format!("{key} {} ({reason})", Return::Blocked.obstacle_for(reason).unwrap_or(why)),
                 _ => format!("{key} {why}"),
             };
             for line in join_all(devices.reasons.iter().take(NAMES_MAX).map(&line)).await {

@@ -113,6 +113,7 @@ fn plan_release(request: &Request<'_>) -> Result<Plan, Refusal> {
         Some(stored) => existing::plan(request, stored)?,
         None => new::plan(request)?,
     };
+    plan.notices.extend(request.wanted.deadline.filter(|at| *at <= cx.now).map(Notice::DeadlinePassed));
     if plan.action != Action::Keep && request.names_targets() {
         plan.notices.extend(request.caveats());
     }

@@ -149,8 +149,7 @@ fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) 
         Exposure::Count(_) | Exposure::Tags(_) | Exposure::Proven(_) => false,
     };
     let is_everybody = is_all && stage.selector.is_everybody();
-    let selected = if stage.selector.is_everybody() { String::new() } else { format!(" that stage {} selects", stage.name) };
-    let devices = format!("the devices of cohort {}{selected}", release.cohort);
+    let devices = format!("the devices of cohort {}{}", release.cohort, selected(stage));
     let audience = match &stage.exposure {
         _ if is_everybody => format!("all devices in cohort {}", release.cohort),
         _ if is_all => devices,
@@ -176,6 +175,17 @@ fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) 
         None => String::new(),
     };
     audience + &suffix
+}
+
+/// The words that narrow "the devices" to those of a stage. A short selector is spelled out, as in `--to`.
+fn selected(Stage { selector, name, .. }: &Stage) -> String {
+    let pairs = selector.attributes.iter().flat_map(|(key, values)| values.iter().map(move |value| format!("{key}={value}")));
+    let has_only_attributes = *selector == Selector { attributes: selector.attributes.clone(), ..Selector::default() };
+    match &Vec::from_iter(pairs)[..] {
+        [] if has_only_attributes => String::new(),
+        pairs @ ([_] | [_, _] | [_, _, _]) if has_only_attributes => format!(" with {}", pairs.join(",")),
+        _ => format!(" that stage {name} selects"),
+    }
 }
 
 fn open_domains(release: &Release, domains: &Domains) -> String {

@@ -1,6 +1,7 @@
 //! Finds the release that an operator means by a product, and plans its rollback for the cluster's version.
 
 pub mod boards;
+pub mod cohorts;
 
 use std::collections::BTreeSet;
 
@@ -9,8 +10,8 @@ use tidegate_machine::rollback::{self, Refusal, Target};
 use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
-    Catalog, CohortId, Command, HoldKind, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage, Transition,
-    Updater, Verb, environment,
+    Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
+    Transition, Updater, Verb, environment,
 };
 
 use crate::graph;
@@ -115,6 +116,16 @@ impl Selection {
     }
 }
 
+/// Names the first maintenance window that may cover devices of the release.
+fn window_notice(catalog: &Catalog, release: &Release) -> Option<String> {
+    let holds = catalog.holds().values().map(|stored| &stored.body);
+    let mut windows = holds.filter(|hold| hold.product == release.product && hold.kind == HoldKind::Window).filter(|hold| {
+        !matches!(&hold.scope, HoldScope::Cohort(held) if !environment::is_within(catalog, &release.product, &release.cohort, held))
+    });
+    let (first, others) = (windows.next()?, if windows.next().is_some() { "; there are others" } else { "" });
+    Some(format!("maintenance window {} covers {}, and a rollback waits for it{others}", first.id, crate::holds::audience(first)))
+}
+
 /// Plans the rollback of a release. If its devices cannot go back, the command only stops it.
 pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_version: u32) -> Plan {
     // The withdrawal replaces the stored reason.
@@ -194,14 +205,13 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         let copies = BTreeSet::from_iter(tidegate_eligibility::copies(catalog, &release.id));
         let others = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.bundle == release.bundle);
         let others = others.filter(|it| it.cohort != release.cohort && !copies.contains(&it.id) && it.next.is_none());
-        notices.extend(others.filter(|it| it.linked && crate::promotion::is_promotable(it)).map(|Release { cohort, .. }| {
-            format!(
-                "cohort {cohort} still offers this version; to take it back too: tidegate rollback {product} --cohort {cohort}"
-            )
+        notices.extend(others.filter(|it| it.linked && crate::promotion::is_promotable(it)).map(|other| {
+            let has_way_back = rollback::plan(catalog, other, Target::Default, false).is_ok();
+            let (cohort, next) =
+                (&other.cohort, if has_way_back { "take it back too: tidegate rollback" } else { "stop it too: tidegate pause" });
+            format!("cohort {cohort} still offers this version; to {next} {product} --cohort {cohort}")
         }));
-        let mut holds = catalog.holds().values().map(|stored| &stored.body);
-        let has_window = holds.any(|hold| hold.product == *product && hold.kind == HoldKind::Window);
-        notices.extend(has_window.then(|| "devices that have a maintenance window go back only while it is open".to_owned()));
+        notices.extend(window_notice(catalog, release));
         let protocols = catalog.products().get(&release.product).into_iter().flat_map(|product| product.body.updaters());
         let forward_only =
             protocols.filter(|it| !matches!(it, Updater::Ddi | Updater::Mender | Updater::Omaha | Updater::Openfeature));

@@ -206,9 +206,13 @@ impl Targets {
     /// They would exceed the limit.
     pub fn require_room(&self, files: usize) -> Result<(), Error> {
         if self.lacks_room(files) {
+            let advice = if files > FILES_MAX {
+                "spread the boards over several products"
+            } else {
+                "remove some with `tidegate bundle unsign`"
+            };
             return Err(Error::invalid(format!(
-                "at most {FILES_MAX} files of versions that can still be offered can be signed, and this makes {}; \
-                 remove some with `tidegate bundle unsign`",
+                "at most {FILES_MAX} files of versions that can still be offered can be signed, and this makes {}; {advice}",
                 self.files.len() + files
             )));
         }

@@ -105,16 +105,33 @@ async fn a_version_that_one_cohort_has_withdrawn_is_paused_in_the_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_pause_without_a_choice_spares_the_older_version_that_devices_go_back_to() {
+    let site = Site::start("").await;
+    for environment in ["test", "prod"] {
+        site.run(&format!("{DEPLOY} --to env={environment} --stages all=100 --no-wait"), 0).await;
+        site.run("rollout advance app-2.0.0 --reason tested --yes", 0).await;
+    }
+    site.run("deploy FILE --product app --version 3.0.0 --to env=prod --no-wait", 0).await;
+    assert_has(&site.run("pause app", 0).await.1, &["app-2.0.0 stays on offer"]);
+    assert_has(&site.run("rollback app --env prod --no-wait", 0).await.1, &["back to app-2.0.0@prod"]);
+    assert_has(&site.run("pause app", 2).await.1, &["choose one"]);
+    assert_has(&site.run("pause app --cohort stable", 0).await.1, &["the rollback of app-prod-3.0.0 waits until you resume"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_status_names_a_deadline_and_promises_only_what_will_happen() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --to env=test --stages all=100 --ask --deadline 2999-01-01T00:00:00Z --no-wait"), 0).await;
     let (stdout, stderr) = (site.run("rollout status app-2.0.0", 0).await.0, site.run("get release app-2.0.0", 0).await.1);
-    assert_has(&stdout, &["deadline: from 2999-01-01T00:00:00Z", "the last stage passes"]);
+    assert_has(&stdout, &["deadline: from 2999-01-01T00:00:00Z", "the last stage passes", "with env=test"]);
     assert_has(&stderr, &["deadline: from 2999-01-01T00:00:00Z"]);
+    assert_has(&site.run("rollout status app-2.0.0 -o yaml", 0).await.0, &["deadline: ", "2999-01-01T00:00:00Z"]);
+    let (_, stderr) = site.run(&format!("{DEPLOY} --to env=test --ask --deadline 2020-01-01T00:00:00Z --no-wait"), 0).await;
+    assert_has(&stderr, &["warning: the deadline 2020-01-01T00:00:00Z has passed"]);
 
     site.cluster.apply("{kind: override, id: pin, product: app, bundle: app-2.0.0, devices: [d1]}").await;
     site.run("rollback app --no-wait", 0).await;
-    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["unless an override pins them"]);
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["except those under override pin"]);
     let (_, stderr) = site.run("deploy FILE --product app --version 3.0.0 --supersede --no-wait", 0).await;
     assert_has(&stderr, &["app-2.0.0 is withdrawn already"]);
 }

@@ -216,7 +216,8 @@ impl Status<'_> {
                     Some(_) => "at their next check, also during a freeze",
                     None => "at their next check that no hold blocks",
                 };
-                let except = if self.has(Cause::Pinned) { ", unless an override pins them" } else { "" };
+                let pin = self.conditions.iter().find(|condition| condition.cause == Cause::Pinned);
+                let except = pin.map(|pin| format!(", except those under override {}", self.object_id(pin))).unwrap_or_default();
                 format!("Withdrawn{because}; {devices} that installed it are offered {to} {when}{except}.")
             }
             None => {

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use tidegate_machine::settings::ADAPTIVE_GATES;
-use tidegate_model::{BundleId, CohortId, MaxUnavailable, OverrideId, ProductId, ReleaseId, RolloutState, Span, VersionText};
+use tidegate_model::{
+    BundleId, CohortId, MaxUnavailable, OverrideId, ProductId, ReleaseId, RolloutState, Span, Timestamp, VersionText,
+};
 
 /// Names that a message lists. It counts the others.
 const NAMES_MAX: usize = 20;
@@ -74,6 +76,8 @@ pub enum Notice {
     BakeBelowInterval { bake: Span, interval: Span },
     #[error("--bake {bake} can pass a build that hangs; an agent needs up to {needed} to report that")]
     BakeMissesHangs { bake: Span, needed: Span },
+    #[error("the deadline {0} has passed, so devices install this release without asking")]
+    DeadlinePassed(Timestamp),
     #[error("skipping stage {stage}, which selects no known device")]
     StageSkipped { stage: String },
     #[error("{version} is below {higher}: as the latest release of cohort {cohort}, it would keep devices from getting that one")]
@@ -127,6 +131,7 @@ impl Notice {
             Self::OptionsIgnored(_) => "OPTIONS_IGNORED",
             Self::GatesNotAdaptive { .. } => "GATES_NOT_ADAPTIVE",
             Self::BakeBelowInterval { .. } | Self::BakeMissesHangs { .. } => "SHORT_BAKE",
+            Self::DeadlinePassed(_) => "DEADLINE_PASSED",
             Self::StageSkipped { .. } => "STAGE_SKIPPED",
             Self::BelowHigher { .. } => "BELOW_HIGHER_VERSION",
             Self::Stranded { .. } | Self::NotLatest { .. } | Self::NotReverted(_) => "NO_DOWNGRADE",

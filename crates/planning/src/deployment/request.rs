@@ -8,7 +8,7 @@ use tidegate_model::{
     withdrawal,
 };
 
-use super::{Context, NewRelease, Notice, Refusal};
+use super::{Context, Count, NewRelease, Notice, Refusal};
 use crate::release::{self, Target};
 use crate::targeting::{self, Environment};
 
@@ -95,9 +95,16 @@ impl<'a> Request<'a> {
     pub fn caveats(&self) -> impl Iterator<Item = Notice> {
         let overrides = self.cx.catalog.overrides().values().map(|stored| &stored.body);
         let pins = overrides.filter(|pin| pin.product == self.wanted.product && pin.is_in_force(self.cx.now));
-        let pins = Vec::from_iter(pins);
+        let pins = Vec::from_iter(pins.filter(|pin| self.may_cover_targets(pin)));
         let more = pins.len().checked_sub(OVERRIDES_LISTED).filter(|more| *more > 0).map(Notice::MoreOverrides);
         self.short_bake().into_iter().chain(pins.into_iter().take(OVERRIDES_LISTED).map(overridden)).chain(more)
+    }
+
+    /// False if an override lists devices, and none of them is known in the cohort.
+    fn may_cover_targets(&self, pin: &Override) -> bool {
+        let OverrideTarget::Devices(devices) = &pin.target else { return true };
+        let listed = Selector { devices: devices.clone(), ..Selector::default() };
+        (self.cx.fleet)(&self.wanted.product, &self.source.0, &listed) != Count { devices: 0, is_complete: true }
     }
 
     /// A gate that does not learn treats devices that have not checked within its bake as absent.

@@ -41,7 +41,7 @@ fn summary(stages: &str, stage_index: u32, share_ppm: Option<u32>, known: Option
 #[test]
 fn the_summary_names_the_audience_and_its_size() {
     for (index, share, known, expected) in [
-        (0, 1_000_000, Some(2), "offered to the devices of cohort stable that stage lab selects; 2 known devices"),
+        (0, 1_000_000, Some(2), "offered to the devices of cohort stable with env=lab; 2 known devices"),
         (
             1,
             250_000,

@@ -1,5 +1,6 @@
 //! `change`: shows, approves and awaits proposals.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tidegate_client::Client;
@@ -17,8 +18,10 @@ use crate::output::{map, note, number, print, print_documents, print_line, text}
 use crate::{confirm, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A version for 50 boards has hundreds of objects.
-const DIFFS_BEFORE_APPROVAL: usize = 10;
+/// Before an approval: the objects of each kind whose differences are shown. A version for 50 boards has hundreds.
+const DIFFS_PER_KIND: usize = 3;
+/// Of several changes, only the first ones are shown with differences.
+const CHANGES_WITH_DIFFS: usize = 3;
 const OPEN: &str = ProposalState::Open.as_str();
 
 /// Runs a change command.
@@ -45,8 +48,9 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
         }
         Change::Approve { ref ids, yes } => {
             let mut open = Vec::new();
-            for id in ids {
-                open.extend((show(client, output, *id, DIFFS_BEFORE_APPROVAL).await?.state == OPEN).then_some(id));
+            for (index, id) in ids.iter().enumerate() {
+                let per_kind = if index < CHANGES_WITH_DIFFS { DIFFS_PER_KIND } else { 0 };
+                open.extend((show(client, output, *id, per_kind).await?.state == OPEN).then_some(id));
             }
             if !open.is_empty() && !yes {
                 confirm::ask(&format!("Approve change {}?", abridged(&open)))?;
@@ -100,8 +104,8 @@ async fn find(client: &Client, id: u64) -> Outcome<Proposal> {
     found.ok_or_else(|| Failure::Refused(format!("NOT_FOUND: change {id} no longer exists")))
 }
 
-/// Prints a proposal with all of its effects, and in a table the differences of at most `diffs_max` objects.
-async fn show(client: &Client, output: Output, id: u64, diffs_max: usize) -> Outcome<Proposal> {
+/// Prints a proposal with all of its effects, and in a table the differences of at most `per_kind` objects of each kind.
+async fn show(client: &Client, output: Output, id: u64, per_kind: usize) -> Outcome<Proposal> {
     let mut response = client.proposal(id).await?;
     while !response.is_counted {
         note("counting the devices that it reaches");
@@ -139,7 +143,12 @@ async fn show(client: &Client, output: Output, id: u64, diffs_max: usize) -> Out
     let token = format!("token {proposer}");
     let author = if *owner == token { token } else { format!("{owner} ({token})") };
     print_line(format!("proposed by {author}; {} of 2 people agree; {state} {detail}", approvals.len()));
-    let others = objects.split_off(diffs_max.min(objects.len()));
+    // The copies of earlier releases say less than the one that is rolled out.
+    objects.sort_by_key(|(name, _)| (name.kind(), !action.contains(&name.id())));
+    let mut counts = BTreeMap::<_, usize>::new();
+    let (objects, others): (Vec<_>, Vec<_>) = objects
+        .into_iter()
+        .partition(|(name, _)| *counts.entry(name.kind()).and_modify(|count| *count += 1).or_default() < per_kind);
     for (name, fields) in objects {
         print_line(name);
         for (sign, hunk) in fields.iter().flat_map(diff::Field::hunks) {

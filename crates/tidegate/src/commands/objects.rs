@@ -11,6 +11,7 @@ use tidegate_model::{
 use tidegate_proto::types::v1 as types;
 
 use super::apply::{report, warn};
+use super::rollout::status::{deadline, describe_deadline};
 use crate::cli::{self, Delete, Export, Get, ObjectName, Output};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
@@ -35,7 +36,7 @@ pub async fn get(client: &Client, output: Output, arguments: &Get) -> Outcome {
             let object = client.get(&reference, consistency).await?.value;
             show(output, kind, vec![view(&object)], true);
             if let Object::Release(stored) = &object {
-                super::rollout::status::deadline(client, &stored.body, consistency).await.into_iter().for_each(note);
+                deadline(client, &stored.body, consistency).await.map(describe_deadline).into_iter().for_each(note);
             }
         }
         None => {

@@ -3,8 +3,8 @@
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Command, ObjectRef, Release, ReleaseId, RolloutState, Transition, Verb};
-use tidegate_planning::rollback::boards;
+use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, RolloutState, Transition, Verb};
+use tidegate_planning::rollback::{boards, cohorts};
 use tidegate_planning::{graph, plural};
 
 use super::backup::abridged;
@@ -29,52 +29,44 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
     pause_one(client, output, which).await
 }
 
-/// A stop must not wait for a choice: if several cohorts match, it pauses those whose rollout is in progress.
+/// If several cohorts match, it pauses those whose rollout is in progress.
 async fn pause_cohorts(client: &Client, output: Output, which: &Which) -> Outcome {
-    let is_in_progress = |it: &Release| matches!(it.rollout.state, RolloutState::Active | RolloutState::Paused);
-    let (open, others): (Vec<_>, Vec<_>) = ambiguous(client, which).await?.into_iter().partition(is_in_progress);
+    let (catalog, found) = ambiguous(client, which).await?;
+    let open = cohorts::to_pause(&catalog, &found);
     if open.is_empty() {
-        let completed = Vec::from_iter(others.iter().filter(|it| it.rollout.state == RolloutState::Completed));
-        return match completed[..] {
-            // The other cohorts have withdrawn this version already.
-            [last] if others.iter().all(|it| it.bundle == last.bundle) => {
-                pause_one(client, output, &which::only(which, last)).await
-            }
-            _ => pause_one(client, output, which).await,
-        };
+        return pause_one(client, output, which).await;
     }
     for release in &open {
         let mut only = which::only(which, release);
         only.request.request_id.take_if(|_| open.len() > 1);
         pause_one(client, output, &only).await?;
     }
-    for Release { id, product, cohort, .. } in others.iter().filter(|it| it.rollout.state == RolloutState::Completed) {
-        note(format!("{id} has completed, and stays on offer; to stop it too: tidegate pause {product} --cohort {cohort}"));
+    for Release { id, product, cohort, .. } in boards::to_pause(&found).into_iter().filter(|it| !open.contains(it)) {
+        note(format!("{id} stays on offer; to stop it too: tidegate pause {product} --cohort {cohort}"));
     }
     Ok(())
 }
 
-/// The releases that match, if there are several.
-async fn ambiguous(client: &Client, which: &Which) -> Outcome<Vec<Release>> {
+/// The product's objects, and the releases that match if there are several.
+async fn ambiguous(client: &Client, which: &Which) -> Outcome<(Catalog, Vec<Release>)> {
     let selection = which::selection(which)?;
     let catalog = which::catalog(client, &selection.product).await?;
     let found = selection.matches(&catalog).map_err(Failure::usage)?;
-    Ok(if found.len() > 1 { found.into_iter().cloned().collect() } else { Vec::new() })
+    let found = if found.len() > 1 { found.into_iter().cloned().collect() } else { Vec::new() };
+    Ok((catalog, found))
 }
 
 async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (on, behind) = resolve(client, which).await?;
+    let (on, warnings) = resolve(client, which).await?;
     rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
-    for id in behind {
-        note(format!("warning: {id} is still rolling out; to stop it too: tidegate pause {} --version {id}", which.product()));
-    }
+    warnings.iter().for_each(|warning| note(format!("warning: {warning}")));
     Ok(())
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {
     let which = &match &which::of_boards(client, which, Some(RolloutState::Paused)).await?[..] {
         [] => {
-            let found = ambiguous(client, which).await?;
+            let (_, found) = ambiguous(client, which).await?;
             match Vec::from_iter(found.iter().filter(|it| it.rollout.state == RolloutState::Paused))[..] {
                 [paused] => which::only(which, paused),
                 [] if !found.is_empty() => {
@@ -138,8 +130,8 @@ pub async fn transition_all(
     Ok(())
 }
 
-/// The release, and the other active rollouts that have been overtaken in its cohort.
-pub async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<ReleaseId>)> {
+/// The release, and what an operator who pauses it should know.
+pub async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<String>)> {
     let selection = which::selection(which)?;
     let catalog = which::catalog(client, &selection.product).await?;
     let release = selection.resolve(&catalog).map_err(Failure::usage)?;
@@ -147,6 +139,12 @@ pub async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs,
         catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
     let behind =
         others.filter(|it| it.rollout.state == RolloutState::Active && is_overtaken(it, &graph::policy(&catalog, &it.id)));
+    let behind = behind.map(|Release { id, product, .. }| {
+        format!("{id} is still rolling out; to stop it too: tidegate pause {product} --version {id}")
+    });
+    let returning = cohorts::returning_to(&catalog, release)
+        .map(|it| format!("the rollback of {} waits until you resume {}", it.id, release.id));
+    let warnings = behind.chain(returning).collect();
     let (release, reason, request) = (release.id.to_string(), which.reason.clone(), which.request.clone());
-    Ok((TransitionArgs { release, expected_version: None, reason, request }, behind.map(|it| it.id.clone()).collect()))
+    Ok((TransitionArgs { release, expected_version: None, reason, request }, warnings))
 }

@@ -37,9 +37,10 @@ pub fn obstacle(rollout: &RolloutSummary) -> Option<String> {
     }
 }
 
-/// The obstacle, or else the sub-status.
+/// The obstacle, or else the sub-status. One that only says RUNNING gives way to the state that `tidegate status` shows.
 pub fn label(rollout: &RolloutSummary) -> String {
-    obstacle(rollout).unwrap_or_else(|| rollout.sub_status.clone())
+    let is_waiting = rollout.sub_status == State::Running.as_str() && State::parse(&rollout.state) == Some(State::Waiting);
+    obstacle(rollout).unwrap_or_else(|| if is_waiting { &rollout.state } else { &rollout.sub_status }.clone())
 }
 
 /// The message, with the suggested command.

@@ -10,7 +10,7 @@ use tidegate_client::{Client, Consistency, Error, Filter, RolloutStatus, WatchEr
 use tidegate_controller::status::Cause;
 use tidegate_manifest::print::{Value, view};
 use tidegate_model::{
-    Attestation, CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState, StoredBody as _,
+    Attestation, CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState, StoredBody as _, Timestamp,
 };
 use tidegate_planning::plural;
 use tidegate_planning::reach::Reach;
@@ -37,6 +37,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     let stored = lookup::downcast::<Release>(&status.release)?;
     let rollout = &stored.body.rollout;
     let rollback = rollback_progress(client, &stored.body).await;
+    let deadline = deadline(client, &stored.body, Consistency::Local).await;
     let value = map([
         ("release", text(release.as_str())),
         ("state", text(rollout.state.as_str())),
@@ -46,6 +47,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("stages", number(u64::from(status.stage_count))),
         ("share", percentage(status.share_ppm)),
         ("next_change_at", status.next_change_at.map_or(Value::Null, |at| instant(at.as_millis()))),
+        ("deadline", deadline.map_or(Value::Null, |at| instant(at.as_millis()))),
         ("latest", Value::Bool(status.is_latest)),
         ("disabled", Value::Bool(stored.body.disabled)),
         ("reason", text(&rollout.reason)),
@@ -71,7 +73,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     if output == Output::Table {
         print_details(&summary, &status);
         render::estimate(&summary).into_iter().for_each(|time| print_line(format!("estimated finish: in {time}")));
-        deadline(client, &stored.body, Consistency::Local).await.into_iter().for_each(print_line);
+        deadline.map(describe_deadline).into_iter().for_each(print_line);
         print_crashes(client, release, &status).await;
         if let Some((rollback, target)) = rollback.zip(rollout.revert_to.as_ref()) {
             print_line(format!("rollback: {rollback}"));
@@ -84,12 +86,15 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
     Ok(())
 }
 
-/// A line about the install deadline of a release. It is no field of the release, but an attestation of its bundle.
-pub async fn deadline(client: &Client, release: &Release, consistency: Consistency) -> Option<String> {
+/// The install deadline of a release. It is no field of the release, but an attestation of its bundle.
+pub async fn deadline(client: &Client, release: &Release, consistency: Consistency) -> Option<Timestamp> {
     let all = client.list(ObjectKind::Attestation, Some(&release.product), consistency).await.ok()?.value;
     let own = all.iter().filter_map(Attestation::of).map(|stored| &stored.body).filter(|it| it.bundle == release.bundle);
-    let at = tidegate_eligibility::deadline(&Vec::from_iter(own))?;
-    Some(format!("deadline: from {at}, devices install it without asking"))
+    tidegate_eligibility::deadline(&Vec::from_iter(own))
+}
+
+pub fn describe_deadline(at: Timestamp) -> String {
+    format!("deadline: from {at}, devices install it without asking")
 }
 
 /// Prints the codes and messages of the newest crash reports.

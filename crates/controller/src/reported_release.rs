@@ -70,11 +70,12 @@ impl<'c> ReleaseFinder<'c> {
             "" => Software::Version(reported.version.to_owned()),
             bundle => Software::Bundle(bundle.to_owned()),
         };
-        let is_bundle = matches!(software, Software::Bundle(_));
         let releases = self.releases.entry((&product.id, software));
         let releases = releases.or_insert_with_key(|(_, software)| software.releases(self.catalog, product));
-        // Releases with the same version may have different bundles.
-        let first = |found: &mut dyn Iterator<Item = &'c Release>| found.next().filter(|_| is_bundle || found.next().is_none());
+        // A version is ambiguous if its releases have different bundles.
+        let first = |mut found: &mut dyn Iterator<Item = &'c Release>| {
+            found.next().filter(|first| (&mut found).all(|other| other.bundle == first.bundle))
+        };
         let own = first(&mut releases.iter().copied().filter(|release| Some(&release.cohort) == cohort));
         own.or(named).or_else(|| first(&mut releases.iter().copied())).map(|release| release.id.clone())
     }

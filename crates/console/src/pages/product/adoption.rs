@@ -11,6 +11,8 @@ use crate::context::Context;
 use crate::widgets::{TimelineChart, VERSION_TONES};
 
 const PERIOD: Span = Span::from_days(30);
+/// The fleet has had its current size for about this long. Earlier, it may have been larger.
+const RECENT: Span = Span::from_days(1);
 const HOUR_MS: i64 = 3_600_000;
 
 /// The newest versions that devices have run in the period, summed over cohorts and boards.
@@ -18,11 +20,9 @@ pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
     let (health, catalog, now) = (&cx.view.health, &cx.view.catalog, cx.view.now);
     let since = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(PERIOD.as_millis()));
     let past = health.past_versions(&product.id, since);
-    // A device can succeed more than once.
-    let known = health.current_versions(&product.id).map(|(_, devices)| devices).sum();
     let peaks = past.chunk_by(|a, b| a.runs == b.runs).filter(|hours| hours[0].at() > since).filter_map(|hours| {
         let release = &catalog.releases().get(hours[0].runs.as_ref()?)?.body;
-        let installed = health.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum::<u64>().min(known);
+        let installed = health.outcomes(&release.id).values().map(|outcomes| outcomes.succeeded).sum();
         let (at, devices) = hidden_peak(hours, installed, release.rollout.activated_at, now)?;
         Some((at.max(since), Some(&release.id), devices))
     });
@@ -41,7 +41,11 @@ pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
     }
     let mut versions = Vec::from_iter(versions.into_iter().filter(|(_, (_, sums))| sums.values().any(|sum| *sum > 0)));
     versions.sort_by_key(|(_, (created, _))| Reverse(*created));
-    let series = versions.into_iter().take(VERSION_TONES.len()).map(|(name, (_, sums))| (name.to_owned(), Vec::from_iter(sums)));
+    // A peak is an estimate, in which a device that has moved between copies of a release counts twice.
+    let known: u64 = health.current_versions(&product.id).map(|(_, devices)| devices).sum();
+    let bounded = |(at, sum): (Timestamp, u64)| (at, if now.since(at) < RECENT { sum.min(known) } else { sum });
+    let series = versions.into_iter().take(VERSION_TONES.len());
+    let series = series.map(|(name, (_, sums))| (name.to_owned(), Vec::from_iter(sums.into_iter().map(bounded))));
     TimelineChart::of_versions(&Vec::from_iter(series), cx.clock)
 }
 

@@ -2,6 +2,7 @@
 import re
 import subprocess
 import sys
+import time
 
 blocks = "".join(re.findall(r"```console\n(.*?)```", open(sys.argv[1]).read(), re.S))
 steps = re.findall(r"^\$ ([^\n]*<<'END'\n.*?\nEND|[^\n]*)\n(.*?)(?=^\$ |\Z)", blocks, re.S | re.M)
@@ -15,10 +16,11 @@ def lines(text):
 for command, expected in steps:
     parts = ("(.*\n)*" if line == "..." else re.escape(line).replace(r"\[\.\.\]", ".*") + "\n" for line in lines(expected))
     pattern = re.compile("".join(parts))
-    # The next node may not have the last write yet.
-    for _ in range(20 if command.startswith(("curl", "sh machine", "tidegate rollout outcomes")) else 1):
+    # The next node may not have the last write yet, and a rollout admits a new device only after its first check.
+    deadline = time.monotonic() + (10 if command.startswith(("curl", "sh machine", "tidegate rollout outcomes")) else 0)
+    while True:
         output = subprocess.run(["bash", "-c", command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
         if pattern.fullmatch("".join(line + "\n" for line in lines(output))):
             break
-    else:
-        sys.exit(f"$ {command}\nexpected:\n{expected}got:\n{output}")
+        if time.monotonic() >= deadline:
+            sys.exit(f"$ {command}\nexpected:\n{expected}got:\n{output}")

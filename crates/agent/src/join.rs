@@ -5,6 +5,7 @@ mod service_flags;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use http::HeaderValue;
@@ -28,6 +29,8 @@ const UNIT: &str = "tidegate-agent.service";
 const PACKAGED: (&str, &str) = ("/var/lib/tidegate-agent", "/etc/tidegate");
 const ENVIRONMENT_HEADER: &str = "# Written by `tidegate-agent join`, which rewrites this file when it is repeated.";
 const ENVIRONMENT_BYTES_MAX: u64 = 64 * 1024;
+/// How long an edge may lack the root of a product that a script has just signed.
+const EDGE_LAG: Duration = Duration::from_secs(2);
 
 /// The flags of `join`.
 #[derive(Debug, Clone, Args)]
@@ -191,7 +194,13 @@ async fn pin_root(
     let issued = async { upstreams.enrol(product.as_str(), &bearer(&machine.credential)?, 0).await.ok() }.await;
     let token = issued.and_then(|issued| bearer(&issued.credential));
     let identity = Identity { product: product.as_str().into(), device: machine.device.as_str().into(), token };
-    let Some(root) = trust::fetch_root(upstreams, identity).await.map_err(JoinError::Refused)? else { return Ok(false) };
+    let fetch = async || trust::fetch_root(upstreams, identity.clone()).await.map_err(JoinError::Refused);
+    let mut root = fetch().await?;
+    if root.is_none() && !are_nodes(&upstreams.configured, machine) {
+        tokio::time::sleep(EDGE_LAG).await;
+        root = fetch().await?;
+    }
+    let Some(root) = root else { return Ok(false) };
     write(vfs, path, &root)?;
     trust::read_root(vfs, path, product.as_str()).inspect_err(|_| drop(vfs.remove_file(path))).map_err(AgentError::from)?;
     Ok(true)
@@ -205,7 +214,7 @@ fn options(
     (dir, services, ca): (&Path, &Path, Option<&Path>),
 ) -> Result<String, Error> {
     let mut upstreams = join.flags.run.upstream.clone();
-    if given.iter().all(|url| enrolled.nodes.contains(&url.host_port())) {
+    if are_nodes(given, enrolled) {
         let scheme = if given.iter().all(Url::is_https) { "https" } else { "http" };
         let others = enrolled.nodes.iter().filter(|node| given.iter().all(|url| url.host_port() != **node));
         upstreams.extend(others.map(|node| format!("{scheme}://{node}")));
@@ -223,6 +232,10 @@ fn options(
         Some((key, _)) => Err(Error::Usage(format!("--{key} must have no spaces, quotes, backslashes or dollar signs"))),
         None => Ok(Vec::from_iter(flags.iter().map(|(key, value)| format!("--{key} {value}"))).join(" ")),
     }
+}
+
+fn are_nodes(upstreams: &[Url], enrolled: &Enrolled) -> bool {
+    upstreams.iter().all(|url| enrolled.nodes.contains(&url.host_port()))
 }
 
 /// The agent's flags that an earlier `join` has written.

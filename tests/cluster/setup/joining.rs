@@ -227,3 +227,15 @@ async fn a_join_that_lost_its_response_keeps_its_id_and_doctor_finds_the_recover
         0";
     machines.run(steps).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_machine_pins_a_new_root_through_an_edge() {
+    let machines = Machines::new().await;
+    machines.run(ONE_NODE).await;
+    let steps = r"
+        $ set-up 4 $(cat edge) > /dev/null
+        $ curl -ksf https://10.0.0.4:7400/readyz > /dev/null # retry
+        $ tidegate trust init --product app --keys keys > out 2>&1 && start-agent m $(sed s/10.0.0.1/10.0.0.4/ agent) --product app --run | grep -o 'installs only files that are signed'
+        installs only files that are signed";
+    machines.run(steps).await;
+}

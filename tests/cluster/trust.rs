@@ -273,7 +273,7 @@ async fn under_review_a_rollback_stops_more_boards_than_one_person_may_propose_c
         70
         $ tidegate --token-file a status app -o json | grep -o 'awaits review. Next: tidegate change show' | wc -l
         70
-        $ tidegate --token-file b $(grep -o 'change approve [0-9 ]*' log) 2>&1 | grep -c 'approved and executed'
+        $ tidegate --token-file b $(grep -o 'change approve [0-9 ]*' log) 2>&1 > shown | grep -c 'approved and executed'; test $(wc -l < shown) -lt 120
         70
         $ tidegate --token-file a rollback app --no-wait 2>&1 | grep -c 'is already in effect'
         70";

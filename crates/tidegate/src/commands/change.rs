@@ -20,7 +20,7 @@ use crate::{confirm, time};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Before an approval: the objects of each kind whose differences are shown. A version for 50 boards has hundreds.
 const DIFFS_PER_KIND: usize = 3;
-/// Of several changes, only the first ones are shown with differences.
+/// Of several changes, only the first ones are shown with differences, and the others on one line each.
 const CHANGES_WITH_DIFFS: usize = 3;
 const OPEN: &str = ProposalState::Open.as_str();
 
@@ -139,9 +139,14 @@ async fn show(client: &Client, output: Output, id: u64, per_kind: usize) -> Outc
     } else {
         proposal.note.clone()
     };
-    print_line(format!("change {id}: {action}"));
     let token = format!("token {proposer}");
     let author = if *owner == token { token } else { format!("{owner} ({token})") };
+    if per_kind == 0 {
+        let effects = String::from_iter(response.effects.iter().map(|effect| format!("; {effect}")));
+        print_line(format!("change {id}: {action}; by {author}; {state}{effects}"));
+        return Ok(proposal);
+    }
+    print_line(format!("change {id}: {action}"));
     print_line(format!("proposed by {author}; {} of 2 people agree; {state} {detail}", approvals.len()));
     // The copies of earlier releases say less than the one that is rolled out.
     objects.sort_by_key(|(name, _)| (name.kind(), !action.contains(&name.id())));

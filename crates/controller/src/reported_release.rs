@@ -77,7 +77,11 @@ impl<'c> ReleaseFinder<'c> {
             found.next().filter(|first| (&mut found).all(|other| other.bundle == first.bundle))
         };
         let own = first(&mut releases.iter().copied().filter(|release| Some(&release.cohort) == cohort));
-        own.or(named).or_else(|| first(&mut releases.iter().copied())).map(|release| release.id.clone())
+        // The other cohorts mostly have copies.
+        let original = releases.iter().copied().find(|release| Some(&release.cohort) == product.default_cohort.as_ref());
+        own.or(named)
+            .or_else(|| first(&mut releases.iter().copied()).map(|newest| original.unwrap_or(newest)))
+            .map(|release| release.id.clone())
     }
 
     /// `None` if the product has only one cohort, or the device is in none.

@@ -218,13 +218,13 @@ fn a_version_that_a_cohort_lacks_resolves_unless_it_has_several_bundles() {
     runner.apply(vec![Spec::Cohort(Cohort { rules: vec![of_env("lab")], ..cohort("lab") })]);
     let (attributes, tags) = ([("env".to_owned(), "lab".to_owned())].into(), Default::default());
     let sighting = Sighting { product: os(), device: key("d1"), attributes, tags, runs: None, offered: None, timing: None };
-    for (name, bundle, expected) in [("copy", "b0", Some("b0")), ("rebuild", "b1", None)] {
+    for (name, bundle, expected) in [("copy", "b0", Some(release_id("r0"))), ("rebuild", "b1", None)] {
         let (own, bundle) = (cohort(name), crate::support::bundle(bundle).id);
         let spec = ReleaseSpec { id: release_id(name), cohort: own.id.clone(), bundle, ..release(0) };
         runner.apply(vec![Spec::Cohort(own), Spec::Release(Box::new(spec))]);
         let reported = ReportedRelease { version: "0.0.0", ..ReportedRelease::default() };
         let found = ReleaseFinder::new(runner.state.catalog()).find(reported, &sighting);
-        assert_eq!(found.map(|id| runner.release(id.as_str()).bundle.as_str()), expected, "{name}");
+        assert_eq!(found, expected, "{name}");
     }
 }
 

@@ -267,8 +267,9 @@ async fn under_review_a_rollback_stops_more_boards_than_one_person_may_propose_c
     run(&cluster, releases).await;
     require_review(&cluster).await;
     let steps = "
-        $ tidegate --token-file a rollback app --no-wait > log 2>&1; echo $?
+        $ tidegate --token-file a rollback app --no-wait > log 2>&1; echo $?; grep -c REVIEW_REQUIRED: log
         6
+        1
         $ tidegate --token-file a get release --product app | grep -c ROLLED_BACK
         70
         $ tidegate --token-file a status app -o json | grep -o 'awaits review. Next: tidegate change show' | wc -l

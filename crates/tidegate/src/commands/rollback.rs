@@ -87,7 +87,7 @@ async fn one(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
     let is_asked = !arguments.yes && confirm::is_interactive();
     // Counting a large fleet takes a moment, which only a person who is asked has.
     let plan = dry_run(client, &request, arguments.dry_run || is_asked).await?;
-    describe(&plan);
+    describe(&plan, arguments.dry_run || is_asked);
     let target = plan.target.clone().unwrap_or_default();
     if plan.is_in_effect && request.version.is_none() {
         require_no_failing(client, &plan.release, &target).await?;
@@ -208,7 +208,8 @@ fn failure(error: Error) -> Failure {
     release::operation::failure(error)
 }
 
-fn describe(plan: &RollbackResponse) {
+/// Without a preview, the write itself says whether it needs a review.
+fn describe(plan: &RollbackResponse, is_preview: bool) {
     let (release, cohort) = (&plan.release, &plan.cohort);
     match &plan.target {
         Some(target) if plan.is_in_effect => note(format!("the rollback of {release} to {target} is already in effect")),
@@ -228,7 +229,10 @@ fn describe(plan: &RollbackResponse) {
         note(format!("any devices on {} go back too, and are counted with these", Vec::from_iter(others).join(" or ")));
     }
     plan.notices.iter().for_each(|notice| note(format!("warning: {notice}")));
-    plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()).iter().for_each(apply::warn);
+    if let Some(mut written) = plan.outcome.clone().and_then(|outcome| Written::try_from(outcome).ok()) {
+        written.warnings.retain(|warning| is_preview || warning.code != "REVIEW_REQUIRED");
+        apply::warn(&written);
+    }
     Progress::of(plan).iter().for_each(note);
 }
 

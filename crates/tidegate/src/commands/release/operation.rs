@@ -18,6 +18,8 @@ use crate::output::note;
 use crate::{cli, confirm, flags};
 
 const COUNT_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Parallel jobs conflict once for each write that changes what their boards share: the product, its cohort and its first release.
+const REPLANS_MAX: usize = 10;
 
 /// A plan, and the result of its write or dry run.
 pub struct Planned {
@@ -41,13 +43,17 @@ pub async fn preview(client: &Client, intent: &Intent, assume_signed: bool) -> O
     }
 }
 
-/// Applies an intent. A new release is planned once more after a concurrent write, unless the user chose the request id.
+/// Applies an intent. A new release is planned again after a concurrent write, unless the user chose the request id.
 pub async fn commit(client: &Client, intent: &Intent, id: &cli::RequestId) -> Called {
     let (request, may_retry) = (wire::request(intent), id.request_id.is_none() && matches!(intent, Intent::Release(_)));
-    match call(client, intent, &request, &request_id(client, id)?).await? {
-        Err(error) if may_retry && error.code() == "CONFLICT" => call(client, intent, &request, &client.request_id()).await,
-        result => Ok(result),
+    let mut result = call(client, intent, &request, &request_id(client, id)?).await?;
+    for _ in 0..REPLANS_MAX {
+        if !may_retry || !result.as_ref().is_err_and(|error| error.code() == "CONFLICT") {
+            break;
+        }
+        result = call(client, intent, &request, &client.request_id()).await?;
     }
+    Ok(result)
 }
 
 async fn call(client: &Client, intent: &Intent, request: &DeployRequest, id: &RequestId) -> Called {

@@ -81,7 +81,8 @@ start_agent no-battery 'FAKETIME=@1970-01-02 00:00:00'
 
 for week in $(seq 0 "$weeks"); do
   echo "+$((week * 7))d" > offset.new && mv offset.new offset
-  wait_for "week $week has begun on all nodes" has_caught_up
+  # A leader whose clock steps before those of the others cannot renew the timestamp, and retries after a minute.
+  TIMEOUT=180 wait_for "week $week has begun on all nodes" has_caught_up
   follow_doctor
   case $week in
     10) stop drawer; devices=(always no-battery) ;;

@@ -98,6 +98,18 @@ fn a_good_release_names_each_wait_and_the_command_that_ends_it() {
 }
 
 #[test]
+fn a_freeze_that_has_ended_suspends_nothing_even_before_the_next_round() {
+    let mut runner = Runner::with(gated());
+    let freeze = HoldSpec { until: Some(after(HOUR)), ..hold("f", HoldKind::Freeze, HoldScope::Product) };
+    runner.apply(vec![Spec::Hold(freeze)]);
+    for (now, is_suspended) in [(HOUR - 1, true), (HOUR, false)] {
+        let statuses = Statuses::new(&runner.state, after(now));
+        let conditions = statuses.of(runner.release("r1"), None).conditions;
+        assert_eq!(conditions.iter().any(|it| it.cause == Cause::Suspended), is_suspended);
+    }
+}
+
+#[test]
 fn a_finished_rollout_to_some_devices_says_how_to_reach_the_others() {
     let (half, test) = (stage("some", percent(50, Basis::Hash), None), stage("some", Exposure::All, None));
     for (stage, step) in

@@ -146,8 +146,13 @@ async fn a_freeze_stops_offers_until_it_is_lifted() {
     {
         site.run(command, 0).await;
         fleet::catch_up(&site.cluster).await;
-        assert_eq!((site.is_offered("d1").await, status(&site).await.1), (is_offered, usize::from(!is_offered)), "{command}");
-        assert_eq!(status(&site).await.0[0].contains("FROZEN"), !is_offered, "{command}");
+        assert_eq!(site.is_offered("d1").await, is_offered, "{command}");
+        let (status, _) = site.run("status", 0).await;
+        assert_eq!(
+            [status.contains("Nothing needs attention"), !status.contains("FROZEN")],
+            [is_offered; 2],
+            "{command}: {status}"
+        );
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>, waits: Waits) -
         (Cause::QueryUnavailable, waits.query && !has_passed),
         (Cause::MetricInDoubt, waits.metric && !has_passed),
         (Cause::OutcomesInDoubt, waits.doubtful && !has_passed),
-        (Cause::Suspended, release.rollout.frozen_since.is_some()),
+        (Cause::Suspended, inputs.restrictions().suspended.contains(&release.id)),
         (Cause::UnauthenticatedReports, has_open_gate && inputs.trust.distrusts_gates(&release.product)),
     ];
     let mut conditions = vec![if has_passed { completion(status).into() } else { open_stage(status) }];

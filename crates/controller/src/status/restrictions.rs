@@ -11,6 +11,7 @@ use tidegate_model::{
 
 use super::cause::{Cause, Condition};
 use crate::fleet::Loaded;
+use crate::freeze::Freezes;
 use crate::health::Health;
 use crate::hold_origin::HoldOrigin;
 use crate::limits::STATUS_PINNED_DEVICES_MAX;
@@ -23,6 +24,8 @@ pub(super) struct Restrictions {
     paused_origins: BTreeMap<ReleaseId, ReleaseId>,
     /// For each release, the nearest required release before it that is not offered.
     barriers: BTreeMap<ReleaseId, ReleaseId>,
+    /// The releases whose recorded freeze is still in force. The record outlasts the freeze by one controller round.
+    pub(super) suspended: BTreeSet<ReleaseId>,
 }
 
 /// The conditions of holds, by the cohort that they are limited to.
@@ -50,6 +53,9 @@ impl Restrictions {
             index.paused_origins.extend(copies.into_iter().map(|copy| (copy, origin.clone())));
         }
         index.barriers = index.find_barriers(catalog);
+        let freezes = Freezes::of(catalog, now);
+        let recorded = catalog.releases().values().map(|stored| &stored.body).filter(|it| it.rollout.frozen_since.is_some());
+        index.suspended = recorded.filter(|release| freezes.stop(release, now)).map(|release| release.id.clone()).collect();
         index
     }
 

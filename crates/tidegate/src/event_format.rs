@@ -3,7 +3,7 @@
 use tidegate_client::admin::v1::RecordedEvent;
 use tidegate_manifest::print::Value;
 
-use crate::output::{number, text};
+use crate::output::{map, number, text};
 use crate::time::instant;
 
 /// An event in the format of `POST /v1/events`, plus its log position and ingestion time.
@@ -26,6 +26,5 @@ pub fn view(recorded: RecordedEvent) -> Value {
         ("at", event.at_ms.map_or(Value::Null, instant)),
     ];
     // Omit fields that the device did not send.
-    let present = fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null));
-    Value::Map(present.map(|(name, value)| (name.to_owned(), value)).collect())
+    map(fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null)))
 }

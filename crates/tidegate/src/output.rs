@@ -52,8 +52,13 @@ pub fn note(text: impl std::fmt::Display) {
     eprintln!("{}", terminal_line(&text.to_string()));
 }
 
+/// Parses columns such as `id, config_version, rev=status.version`: each is a path, after its title if that is another.
+pub fn columns(list: &str) -> Vec<(&str, &str)> {
+    list.split(", ").map(|column| column.split_once('=').unwrap_or((column, column))).collect()
+}
+
 /// A map, its entries in the order given.
-pub fn map<const N: usize>(entries: [(&str, Value); N]) -> Value {
+pub fn map<'n>(entries: impl IntoIterator<Item = (&'n str, Value)>) -> Value {
     Value::Map(entries.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
 }
 
@@ -92,8 +97,8 @@ fn table(rows: Vec<&Value>, columns: &[(&str, &str)]) -> Table {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     let is_plain = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    table.set_header(columns.iter().map(|(title, _)| {
-        let title = Cell::new(title.to_uppercase());
+    table.set_header(columns.iter().map(|(title, path)| {
+        let title = Cell::new(if title == path { path.replace('_', " ") } else { (*title).to_owned() }.to_uppercase());
         if is_plain { title } else { title.add_attribute(Attribute::Bold) }
     }));
     for row in rows {

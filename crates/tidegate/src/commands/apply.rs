@@ -11,7 +11,7 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
 use crate::manifests::Manifests;
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 
 /// Applies all documents as one log entry, or previews that.
 pub async fn apply(client: &Client, output: Output, arguments: &Apply) -> Outcome {
@@ -102,7 +102,7 @@ pub fn print_effects(output: Output, written: &Written, is_dry: bool) {
     let objects = written.objects.iter().map(|outcome| row(&outcome.object, outcome.effect, outcome.version)).collect();
     let value = Value::List(objects);
     if output == Output::Table {
-        print(output, &value, &[("object", "kind"), ("id", "id"), ("effect", "effect"), ("version", "version")]);
+        print(output, &value, &columns("object=kind, id, effect, version"));
     } else {
         let result = map([
             ("objects", value),

@@ -10,7 +10,7 @@ use tidegate_proto::storage::v1::audit_row;
 
 use crate::cli::{Audit, Output};
 use crate::exit::Outcome;
-use crate::output::{map, number, print_documents, text};
+use crate::output::{columns, map, number, print_documents, text};
 use crate::time::instant;
 
 /// Runs an audit command.
@@ -46,9 +46,7 @@ async fn tail(client: &Client, output: Output, lines: u32) -> Outcome {
             ])
         })
         .collect();
-    let columns =
-        [("index", "index"), ("at", "at"), ("by", "by"), ("action", "action"), ("reason", "reason"), ("result", "result")];
-    print_documents(output, values, &columns);
+    print_documents(output, values, &columns("index, at, by, action, reason, result"));
     Ok(())
 }
 

@@ -17,7 +17,7 @@ use self::directory::LockedStore;
 use crate::cli::Output;
 use crate::cli::backup::Backup;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 use crate::{progress, time};
 
 /// Items that a message names before it only counts the rest.
@@ -119,14 +119,7 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
         ("files", number((required - missing_count) as u64)),
         ("files_missing", number(missing_count as u64)),
     ]);
-    let columns = [
-        ("epoch", "epoch"),
-        ("config version", "config_version"),
-        ("taken", "taken_at"),
-        ("objects", "objects"),
-        ("build", "build"),
-    ];
-    print(output, &value, &columns);
+    print(output, &value, &columns("epoch, config_version, taken=taken_at, objects, build"));
     match missing {
         Some(missing @ [_, ..]) => return Err(incomplete(path, missing)),
         None if required > 0 => {

@@ -11,7 +11,7 @@ use crate::cli::Output;
 use crate::cli::bundle::Bucket;
 use crate::confirm;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 
 /// How long work on files may take before the bucket is tested.
 const SLOW_AFTER: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcom
         ("unused_bytes", number(plan.unused_bytes)),
         ("other_clusters", Value::List(plan.other_clusters.iter().map(text).collect())),
     ]);
-    print(output, &row, &[("unused files", "unused_files"), ("bytes", "unused_bytes"), ("other clusters", "other_clusters")]);
+    print(output, &row, &columns("unused_files, bytes=unused_bytes, other_clusters"));
     let grace =
         if plan.grace_s.is_multiple_of(3_600) { format!("{}h", plan.grace_s / 3_600) } else { format!("{}s", plan.grace_s) };
     note(format!("as the owner, this cluster deletes the files that its bundles do not use after {grace}"));
@@ -85,6 +85,6 @@ async fn status(client: &Client, output: Output) -> Outcome {
         ("ownership", text(bucket.ownership().as_str_name().trim_start_matches("BUCKET_OWNERSHIP_"))),
         ("other_clusters", Value::List(bucket.other_clusters.iter().map(text).collect())),
     ]);
-    print(output, &row, &[("bucket", "bucket"), ("ownership", "ownership"), ("other clusters", "other_clusters")]);
+    print(output, &row, &columns("bucket, ownership, other_clusters"));
     Ok(())
 }

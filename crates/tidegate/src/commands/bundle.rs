@@ -19,11 +19,10 @@ use crate::cli::{Output, RequestId};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 use crate::{lookup, names};
 
-const COLUMNS: [(&str, &str); 6] =
-    [("bundle", "bundle"), ("version", "version"), ("state", "state"), ("file", "file"), ("size", "size"), ("nodes", "nodes")];
+const COLUMNS: &str = "bundle, version, state, file, size, nodes";
 
 /// Runs a bundle command.
 pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcome {
@@ -37,12 +36,12 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
             for bundle in lookup::list(client, ObjectKind::Bundle, product.as_ref()).await? {
                 rows.extend(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?);
             }
-            print(output, &Value::List(rows), &COLUMNS);
+            print(output, &Value::List(rows), &columns(COLUMNS));
             Ok(())
         }
         Bundle::Get { bundle } => {
             let bundle = read(client, bundle).await?;
-            print(output, &Value::List(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?), &COLUMNS);
+            print(output, &Value::List(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?), &columns(COLUMNS));
             Ok(())
         }
         Bundle::Pull { bundle, artifact, to } => {

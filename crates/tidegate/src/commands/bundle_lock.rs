@@ -9,16 +9,9 @@ use tidegate_model::{Bundle, Cohort, CohortId, ObjectKind, ObjectRef, ProductId,
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
-use crate::output::{map, note, number, print_documents, text};
+use crate::output::{columns, map, note, number, print_documents, text};
 
-const COLUMNS: [(&str, &str); 6] = [
-    ("product", "product"),
-    ("version", "version"),
-    ("bundle", "bundle"),
-    ("file", "file"),
-    ("size", "size"),
-    ("sha256", "sha256"),
-];
+const COLUMNS: &str = "product, version, bundle, file, size, sha256";
 
 /// Prints the latest published release of each product that has this cohort, with its files.
 pub async fn lock(client: &Client, output: Output, cohort: &str, products: &[String]) -> Outcome {
@@ -42,7 +35,7 @@ pub async fn lock(client: &Client, output: Output, cohort: &str, products: &[Str
         };
         rows.extend(files(release, &lookup::get(client, &ObjectRef::Bundle(release.bundle.clone())).await?));
     }
-    print_documents(output, rows, &COLUMNS);
+    print_documents(output, rows, &columns(COLUMNS));
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use super::backup::abridged;
 use crate::cli::Output;
 use crate::cli::trust::Change;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 use crate::{confirm, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,15 +29,7 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
     match *command {
         Change::List { all } => {
             let rows = client.proposals().await?.iter().filter(|proposal| all || proposal.state == OPEN).map(value).collect();
-            let columns = [
-                ("id", "id"),
-                ("state", "state"),
-                ("proposed by", "owner"),
-                ("agreed", "approvals"),
-                ("action", "action"),
-                ("note", "note"),
-            ];
-            print_documents(output, rows, &columns);
+            print_documents(output, rows, &columns("id, state, proposed by=owner, agreed=approvals, action, note"));
             Ok(())
         }
         Change::Show { id } => show(client, output, id, usize::MAX).await.map(drop),

@@ -12,7 +12,7 @@ use crate::cli::{Check, Output};
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
 use crate::names;
-use crate::output::{map, note, number, print, print_line, text};
+use crate::output::{columns, map, note, number, print, print_line, text};
 use crate::time::{instant, parse_instant};
 
 /// Prints a node's decision.
@@ -42,20 +42,12 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         ("hypothetical", Value::Bool(checked.is_hypothetical || is_assumed)),
         ("trace", Value::List(decision.trace.iter().map(step).collect())),
     ]);
-    let columns = [
-        ("eligible", "eligible"),
-        ("reason", "reason"),
-        ("release", "target_release"),
-        ("version", "version"),
-        ("next eligible", "next_eligible_at"),
-        ("config version", "config_version"),
-        ("node", "node"),
-        ("hypothetical", "hypothetical"),
-    ];
-    print(output, &value, &columns);
+    let shown = "eligible, reason, release=target_release, version, \
+                 next eligible=next_eligible_at, config_version, node, hypothetical";
+    print(output, &value, &columns(shown));
     if output == Output::Table && !decision.trace.is_empty() {
         let steps = Value::List(decision.trace.iter().map(step).collect());
-        print(output, &steps, &[("step", "step"), ("subject", "subject"), ("code", "code"), ("detail", "detail")]);
+        print(output, &steps, &columns("step, subject, code, detail"));
         let lines = match quota_hold(client, decision).await {
             Some(hold) => explain_quota_hold(&hold),
             None => explanation(decision),

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::{backup, new_epoch, token};
 use crate::cli::{Cluster, Output};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, signed, text};
+use crate::output::{columns, map, note, number, print, print_documents, signed, text};
 use crate::progress;
 use crate::time::instant;
 
@@ -143,17 +143,8 @@ fn member(member: &admin::Member) -> Value {
 }
 
 fn print_members(output: Output, members: &[admin::Member]) {
-    let columns = [
-        ("node", "id"),
-        ("kind", "kind"),
-        ("state", "state"),
-        ("device", "device"),
-        ("admin", "admin"),
-        ("peer", "peer"),
-        ("lag", "lag"),
-        ("heard ms ago", "heard_ago_ms"),
-        ("clock offset ms", "wall_offset_ms"),
-    ];
+    let columns =
+        columns("node=id, kind, state, device, admin, peer, lag, heard ms ago=heard_ago_ms, clock offset ms=wall_offset_ms");
     print_documents(output, members.iter().map(member).collect(), &columns);
 }
 
@@ -176,12 +167,7 @@ async fn settings(client: &Client, output: Output, changes: &[String]) -> Outcom
         ("cluster_version", number(u64::from(settings.cluster_version))),
         ("version", number(settings.version)),
     ]);
-    let columns = [
-        ("history versions", "history_versions_max"),
-        ("audit records", "audit_records_max"),
-        ("cluster version", "cluster_version"),
-        ("rev", "version"),
-    ];
+    let columns = columns("history versions=history_versions_max, audit records=audit_records_max, cluster_version, rev=version");
     print(output, &value, &columns);
     Ok(())
 }
@@ -230,15 +216,7 @@ async fn webhooks(client: &Client, output: Output) -> Outcome {
         ])
     };
     let webhooks = client.webhooks().await?.into_iter().map(row).collect();
-    let columns = [
-        ("id", "id"),
-        ("receiver", "receiver"),
-        ("product", "product"),
-        ("told up to", "config_version"),
-        ("failing since", "failing_since"),
-        ("error", "error"),
-        ("given up", "given_up_count"),
-    ];
+    let columns = columns("id, receiver, product, told up to=config_version, failing_since, error, given up=given_up_count");
     print_documents(output, webhooks, &columns);
     Ok(())
 }
@@ -278,14 +256,7 @@ async fn verify(client: &Client, output: Output) -> Outcome {
             ])
         })
         .collect();
-    let columns = [
-        ("node", "node"),
-        ("config version", "config_version"),
-        ("digest", "digest"),
-        ("fleet state", "fleet_state"),
-        ("error", "error"),
-    ];
-    print_documents(output, nodes, &columns);
+    print_documents(output, nodes, &columns("node, config_version, digest, fleet_state, error"));
     if response.agree { Ok(()) } else { Err(disagreement(&response.nodes)) }
 }
 

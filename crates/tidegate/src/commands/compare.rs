@@ -13,7 +13,7 @@ use crate::fleet::catalog::Names;
 use crate::fleet::devices::{self, Defaults};
 use crate::fleet::{DEVICES_MAX, PROGRESS_DEVICES};
 use crate::manifests::Manifests;
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 use crate::time;
 use crate::time::parse_instant;
 
@@ -107,7 +107,7 @@ fn show(output: Output, comparison: &FleetComparison, now: Timestamp, config_ver
     };
     let rows = Value::List(comparison.rows().into_iter().map(row).collect());
     if output == Output::Table {
-        print(output, &rows, &[("target", "target"), ("reason", "reason"), ("before", "before"), ("after", "after")]);
+        print(output, &rows, &columns("target, reason, before, after"));
     } else {
         let moved = |((before, after), count): (&(Decision, Decision), &u64)| {
             let ((from, from_reason), (to, to_reason)) = (named(before), named(after));

@@ -7,7 +7,7 @@ use crate::cli::Global;
 use crate::cli::setup::Context as Command;
 use crate::contexts::{self, Context, DEV};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, print_documents, text};
+use crate::output::{columns, map, note, print_documents, text};
 use crate::{confirm, connect, files};
 
 /// Runs a context command. It needs no cluster.
@@ -23,7 +23,7 @@ pub fn context(global: &Global, command: &Command) -> Outcome {
                     ("token_file", context.credential().map_or(Value::Null, |path| text(path.to_string_lossy()))),
                 ])
             };
-            let columns = [("name", "name"), ("current", "current"), ("endpoints", "endpoints"), ("token file", "token_file")];
+            let columns = columns("name, current, endpoints, token_file");
             print_documents(global.output, Context::all().iter().map(row).collect(), &columns);
             Ok(())
         }

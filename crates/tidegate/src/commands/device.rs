@@ -13,7 +13,7 @@ use crate::cli::device::{Condition, Device};
 use crate::cli::{self, Get, Global, Output};
 use crate::drawing::{bar, sparkline};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 use crate::time::instant;
 use crate::{lookup, names, time};
 
@@ -68,15 +68,7 @@ fn pairs(input: &[String]) -> Outcome<BTreeMap<String, String>> {
 async fn known(client: &Client, output: Output, product: Option<&str>, filter: &DeviceFilter) -> Outcome {
     let product = names::product(client, product).await?;
     let devices = client.known_devices(&product, filter, DEVICES_MAX, Consistency::Linearizable).await?;
-    let columns = [
-        ("key", "key"),
-        ("cohort", "cohort"),
-        ("runs", "runs"),
-        ("seen", "seen_at"),
-        ("registered", "registered"),
-        ("attributes", "attributes"),
-        ("tags", "tags"),
-    ];
+    let columns = columns("key, cohort, runs, seen=seen_at, registered, attributes, tags");
     let count = devices.len();
     print_documents(output, devices.into_iter().map(|device| row(device, output)).collect(), &columns);
     if output == Output::Table {
@@ -121,7 +113,7 @@ async fn runs(client: &Client, output: Output, key: &str) -> Outcome {
     if rows.is_empty() {
         return Err(Failure::Refused(format!("NOT_FOUND: no product knows device {key}; see `tidegate device list --known`")));
     }
-    print_documents(output, rows, &[("product", "product"), ("cohort", "cohort"), ("runs", "runs"), ("seen", "seen_at")]);
+    print_documents(output, rows, &columns("product, cohort, runs, seen=seen_at"));
     Ok(())
 }
 
@@ -203,8 +195,7 @@ async fn history(client: &Client, output: Output, key: &str, product: Option<&st
         print(output, &value, &[]);
         return Ok(());
     }
-    let columns = [("at", "at"), ("kind", "kind"), ("release", "release"), ("code", "code"), ("message", "message")];
-    print_documents(output, values, &columns);
+    print_documents(output, values, &columns("at, kind, release, code, message"));
     note(match runs {
         Some(release) => format!("{key} runs {release}"),
         None => format!("{key} has not reported its release"),

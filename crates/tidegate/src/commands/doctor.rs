@@ -27,7 +27,7 @@ use crate::commands::rollback::progress::Progress;
 use crate::commands::rollback::review::awaiting_review;
 use crate::contexts::Context;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, print_documents, text};
+use crate::output::{columns, map, print_documents, text};
 use crate::settings::NodeSettings;
 use crate::time;
 
@@ -99,7 +99,7 @@ fn report(output: Output, findings: Vec<Finding>) {
         ])
     };
     let rows: Vec<Value> = findings.into_iter().map(row).collect();
-    print_documents(output, rows, &[("", "severity"), ("about", "about"), ("found", "found"), ("what to do", "advice")]);
+    print_documents(output, rows, &columns("=severity, about, found, what to do=advice"));
 }
 
 /// A client for one member, at its advertised address. It reuses the credentials, whose file may be a pipe.

@@ -10,18 +10,10 @@ use crate::cli::Output;
 use crate::cli::{self, events::Events};
 use crate::event_format::view;
 use crate::exit::{Failure, Outcome};
-use crate::output::{print_documents, print_item};
+use crate::output::{columns, print_documents, print_item};
 use crate::stdio;
 
-const COLUMNS: &[(&str, &str)] = &[
-    ("position", "position"),
-    ("taken in at", "taken_in_at"),
-    ("product", "product"),
-    ("device", "device"),
-    ("release", "release"),
-    ("kind", "kind"),
-    ("code", "code"),
-];
+const COLUMNS: &str = "position, taken_in_at, product, device, release, kind, code";
 
 /// Prints events, oldest first.
 pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outcome {
@@ -77,10 +69,10 @@ fn parse_kind(name: &str) -> Outcome<InstallEventKind> {
 fn show(output: Output, is_following: bool, events: Vec<RecordedEvent>) {
     let values: Vec<Value> = events.into_iter().map(view).collect();
     if !is_following {
-        return print_documents(output, values, COLUMNS);
+        return print_documents(output, values, &columns(COLUMNS));
     }
     for value in values {
-        print_item(output, &value, COLUMNS);
+        print_item(output, &value, &columns(COLUMNS));
     }
 }
 

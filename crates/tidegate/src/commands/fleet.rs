@@ -14,7 +14,7 @@ use crate::cli::fleet::{FleetCommand, Limits};
 use crate::confirm;
 use crate::drawing::stacked;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print_documents, text};
+use crate::output::{columns, map, note, number, print_documents, text};
 
 /// Width of a usage bar, in characters.
 const WIDTH: usize = 20;
@@ -43,16 +43,7 @@ async fn read(client: &Client, product: Option<&str>) -> Outcome<GetFleetUsageRe
 
 async fn usage(client: &Client, output: Output, product: Option<&str>) -> Outcome {
     let response = read(client, product).await?;
-    let columns = [
-        ("product", "product"),
-        ("devices", "devices"),
-        ("attempts", "attempts"),
-        ("event ids", "event_ids"),
-        ("size", "bytes"),
-        ("quota", "quota_bytes"),
-        ("used", "used_percent"),
-        ("shedding", "shedding"),
-    ];
+    let columns = columns("product, devices, attempts, event_ids, size=bytes, quota=quota_bytes, used=used_percent, shedding");
     print_documents(output, response.products.iter().map(|usage| usage_row(usage, output)).collect(), &columns);
     warn(&response);
     Ok(())
@@ -129,14 +120,7 @@ async fn limits(client: &Client, output: Output, arguments: &Limits) -> Outcome 
     let products = products.map(|usage| {
         row(Some(&usage.product), usage.limits.unwrap_or_default().into(), usage.overrides.unwrap_or_default().into())
     });
-    let columns = [
-        ("product", "product"),
-        ("quota", "quota_bytes"),
-        ("device retention", "device_retention"),
-        ("attempt retention", "attempt_retention"),
-        ("overrides", "overrides"),
-        ("rev", "version"),
-    ];
+    let columns = columns("product, quota=quota_bytes, device_retention, attempt_retention, overrides, rev=version");
     print_documents(output, arguments.product.is_none().then_some(default).into_iter().chain(products).collect(), &columns);
     warn(&response);
     Ok(())

@@ -16,7 +16,7 @@ use crate::cli::Output;
 use crate::cli::device::Forget;
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
-use crate::output::{map, note, number, print, print_documents, text};
+use crate::output::{columns, map, note, number, print, print_documents, text};
 use crate::{confirm, names, progress};
 
 /// Rows of table output. The rest are only counted.
@@ -53,8 +53,7 @@ pub async fn forget(client: &Client, output: Output, arguments: &Forget) -> Outc
     }
     let devices = erase(client, &product, &keys, arguments.decommission).await?;
     let shown = if output == Output::Table { devices.len().min(ROWS_MAX) } else { devices.len() };
-    let columns =
-        [("device", "key"), ("seen", "seen"), ("registered", "registered"), ("holds", "holds"), ("overrides", "overrides")];
+    let columns = columns("device=key, seen, registered, holds, overrides");
     print_documents(output, devices[..shown].iter().map(|device| row(device, output)).collect(), &columns);
     if shown < devices.len() {
         note(format!("{} not shown; -o json prints all", plural(devices.len() - shown, "more row")));
@@ -90,7 +89,7 @@ async fn count_known(client: &Client, output: Output, product: &ProductId, keys:
             note(format!("looking up: {} of {}", known + unknown, plural(keys.len(), "key")));
         }
     }
-    print(output, &map([("known", number(known)), ("unknown", number(unknown))]), &[("known", "known"), ("unknown", "unknown")]);
+    print(output, &map([("known", number(known)), ("unknown", number(unknown))]), &columns("known, unknown"));
     note("dry run: nothing was erased");
     Ok(())
 }

@@ -14,7 +14,7 @@ use super::trust::status;
 use crate::cli::Output;
 use crate::cli::setup::JoinToken as Command;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 use crate::time;
 
 /// A new token, before the cluster has it.
@@ -95,7 +95,7 @@ pub async fn join_token(client: &Client, output: Output, command: &Command) -> O
                     ("expires_at", time::instant(token.expires_at.as_millis())),
                 ])
             };
-            let columns = [("id", "id"), ("role", "role"), ("used", "used"), ("count", "count"), ("expires", "expires_at")];
+            let columns = columns("id, role, used, count, expires=expires_at");
             print_documents(output, list(client).await?.into_iter().map(row).collect(), &columns);
             Ok(())
         }

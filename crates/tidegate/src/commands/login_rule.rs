@@ -10,7 +10,7 @@ use super::change::commit;
 use super::token::{parse_role, principal, products};
 use crate::cli::{Output, callers};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, print_documents, text};
+use crate::output::{columns, map, print_documents, text};
 use crate::time;
 
 const PERSON_LIFETIME: Span = Span::from_secs(8 * 3_600);
@@ -36,9 +36,7 @@ pub async fn login_rule(client: &Client, output: Output, command: &callers::Logi
                     ("lifetime", Value::text(Span::from_millis(rule.lifetime_ms))),
                 ])
             });
-            let columns =
-                ["name", "issuer", "audience", "claims", "role", "products", "for", "lifetime"].map(|name| (name, name));
-            print_documents(output, rows.collect(), &columns);
+            print_documents(output, rows.collect(), &columns("name, issuer, audience, claims, role, products, for, lifetime"));
             Ok(())
         }
     }

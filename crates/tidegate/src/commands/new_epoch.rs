@@ -18,7 +18,7 @@ use super::token;
 use crate::cli::Output;
 use crate::cli::backup::{EpochOptions, Recover, Restore};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 use crate::{progress, time};
 
 /// Creates a data directory from a backup.
@@ -135,7 +135,7 @@ fn preview(output: Output, path: &Path) -> Outcome {
         ("contents", inventory::value(&inventory)),
         ("fleet_state", Value::Bool(header.has_fleet_state)),
     ]);
-    print(output, &value, &[("backup", "file"), ("epoch", "epoch_before"), ("taken", "taken_at")]);
+    print(output, &value, &columns("backup=file, epoch=epoch_before, taken=taken_at"));
     inventory::lines(&inventory).iter().for_each(note);
     note_fleet_state(header.has_fleet_state);
     note("dry run: nothing was written");
@@ -161,15 +161,8 @@ fn show(output: Output, stopped: &StoppedNode, inventory: &Inventory) {
         ("contents", inventory::value(inventory)),
         ("event_log_last_index", number(event_log_last_index)),
     ]);
-    let columns = [
-        ("node", "node"),
-        ("epoch", "epoch"),
-        ("last entry", "last_index"),
-        ("known as committed", "committed_index"),
-        ("config version", "config_version"),
-        ("objects", "objects"),
-        ("members", "members"),
-    ];
+    let columns =
+        columns("node, epoch, last entry=last_index, known as committed=committed_index, config_version, objects, members");
     print(output, &value, &columns);
     inventory::lines(inventory).iter().for_each(note);
     note(format!("fleet state: {fleet_state}"));
@@ -192,14 +185,7 @@ pub fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &N
         ("paused", Value::List(inventory.active_rollouts.iter().filter(|_| flags.pause_rollouts).map(text).collect())),
         ("freeze_holds", Value::List(cluster.freezes.iter().map(|hold| text(hold.as_str())).collect())),
     ]);
-    let columns = [
-        ("node", "node"),
-        ("epoch", "epoch"),
-        ("config version before", "config_version_before"),
-        ("config version", "config_version"),
-        ("objects", "objects"),
-    ];
-    print(output, &value, &columns);
+    print(output, &value, &columns("node, epoch, config_version_before, config_version, objects"));
     inventory::lines(&inventory).iter().for_each(note);
     note_fleet_state(cluster.has_fleet_state);
     report_precautions(config, flags, cluster, &inventory);

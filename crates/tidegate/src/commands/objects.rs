@@ -15,7 +15,7 @@ use super::rollout::status::{deadline, describe_deadline};
 use crate::cli::{self, Delete, Export, Get, ObjectName, Output};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, print_text, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_text, text};
 use crate::time::instant;
 use crate::{confirm, names, time};
 
@@ -69,7 +69,7 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
     };
     let gone = map([("kind", text(kind.as_str())), ("id", text(reference.id())), ("effect", text("deleted"))]);
     if output == Output::Table {
-        print(output, &gone, &[("object", "kind"), ("id", "id"), ("effect", "effect")]);
+        print(output, &gone, &columns("object=kind, id, effect"));
         note(format!("committed at config version {}", written.config_version));
         if let ObjectRef::Device(product, _) = &reference {
             note(format!("what the device reported is kept; to erase it: tidegate device forget KEY --product {product}"));
@@ -111,9 +111,7 @@ pub async fn history(client: &Client, output: Output, arguments: &ObjectName) ->
             ])
         })
         .collect();
-    let columns =
-        [("version", "version"), ("config version", "config_version"), ("at", "at"), ("by", "by"), ("deleted", "deleted")];
-    print_documents(output, values, &columns);
+    print_documents(output, values, &columns("version, config_version, at, by, deleted"));
     Ok(())
 }
 
@@ -197,57 +195,28 @@ fn warn_about_environments(objects: Vec<Object>) {
 }
 
 fn show(output: Output, kind: ObjectKind, mut values: Vec<Value>, is_one: bool) {
-    let columns = columns(kind);
+    let columns = &columns(columns_of(kind));
     if is_one && output != Output::Table {
         return print(output, &values.remove(0), columns);
     }
     print_documents(output, values, columns);
 }
 
-fn columns(kind: ObjectKind) -> &'static [(&'static str, &'static str)] {
+fn columns_of(kind: ObjectKind) -> &'static str {
     match kind {
-        ObjectKind::Product => {
-            &[("id", "id"), ("scheme", "version_scheme"), ("default cohort", "default_cohort"), ("rev", "status.version")]
+        ObjectKind::Product => "id, scheme=version_scheme, default_cohort, rev=status.version",
+        ObjectKind::Bundle => "id, product, version, state=status.state, rev=status.version",
+        ObjectKind::Release => {
+            "id, cohort, version, state=status.state, stage=status.stage_index, required, disabled, \
+             next=status.next, rev=status.version"
         }
-        ObjectKind::Bundle => {
-            &[("id", "id"), ("product", "product"), ("version", "version"), ("state", "status.state"), ("rev", "status.version")]
-        }
-        ObjectKind::Release => &[
-            ("id", "id"),
-            ("cohort", "cohort"),
-            ("version", "version"),
-            ("state", "status.state"),
-            ("stage", "status.stage_index"),
-            ("required", "required"),
-            ("disabled", "disabled"),
-            ("next", "status.next"),
-            ("rev", "status.version"),
-        ],
-        ObjectKind::Policy => &[("release", "release"), ("stages", "stages"), ("rev", "status.version")],
-        ObjectKind::Device => &[
-            ("id", "id"),
-            ("product", "product"),
-            ("cohort", "cohort"),
-            ("state", "state"),
-            ("tags", "tags"),
-            ("rev", "status.version"),
-        ],
-        ObjectKind::Hold => &[
-            ("id", "id"),
-            ("product", "product"),
-            ("hold", "hold"),
-            ("scope", "scope"),
-            ("release", "release"),
-            ("bundle", "bundle"),
-            ("until", "until"),
-            ("rev", "status.version"),
-        ],
-        ObjectKind::Override => {
-            &[("id", "id"), ("product", "product"), ("bundle", "bundle"), ("ends", "ends_at"), ("rev", "status.version")]
-        }
-        ObjectKind::Exclusion => &[("id", "id"), ("key", "key"), ("groups", "groups"), ("rev", "status.version")],
-        ObjectKind::Attestation => &[("bundle", "bundle"), ("type", "type"), ("by", "by"), ("evidence", "evidence")],
+        ObjectKind::Policy => "release, stages, rev=status.version",
+        ObjectKind::Device => "id, product, cohort, state, tags, rev=status.version",
+        ObjectKind::Hold => "id, product, hold, scope, release, bundle, until, rev=status.version",
+        ObjectKind::Override => "id, product, bundle, ends=ends_at, rev=status.version",
+        ObjectKind::Exclusion => "id, key, groups, rev=status.version",
+        ObjectKind::Attestation => "bundle, type, by, evidence",
         // Cohorts have no further columns.
-        _ => &[("id", "id"), ("product", "product"), ("rev", "status.version")],
+        _ => "id, product, rev=status.version",
     }
 }

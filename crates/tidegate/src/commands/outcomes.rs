@@ -10,7 +10,7 @@ use super::rollout::status::{print_crashes, rollback_progress};
 use crate::cli::Output;
 use crate::exit::Outcome;
 use crate::lookup;
-use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 
 /// Runs `rollout outcomes`.
 pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: Option<&str>) -> Outcome {
@@ -27,19 +27,10 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
     }
     let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
     let stored = &lookup::downcast::<Release>(&status.release)?.body;
-    let mut columns = vec![("stage", "stage")];
-    columns.extend(by.map(|by| (by, "value")));
-    columns.extend([
-        ("ran before", "before"),
-        ("offered", "offered"),
-        ("downloading", "downloading"),
-        ("installing", "installing"),
-        ("succeeded", "succeeded"),
-        ("failed", "failed"),
-        ("rolled back", "rolled_back"),
-        ("silent", "silent"),
-    ]);
-    print_documents(output, outcomes.iter().map(row).collect(), &columns);
+    let mut shown = columns("stage");
+    shown.extend(by.map(|by| (by, "value")));
+    shown.extend(columns("ran before=before, offered, downloading, installing, succeeded, failed, rolled_back, silent"));
+    print_documents(output, outcomes.iter().map(row).collect(), &shown);
     let rolled_back: u64 = outcomes.iter().map(|counts| counts.rolled_back).sum();
     if rolled_back > 0 {
         print_line(format!("gates and `rollout status` count the {} that rolled back as failed", plural(rolled_back, "device")));

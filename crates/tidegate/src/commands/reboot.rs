@@ -7,7 +7,7 @@ use tidegate_planning::plural;
 use crate::cli::Output;
 use crate::cli::reboot::Reboot;
 use crate::exit::Outcome;
-use crate::output::{map, note, number, print_documents, text};
+use crate::output::{columns, map, note, number, print_documents, text};
 use crate::time::instant;
 
 /// Runs a reboot command.
@@ -29,7 +29,7 @@ pub async fn reboot(client: &Client, output: Output, command: &Reboot) -> Outcom
 
 async fn list(client: &Client, output: Output) -> Outcome {
     let groups = client.reboots().await?;
-    let columns = [("group", "group"), ("slots", "slots"), ("rebooting", "id"), ("since", "since")];
+    let columns = columns("group, slots, rebooting=id, since");
     let rows = groups.into_iter().flat_map(|group| {
         let row = |id: Value, since: Value| {
             map([("group", text(group.name.clone())), ("slots", number(u64::from(group.slots))), ("id", id), ("since", since)])

@@ -20,7 +20,7 @@ use crate::cli::rollback::Rollback;
 use crate::confirm;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, print, text};
+use crate::output::{columns, map, note, print, text};
 use crate::{lookup, time};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -313,5 +313,5 @@ fn report(output: Output, plan: &RollbackResponse, progress: Option<&Progress>) 
         ("target_version", optional(&plan.target_version)),
         ("devices", progress.map_or(Value::Null, Progress::to_value)),
     ]);
-    print(output, &value, &[("release", "release"), ("cohort", "cohort"), ("back to", "target")]);
+    print(output, &value, &columns("release, cohort, back to=target"));
 }

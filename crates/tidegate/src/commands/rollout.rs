@@ -12,7 +12,6 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, Effect, Error, Moved, RolloutStatus, Run, Written};
 use tidegate_machine::Impact;
-use tidegate_manifest::print::Value;
 use tidegate_model::{
     CohortId, Command, DeviceKey, ObjectRef, Policy, Ppm, Principal, Release, ReleaseId, RolloutState, Selector, StoredBody as _,
     Transition, Verb,
@@ -31,7 +30,7 @@ use super::replay::replay;
 use crate::cli::{self, Output, Rollout, TransitionArgs};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::output::{note, number, percentage, print, text};
+use crate::output::{columns, map, note, number, percentage, print, text};
 use crate::{confirm, flags, lookup};
 
 /// The transition has already committed, so its summary is not worth a long wait.
@@ -357,9 +356,9 @@ fn report(output: Output, release: &ReleaseId, moved: &Moved, reach: Option<Opti
         ("version", number(moved.version)),
         ("config_version", number(moved.written.config_version)),
     ];
-    let mut columns = vec![("release", "release"), ("state", "state"), ("rev", "version"), ("config version", "config_version")];
+    let mut shown = columns("release, state, rev=version, config_version");
     if let Some(reach) = &reach {
-        columns.extend([("stage", "stage"), ("share", "share")]);
+        shown.extend(columns("stage, share"));
         let reach = reach.as_ref();
         fields.extend([
             ("stage", text(reach.map_or("", |reach| &reach.stage))),
@@ -370,8 +369,7 @@ fn report(output: Output, release: &ReleaseId, moved: &Moved, reach: Option<Opti
             ("admitted_devices", number(reach.and_then(|reach| reach.admitted))),
         ]);
     }
-    let fields = fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    print(output, &Value::Map(fields), &columns);
+    print(output, &map(fields), &shown);
     if let Some(reach) = reach {
         note(summary_of(reach));
     }

@@ -19,7 +19,7 @@ use super::which;
 use crate::cli::Output;
 use crate::cli::everyday::Status;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 use crate::{drawing, lookup, time};
 
 const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
@@ -65,8 +65,7 @@ pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outc
     if all.rows.is_empty() {
         note("no release is published; create one with `tidegate deploy`");
     } else {
-        let columns = ["product", "cohort", "version", "state", "stage", "devices", "share"].map(|name| (name, name));
-        print_documents(output, all.rows, &columns);
+        print_documents(output, all.rows, &columns("product, cohort, version, state, stage, devices, share"));
     }
     print_line("");
     print_line(if all.attention.is_empty() { "Nothing needs attention." } else { "Needs attention:" });
@@ -105,7 +104,7 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
         let mut row = vec![("product", text(product.as_str())), ("cohort", text(cohort)), ("version", text(version))];
         row.extend([("state", text(state)), ("stage", text(stage)), ("devices", number(devices))]);
         row.extend((output == Output::Table).then(|| ("share", text(drawing::bar('█', devices, total, BAR_WIDTH)))));
-        Value::Map(row.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+        map(row)
     };
     let state = |release: &Release| rollouts.get(release.id.as_str()).map_or("", |rollout| shown_state(rollout));
     for line in overview::lines(&catalog, releases(), |release| placement.own.get(&release.id).copied().unwrap_or(0), state) {

@@ -18,7 +18,7 @@ use super::trust::warn_if_unknown;
 use crate::cli::callers::{CreateToken, Terms};
 use crate::cli::{Output, Token};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print_documents, text};
+use crate::output::{columns, map, note, number, print_documents, text};
 use crate::{confirm, time};
 
 /// Runs a token command.
@@ -36,38 +36,24 @@ pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome 
         Token::Revoke { name: None, owner } => revoke_owner(client, owner.as_deref().unwrap_or_default()).await,
         Token::List => {
             let tokens = client.tokens().await?.tokens;
-            let values = tokens
-                .iter()
-                .map(|token| {
-                    let terms = token.terms.clone().unwrap_or_default();
-                    map([
-                        ("name", text(&token.name)),
-                        ("role", text(role_of(token))),
-                        ("version", number(token.version)),
-                        ("products", Value::List(terms.products.iter().map(text).collect())),
-                        ("owner", terms.owner.as_ref().map_or(Value::Null, |owner| text(&owner.name))),
-                        (
-                            "owner_kind",
-                            terms.owner.map_or(Value::Null, |owner| text(if owner.is_person { "person" } else { "machine" })),
-                        ),
-                        ("expires_at", terms.expires_at_ms.map_or(Value::Null, time::instant)),
-                    ])
-                })
-                .collect();
-            let columns = [
-                ("name", "name"),
-                ("role", "role"),
-                ("rev", "version"),
-                ("products", "products"),
-                ("kind", "owner_kind"),
-                ("owner", "owner"),
-                ("expires", "expires_at"),
-            ];
-            print_documents(
-                output,
-                values,
-                if tokens.iter().any(|token| token.terms.is_some()) { &columns } else { &columns[..3] },
-            );
+            let row = |token: &admin::TokenInfo| {
+                let terms = token.terms.clone().unwrap_or_default();
+                map([
+                    ("name", text(&token.name)),
+                    ("role", text(role_of(token))),
+                    ("version", number(token.version)),
+                    ("products", Value::List(terms.products.iter().map(text).collect())),
+                    ("owner", terms.owner.as_ref().map_or(Value::Null, |owner| text(&owner.name))),
+                    (
+                        "owner_kind",
+                        terms.owner.map_or(Value::Null, |owner| text(if owner.is_person { "person" } else { "machine" })),
+                    ),
+                    ("expires_at", terms.expires_at_ms.map_or(Value::Null, time::instant)),
+                ])
+            };
+            let columns = columns("name, role, rev=version, products, kind=owner_kind, owner, expires=expires_at");
+            let shown = if tokens.iter().any(|token| token.terms.is_some()) { &columns[..] } else { &columns[..3] };
+            print_documents(output, tokens.iter().map(row).collect(), shown);
             Ok(())
         }
     }

@@ -10,7 +10,7 @@ use tidegate_planning::deployment::{BOARDS_MAX, NewRelease, files_by_board};
 use tidegate_planning::plural;
 
 use crate::cli::Output;
-use crate::output::{map, note, print, text};
+use crate::output::{columns, map, note, print, text};
 
 /// Half of the limit, so that the files, policies and copies of so many boards fit one log entry.
 const BOARDS_PER_REQUEST: usize = BOARDS_MAX / 2;
@@ -49,11 +49,7 @@ pub fn report(output: Output, boards: &[BoardRelease]) {
         };
         map([("release", text(&board.release)), ("cohort", text(&board.cohort)), ("effect", text(effect))])
     };
-    print(
-        output,
-        &Value::List(boards.iter().map(row).collect()),
-        &[("release", "release"), ("cohort", "cohort"), ("effect", "effect")],
-    );
+    print(output, &Value::List(boards.iter().map(row).collect()), &columns("release, cohort, effect"));
     note(format!(
         "{}, each with its own rollout; `tidegate pause` and `tidegate rollback` take --board",
         plural(boards.len(), "release")

@@ -10,10 +10,9 @@ use crate::cli::Output;
 use crate::cli::release::{Keep, Prune, Retention};
 use crate::confirm;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_line, text};
+use crate::output::{columns, map, note, number, print, print_line, text};
 
-const COLUMNS: [(&str, &str); 5] =
-    [("release", "release"), ("cohort", "cohort"), ("version", "version"), ("files", "files"), ("kept because", "kept")];
+const COLUMNS: &str = "release, cohort, version, files, kept because=kept";
 
 /// Runs `release prune`.
 pub async fn prune(client: &Client, output: Output, arguments: &Prune) -> Outcome {
@@ -114,7 +113,7 @@ async fn preview(client: &Client, output: Output, request: PruneReleasesRequest)
             ("kept", text(kept)),
         ])
     };
-    print(output, &Value::List(unneeded.iter().chain(&kept).map(row).collect()), &COLUMNS);
+    print(output, &Value::List(unneeded.iter().chain(&kept).map(row).collect()), &columns(COLUMNS));
     Ok((unneeded, kept))
 }
 

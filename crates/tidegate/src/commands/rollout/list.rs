@@ -10,7 +10,7 @@ use super::{fetch, render};
 use crate::cli::Output;
 use crate::commands::rollback::review::awaiting_review;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, percentage, print_documents, text};
+use crate::output::{columns, map, note, number, percentage, print_documents, text};
 use crate::time::instant;
 
 /// Bounds the explanations below the table.
@@ -20,18 +20,9 @@ const NOTES_MAX: usize = 20;
 pub async fn list(client: &Client, output: Output, product: Option<&str>, include_all: bool) -> Outcome {
     let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
     let rollouts = fetch::many(client, product.as_ref(), include_all, Consistency::Linearizable).await?;
-    let columns = [
-        ("release", "release"),
-        ("product", "product"),
-        ("cohort", "cohort"),
-        ("state", "state"),
-        ("sub-status", "sub_status"),
-        ("stage", "stage"),
-        ("share", "share"),
-        ("tried", "tried"),
-        ("failed", "failed"),
-        ("next change", "next_change_at"),
-    ];
+    let columns = columns(
+        "release, product, cohort, state, sub-status=sub_status, stage, share, tried, failed, next change=next_change_at",
+    );
     print_documents(output, rollouts.iter().map(|rollout| row(output, rollout)).collect(), &columns);
     if output != Output::Table {
         return Ok(());

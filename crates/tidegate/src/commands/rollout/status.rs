@@ -22,7 +22,7 @@ use super::{fetch, wait};
 use crate::cli::Output;
 use crate::commands::rollback::progress::Progress;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
+use crate::output::{columns, map, note, number, percentage, print, print_line, print_text, text};
 use crate::time::instant;
 use crate::{lookup, stages, stdio};
 
@@ -59,16 +59,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("progress", status.progress.as_ref().map_or(Value::Null, progress)),
         ("rollback", rollback.as_ref().map_or(Value::Null, Progress::to_value)),
     ]);
-    let columns = [
-        ("release", "release"),
-        ("state", "state"),
-        ("sub-status", "sub_status"),
-        ("stage", "stage"),
-        ("share", "share"),
-        ("next change", "next_change_at"),
-        ("reason", "reason"),
-        ("rev", "version"),
-    ];
+    let columns = columns("release, state, sub-status=sub_status, stage, share, next change=next_change_at, reason, rev=version");
     print(output, &value, &columns);
     if output == Output::Table {
         print_details(&summary, &status);

@@ -16,7 +16,7 @@ use super::narrator::{Narrator, Observation};
 use super::{fetch, render};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
-use crate::output::{note, number, print, text};
+use crate::output::{columns, map, note, number, print, text};
 use crate::time;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -248,8 +248,7 @@ pub fn report(output: Output, Reached { release, summary, .. }: &Reached, more: 
         ("stage_number", number(u64::from(release.rollout.stage_index) + 1)),
         ("status", render::status(summary)),
     ];
-    let value = Value::Map(fields.into_iter().chain(more).map(|(name, value)| (name.to_owned(), value)).collect());
-    print(output, &value, &[("release", "release"), ("state", "state"), ("stage", "stage")]);
+    print(output, &map(fields.into_iter().chain(more)), &columns("release, state, stage"));
 }
 
 #[cfg(test)]

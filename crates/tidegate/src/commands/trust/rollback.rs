@@ -6,7 +6,7 @@ use tidegate_model::{ProductId, Span};
 use crate::cli::Output;
 use crate::cli::rollback::Settings;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, print, text};
+use crate::output::{columns, map, print, text};
 use crate::{flags, time};
 
 /// Changes the settings that the flags name, and prints all.
@@ -32,12 +32,6 @@ pub async fn settings(client: &Client, output: Output, flags: &Settings) -> Outc
         ("trust_anonymous_reports", switch(settings.trust_anonymous_reports)),
         ("without_review_for", window.map_or(text("off"), |window| text(window.to_string()))),
     ]);
-    let columns = [
-        ("product", "product"),
-        ("automatic", "automatic"),
-        ("anonymous reports", "trust_anonymous_reports"),
-        ("without review for", "without_review_for"),
-    ];
-    print(output, &value, &columns);
+    print(output, &value, &columns("product, automatic, anonymous reports=trust_anonymous_reports, without_review_for"));
     Ok(())
 }

@@ -8,7 +8,7 @@ use tidegate_tuf::{Root, Targets};
 
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, number, print, print_line, text};
+use crate::output::{columns, map, number, print, print_line, text};
 
 const REVOKED_SHOWN_MAX: usize = 20;
 
@@ -38,11 +38,7 @@ pub async fn status(client: &Client, output: Output, product: Option<&str>) -> O
     let revoked = table.values().filter(|_| product.is_some()).flat_map(|trust| &trust.revoked_devices);
     let revoked: Vec<_> = revoked.map(|(key, at)| format!("revoked device {key} at {}", second(*at))).collect();
     if output == Output::Table {
-        print(
-            output,
-            &rows,
-            &[("product", "product"), ("signing", "signing"), ("device identity", "device_identity"), ("review", "review")],
-        );
+        print(output, &rows, &columns("product, signing, device_identity, review"));
         details.iter().chain(revoked.iter().take(REVOKED_SHOWN_MAX)).for_each(print_line);
         if revoked.len() > REVOKED_SHOWN_MAX {
             print_line(format!("{} devices are revoked; -o json lists all", revoked.len()));

@@ -21,6 +21,11 @@ pub fn ask(question: &str) -> Outcome {
     if is_yes(&answer) { Ok(()) } else { Err(Failure::Local(anyhow::anyhow!("not confirmed: nothing was changed"))) }
 }
 
+/// Like [`ask`], unless `--yes` has answered already.
+pub fn unless(is_confirmed: bool, question: &str) -> Outcome {
+    if is_confirmed { Ok(()) } else { ask(question) }
+}
+
 fn is_yes(answer: &str) -> bool {
     ["y", "yes"].contains(&answer.trim().to_lowercase().as_str())
 }

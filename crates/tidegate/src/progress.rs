@@ -16,23 +16,19 @@ impl Throttle {
         Self(Instant::now())
     }
 
-    pub fn is_due(&mut self) -> bool {
-        let is_due = self.0.elapsed() >= INTERVAL;
-        if is_due {
+    /// Prints the line if one is due.
+    pub fn note(&mut self, line: impl FnOnce() -> String) {
+        if self.0.elapsed() >= INTERVAL {
             self.0 = Instant::now();
+            note(line());
         }
-        is_due
     }
 }
 
 /// A throttled callback for `(bytes done, bytes in total)`.
 pub fn reporter(activity: impl std::fmt::Display) -> impl FnMut(u64, u64) {
     let mut throttle = Throttle::new();
-    move |done, total| {
-        if throttle.is_due() {
-            note(format!("{activity}: {} of {} MiB", done >> 20, total >> 20));
-        }
-    }
+    move |done, total| throttle.note(|| format!("{activity}: {} of {} MiB", done >> 20, total >> 20))
 }
 
 /// A callback that adds up the bytes of `files` as they are processed.

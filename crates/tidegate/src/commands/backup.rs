@@ -93,9 +93,7 @@ async fn fetch_state(client: &Client, path: &Path, arguments: &Backup) -> Outcom
     let mut throttle = progress::Throttle::new();
     while let Some(chunk) = stream.next().await? {
         file.write(&chunk).map_err(local)?;
-        if throttle.is_due() {
-            note(format!("{} KiB", file.written() / 1024));
-        }
+        throttle.note(|| format!("{} KiB", file.written() / 1024));
     }
     note(format!("{} KiB received, verifying", file.written() / 1024));
     Ok(file)

@@ -44,9 +44,7 @@ pub async fn change(client: &Client, output: Output, command: &Change) -> Outcom
                 let per_kind = if index < CHANGES_WITH_DIFFS { DIFFS_PER_KIND } else { 0 };
                 open.extend((show(client, output, *id, per_kind).await?.state == OPEN).then_some(id));
             }
-            if !open.is_empty() && !yes {
-                confirm::ask(&format!("Approve change {}?", abridged(&open)))?;
-            }
+            confirm::unless(yes || open.is_empty(), &format!("Approve change {}?", abridged(&open)))?;
             // A repeated command passes over the changes that an interrupted one has executed.
             for id in if open.is_empty() { Vec::from_iter(ids) } else { open } {
                 approve(client, *id).await?;

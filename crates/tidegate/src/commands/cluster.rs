@@ -236,9 +236,7 @@ async fn verify(client: &Client, output: Output) -> Outcome {
         if response.agree || has_diverged || Instant::now() >= deadline {
             break response;
         }
-        if throttle.is_due() {
-            note(format!("waiting: {}", not_compared(&response.nodes)));
-        }
+        throttle.note(|| format!("waiting: {}", not_compared(&response.nodes)));
         tokio::time::sleep(VERIFY_RETRY_DELAY).await;
     };
     let nodes = response

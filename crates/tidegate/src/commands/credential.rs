@@ -168,9 +168,7 @@ fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flag
                 print_item(output, &map([("device", text(key.as_str())), ("credential", text(credential))]), &[])
             }
         }
-        if report.is_due() {
-            note(format!("{done} of {} devices", keys.len()));
-        }
+        report.note(|| format!("{done} of {} devices", keys.len()));
     }
     Ok(())
 }

@@ -45,12 +45,9 @@ pub async fn forget(client: &Client, output: Output, arguments: &Forget) -> Outc
     if arguments.dry_run {
         return count_known(client, output, &product, &keys).await;
     }
-    if !arguments.yes {
-        let count = plural(keys.len(), "device");
-        confirm::ask(&format!(
-            "Erase {count} of product {product}, including records, holds and overrides? This cannot be undone."
-        ))?;
-    }
+    let count = plural(keys.len(), "device");
+    let question = format!("Erase {count} of product {product}, including records, holds and overrides? This cannot be undone.");
+    confirm::unless(arguments.yes, &question)?;
     let devices = erase(client, &product, &keys, arguments.decommission).await?;
     let shown = if output == Output::Table { devices.len().min(ROWS_MAX) } else { devices.len() };
     let columns = columns("device=key, seen, registered, holds, overrides");
@@ -85,9 +82,7 @@ async fn count_known(client: &Client, output: Output, product: &ProductId, keys:
             Err(error) if error.code() == "NOT_FOUND" => unknown += 1,
             Err(error) => return Err(error.into()),
         }
-        if throttle.is_due() {
-            note(format!("looking up: {} of {}", known + unknown, plural(keys.len(), "key")));
-        }
+        throttle.note(|| format!("looking up: {} of {}", known + unknown, plural(keys.len(), "key")));
     }
     print(output, &map([("known", number(known)), ("unknown", number(unknown))]), &columns("known, unknown"));
     note("dry run: nothing was erased");
@@ -125,9 +120,7 @@ async fn erase(client: &Client, product: &ProductId, keys: &[DeviceKey], decommi
             note(unfinished(&devices, chunk.len(), keys.len(), decommission) + &advice);
         }
         devices.extend(response?);
-        if throttle.is_due() {
-            note(format!("forgetting: {} of {count}", devices.len()));
-        }
+        throttle.note(|| format!("forgetting: {} of {count}", devices.len()));
     }
     Ok(devices)
 }

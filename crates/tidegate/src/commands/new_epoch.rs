@@ -106,10 +106,8 @@ fn begin(
 fn reporter() -> impl FnMut(Progress) {
     let mut throttle = progress::Throttle::new();
     move |Progress { activity, bytes, bytes_total }| {
-        if throttle.is_due() {
-            let total = bytes_total.map(|total| format!(" of {}", total >> 20)).unwrap_or_default();
-            note(format!("{activity}: {}{total} MiB", bytes >> 20));
-        }
+        let total = || bytes_total.map(|total| format!(" of {}", total >> 20)).unwrap_or_default();
+        throttle.note(|| format!("{activity}: {}{} MiB", bytes >> 20, total()));
     }
 }
 

@@ -37,9 +37,8 @@ pub async fn rollback(client: &Client, output: Output, arguments: &Rollback) -> 
 
 /// Starts the rollbacks of all boards before it waits for any. One that is refused does not hold up the others.
 async fn of_boards(client: &Client, output: Output, arguments: &Rollback, mut boards: Vec<Rollback>) -> Outcome {
-    if !arguments.yes && !arguments.dry_run && confirm::is_interactive() {
-        confirm::ask(&format!("Withdrawing is permanent. Roll back {} boards?", boards.len()))?;
-    }
+    let question = format!("Withdrawing is permanent. Roll back {} boards?", boards.len());
+    confirm::unless(arguments.yes || arguments.dry_run, &question)?;
     let (mut outcome, mut changes) = (Ok(()), Vec::new());
     for board in &mut boards {
         (board.yes, board.no_wait, board.which.request.request_id) = (true, true, None);

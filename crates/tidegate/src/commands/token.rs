@@ -10,7 +10,7 @@ use tidegate_client::{Client, Error};
 use tidegate_manifest::print::Value;
 use tidegate_manifest::suggestion;
 use tidegate_model::{Digest, Owner, Principal, ProductId, Role, TokenGrant, TokenTerms, TrustChange, identity};
-use tidegate_planning::diagnosis::of_reviewers;
+use tidegate_planning::diagnosis::{Severity, of_reviewers};
 use tidegate_platform::{OpenMode, OsRandom, Platform, Random as _};
 
 use super::change::commit;
@@ -118,10 +118,7 @@ async fn confirm_lockout(client: &Client, name: &str) -> Outcome {
         return Ok(());
     };
     note(format!("warning: without {name}, {}", lockout.found));
-    if lockout.severity < tidegate_planning::diagnosis::Severity::Problem {
-        return Ok(());
-    }
-    confirm::ask("Revoke it anyway?")
+    if lockout.severity < Severity::Problem { Ok(()) } else { confirm::ask("Revoke it anyway?") }
 }
 
 pub(super) fn principal(name: &str) -> Outcome<Principal> {

@@ -75,10 +75,8 @@ async fn finish(client: &Client, file: &Upload<'_>) -> Outcome {
             // Each request verifies another part of the file, so continue without delay.
             Ok(response) if response.nodes.is_empty() && reached.0 < response.verified_bytes => {
                 (reached, progressed_at, failures) = ((response.verified_bytes, 0), Instant::now(), 0);
-                if throttle.is_due() {
-                    let (name, done, size) = (&file.name, response.verified_bytes >> 20, file.list.size >> 20);
-                    note(format!("verifying {name}: {done} of {size} MiB"));
-                }
+                let (name, done, size) = (&file.name, response.verified_bytes >> 20, file.list.size >> 20);
+                throttle.note(|| format!("verifying {name}: {done} of {size} MiB"));
                 continue;
             }
             Ok(response) => {
@@ -91,9 +89,7 @@ async fn finish(client: &Client, file: &Upload<'_>) -> Outcome {
                     let message = "the file has not reached a majority of the nodes; check `tidegate cluster status`, then retry";
                     return Err(Failure::Refused(format!("NOT_AVAILABLE: {message}")));
                 }
-                if throttle.is_due() {
-                    note(format!("replicating {}: on {} so far", file.name, plural(response.nodes.len(), "node")));
-                }
+                throttle.note(|| format!("replicating {}: on {} so far", file.name, plural(response.nodes.len(), "node")));
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Err(error) if failures >= ATTEMPTS_MAX => return Err(error.into()),

@@ -75,9 +75,7 @@ impl Directory {
             if last <= self.contents.horizon(&self.filter) {
                 break;
             }
-            if progress.is_due() {
-                note(format!("reading {}: {count} files", self.path.display()));
-            }
+            progress.note(|| format!("reading {}: {count} files", self.path.display()));
         }
         Ok(lock)
     }

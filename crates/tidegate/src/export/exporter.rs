@@ -207,8 +207,8 @@ impl<R: Source, W: Sink> Exporter<R, W> {
         loop {
             match self.source.read(Some(after), &self.filter, PAGE_EVENTS_MAX).await? {
                 Page::Events(page) => {
-                    if page.newest.saturating_sub(page.next) > PAGE_EVENTS_MAX.into() && self.progress.is_due() {
-                        note(format!("reading events: position {} of {}", page.next, page.newest));
+                    if page.newest.saturating_sub(page.next) > PAGE_EVENTS_MAX.into() {
+                        self.progress.note(|| format!("reading events: position {} of {}", page.next, page.newest));
                     }
                     return Ok(page);
                 }

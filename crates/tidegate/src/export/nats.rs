@@ -122,9 +122,7 @@ impl Nats {
                 }
             }
             count = BATCH_MAX;
-            if progress.is_due() {
-                note(format!("reading the stream backwards: at message {next}"));
-            }
+            progress.note(|| format!("reading the stream backwards: at message {next}"));
         }
         Ok(())
     }

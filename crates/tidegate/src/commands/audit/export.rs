@@ -57,9 +57,7 @@ pub async fn export(client: &Client, path: &Path) -> Outcome {
     write(audit_file::header(page.rows.first().map_or_else(AuditHead::empty, audit_file::head_of)))?;
     loop {
         for row in page.rows {
-            if progress.is_due() {
-                note(format!("at most {} records remain", row.number));
-            }
+            progress.note(|| format!("at most {} records remain", row.number));
             last.replace(row).iter().try_for_each(|later| write(audit_file::record(later)))?;
         }
         if page.next_page_token.is_empty() {
@@ -98,9 +96,7 @@ pub fn verify(output: Output, path: &Path, heads: &[String]) -> Outcome {
                 .and_then(|line| verifier.add(&line))
                 .map_err(invalid)?;
         }
-        if progress.is_due() {
-            note(format!("verified {number} lines"));
-        }
+        progress.note(|| format!("verified {number} lines"));
     }
     let (oldest, newest) = verifier.finish().map_err(|problem| Failure::Refused(format!("{name}: {problem}")))?;
     if output == Output::Table {

@@ -27,9 +27,7 @@ pub async fn prune(client: &Client, output: Output, arguments: &Prune) -> Outcom
         note(format!("{} can be deleted", summary(&unneeded)));
         return Ok(());
     }
-    if !arguments.yes {
-        confirm::ask(&format!("Delete {} for good?", summary(&unneeded)))?;
-    }
+    confirm::unless(arguments.yes, &format!("Delete {} for good?", summary(&unneeded)))?;
     // Only what was shown is deleted.
     request.releases = unneeded.iter().map(|release| release.release.clone()).collect();
     let mut deleted = Vec::new();
@@ -60,9 +58,8 @@ pub async fn retention(client: &Client, output: Output, arguments: &Retention) -
         (request.product, request.rule) = (product.clone(), wanted);
         let (unneeded, _) =
             if output == Output::Table { preview(client, output, request).await? } else { plan(client, request).await? };
-        if !arguments.yes && !unneeded.is_empty() {
-            confirm::ask(&format!("Delete {} now, and others as they age?", summary(&unneeded)))?;
-        }
+        let question = format!("Delete {} now, and others as they age?", summary(&unneeded));
+        confirm::unless(arguments.yes || unneeded.is_empty(), &question)?;
     }
     let rule = if wanted.is_some() || arguments.off {
         client.set_retention(product, wanted, &client.request_id()).await.map(|()| wanted)?

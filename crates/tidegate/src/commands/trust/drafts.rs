@@ -27,9 +27,7 @@ pub fn sign(SignRoot { file, keys, yes }: &SignRoot) -> Outcome {
             changed.for_each(|key| print_line(format!("  {verb} key {}", key.id)));
         }
     }
-    if !yes {
-        confirm::ask("Sign this root?")?;
-    }
+    confirm::unless(*yes, "Sign this root?")?;
     // Only this machine's keys sign the copy, so a repetition still finds that they fit.
     let mut own = draft.clone().without_signatures();
     let rejected = signer.add_signatures("root", &mut own)?;

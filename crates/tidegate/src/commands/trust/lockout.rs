@@ -47,7 +47,7 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
             note(format!(
                 "warning: product {product} has no known device or enrolment token of batch {batch}; known batches: {names}"
             ));
-            return if is_confirmed { Ok(()) } else { confirm::ask("Revoke it anyway?") };
+            return confirm::unless(is_confirmed, "Revoke it anyway?");
         }
     }
     if known == 0 {
@@ -58,5 +58,5 @@ pub async fn confirm(client: &Client, product: &ProductId, change: &ProductChang
         if refused > 0 { "warning: " } else { "" },
         plural(known, "known device")
     ));
-    if refused > 0 && !is_confirmed { confirm::ask("Continue?") } else { Ok(()) }
+    confirm::unless(is_confirmed || refused == 0, "Continue?")
 }

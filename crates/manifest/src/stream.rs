@@ -12,6 +12,7 @@
 //!
 //! `graph` determines which releases to link, `plan` builds the commands, and `entries` splits a large plan into log entries.
 
+mod commands;
 mod entries;
 mod entry;
 mod graph;
@@ -21,6 +22,7 @@ pub(crate) mod steps;
 
 use tidegate_model::Command;
 
+pub(crate) use commands::Commands;
 pub use entries::{Bounds, entries};
 pub use entry::{Defaults, Details, Entry, Order, Rollout, Stream};
 pub use known::Known;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{CohortId, Command, ReleaseId, ReleaseSpec, Spec};
+use tidegate_model::{CohortId, ReleaseId, ReleaseSpec, Spec};
 
-use crate::stream::{Known, Plan};
+use crate::stream::{Commands, Known, Plan};
 
 /// The merged plans of all cohorts.
 #[derive(Default)]
@@ -13,9 +13,7 @@ pub struct CombinedPlan {
     followed: Option<CohortId>,
     /// The `disabled` flags before the import.
     disabled: BTreeMap<ReleaseId, bool>,
-    completions: Vec<Command>,
-    documents: Vec<tidegate_model::Document>,
-    publications: Vec<Command>,
+    commands: Commands,
     plan: Plan,
 }
 
@@ -43,7 +41,7 @@ impl CombinedPlan {
     /// Adds the changes planned for earlier cohorts to `known`.
     pub fn update_known(&self, known: &mut Known) {
         let indices = known.releases.iter().enumerate().map(|(index, release)| (release.id.clone(), index)).collect();
-        for document in &self.documents {
+        for document in &self.commands.documents {
             match &document.spec {
                 Spec::Product(product) => known.product = Some(product.version_scheme),
                 Spec::Bundle(bundle) => {
@@ -59,29 +57,14 @@ impl CombinedPlan {
     }
 
     pub fn add(&mut self, plan: Plan, cohort: Option<&CohortId>) {
-        let mut is_applied = false;
-        for command in plan.commands {
-            match command {
-                Command::Apply(documents) => {
-                    self.documents.extend(documents);
-                    is_applied = true;
-                }
-                other if is_applied => self.publications.push(other),
-                other => self.completions.push(other),
-            }
-        }
+        self.commands.add(plan.commands);
         let named = |line: String| cohort.map_or_else(|| line.clone(), |cohort| format!("{cohort}: {line}"));
         self.plan.summary.extend(plan.summary.into_iter().map(named));
         self.plan.warnings.extend(plan.warnings.into_iter().map(named));
     }
 
     pub fn into_plan(self, mut warnings: Vec<String>) -> Plan {
-        let mut commands = self.completions;
-        if !self.documents.is_empty() {
-            commands.push(Command::Apply(self.documents));
-        }
-        commands.extend(self.publications);
         warnings.extend(self.plan.warnings);
-        Plan { commands, summary: self.plan.summary, warnings, ..Plan::default() }
+        Plan { commands: self.commands.into_vec(), summary: self.plan.summary, warnings, ..Plan::default() }
     }
 }

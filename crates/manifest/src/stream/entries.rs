@@ -10,8 +10,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Command, Document, Object, Release, ReleaseId, ReleaseSpec, Spec, Transition};
+use tidegate_model::{Command, Document, Object, Release, ReleaseId, ReleaseSpec, Spec};
 
+use super::Commands;
 use super::graph::{NodeIndex, first_target};
 
 /// The limits of one log entry.
@@ -38,7 +39,9 @@ pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) 
         _ => None, // Only releases have graph edges.
     });
     let stored: BTreeMap<&ReleaseId, &Release> = stored.collect();
-    let phases = Phases::of(commands, &stored);
+    let mut plan = Commands::default();
+    plan.add(commands);
+    let phases = Phases::of(plan.documents, &plan.completions, &stored);
     let mut edges = Edges::new(&stored, phases.first.iter().chain(&phases.others));
 
     let mut entries: Vec<Vec<Command>> = Vec::new();
@@ -48,7 +51,7 @@ pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) 
     if first.len() > 1 {
         return Err("the barriers and dead ends of the document are too many to be imported at once".to_owned());
     }
-    let mut completions = phases.completions;
+    let mut completions = plan.completions;
     completions.extend(first.into_iter().map(Command::Apply));
     entries.push(completions);
     for documents in bounds.pack(phases.others) {
@@ -56,7 +59,7 @@ pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) 
     }
     entries.extend(bounds.pack(phases.last).into_iter().map(|documents| vec![Command::Apply(documents)]));
     if let Some(last) = entries.last_mut() {
-        last.extend(phases.publications);
+        last.extend(plan.publications);
     }
     entries.retain(|commands| !commands.is_empty());
     Ok(entries)
@@ -93,35 +96,19 @@ impl Bounds<'_> {
 /// A plan, split into phases.
 #[derive(Default)]
 struct Phases {
-    completions: Vec<Command>,
     before: Vec<Document>,
     narrowing: Vec<Document>,
     first: Vec<Document>,
     others: Vec<Document>,
     last: Vec<Document>,
-    publications: Vec<Command>,
 }
 
 impl Phases {
-    fn of(commands: Vec<Command>, stored: &BTreeMap<&ReleaseId, &Release>) -> Self {
+    fn of(documents: Vec<Document>, completions: &[Command], stored: &BTreeMap<&ReleaseId, &Release>) -> Self {
         let mut phases = Self::default();
-        let mut is_applied = false;
-        let mut completed = BTreeSet::new();
-        for command in commands {
-            match command {
-                Command::Apply(documents) => {
-                    is_applied = true;
-                    documents.into_iter().for_each(|document| phases.classify(document, stored, &completed));
-                }
-                other if is_applied => phases.publications.push(other),
-                other => {
-                    if let Command::Transition(Transition { release, .. }) = &other {
-                        completed.insert(release.clone());
-                    }
-                    phases.completions.push(other);
-                }
-            }
-        }
+        let completed = |command: &Command| if let Command::Transition(it) = command { Some(it.release.clone()) } else { None };
+        let completed = completions.iter().filter_map(completed).collect();
+        documents.into_iter().for_each(|document| phases.classify(document, stored, &completed));
         // Enable barriers before other releases.
         phases.last.sort_by_key(|document| !matches!(&document.spec, Spec::Release(spec) if spec.required));
         phases

@@ -17,7 +17,7 @@ use self::flags::Flags;
 use self::names::Names;
 use super::entry::{Details, Entry, Order, Stream};
 use super::graph::{Graph, Node, NodeIndex, Purpose, Role, Wanted};
-use super::{Known, Plan};
+use super::{Commands, Known, Plan};
 use crate::scalar::print_instant;
 
 /// Plans an import.
@@ -47,9 +47,7 @@ pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Kno
         before: graph,
         graph: extended,
         names: Names::new(product, cohort, known),
-        completions: Vec::new(),
-        objects: Objects::default(),
-        publish: None,
+        commands: Commands::default(),
         plan: Plan { warnings: stream.warnings.clone(), ..Plan::default() },
     };
     planner.containers();
@@ -92,15 +90,6 @@ fn wanted(stream: &Stream, graph: &Graph) -> Result<Vec<Wanted>, String> {
     entries.map(|entry| Ok(Wanted { version: entry.version, purpose: purpose(entry)? })).collect()
 }
 
-/// The objects to apply, in display order.
-#[derive(Default)]
-struct Objects {
-    containers: Vec<Spec>,
-    bundles: Vec<Spec>,
-    releases: Vec<Spec>,
-    policies: Vec<Spec>,
-}
-
 struct Planner<'a> {
     stream: &'a Stream,
     product: &'a ProductId,
@@ -114,9 +103,7 @@ struct Planner<'a> {
     latest: Option<NodeIndex>,
     newest_offered: Option<DottedVersion>,
     names: Names<'a>,
-    completions: Vec<Command>,
-    objects: Objects,
-    publish: Option<Command>,
+    commands: Commands,
     plan: Plan,
 }
 
@@ -139,7 +126,7 @@ impl<'a> Planner<'a> {
             self.plan
                 .summary
                 .push(format!("new product {}: {scheme} versions, open to unregistered devices{phasing}", self.product));
-            self.objects.containers.push(Spec::Product(product));
+            self.apply(Spec::Product(product));
         }
         if !self.known.has_cohort {
             let cohort = Cohort {
@@ -148,7 +135,7 @@ impl<'a> Planner<'a> {
             };
             let follows = cohort.follows.as_ref().map_or_else(String::new, |other| format!(", follows {other}"));
             self.plan.summary.push(format!("new cohort {}{follows}", self.cohort));
-            self.objects.containers.push(Spec::Cohort(cohort));
+            self.apply(Spec::Cohort(cohort));
         }
     }
 
@@ -199,7 +186,7 @@ impl<'a> Planner<'a> {
             RolloutState::Active => {
                 if let Some(reason) = reason {
                     self.plan.summary.push(format!("complete {}: {reason}", release.id));
-                    self.completions.push(Command::Transition(Transition {
+                    self.commands.completions.push(Command::Transition(Transition {
                         reason: Some(reason.to_owned()),
                         ..Transition::new(release.id.clone(), Verb::Complete)
                     }));
@@ -211,12 +198,8 @@ impl<'a> Planner<'a> {
                     release.id
                 ));
             }
-            RolloutState::Paused if flags.is_offered => {
-                self.plan.warnings.push(format!("{}: was paused manually and stays so", release.id));
-            }
-            RolloutState::RolledBack if flags.is_offered => {
-                self.plan.warnings.push(format!("{}: was withdrawn manually and stays so", release.id));
-            }
+            RolloutState::Paused if flags.is_offered => self.warn(release, "was paused manually and stays so"),
+            RolloutState::RolledBack if flags.is_offered => self.warn(release, "was withdrawn manually and stays so"),
             RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack | RolloutState::Completed => {}
         }
         Ok(())
@@ -227,10 +210,10 @@ impl<'a> Planner<'a> {
         let mut spec = ReleaseSpec::of(release);
         let mut changes = flags.write(release, &mut spec);
         if flags.is_offered && flags::is_disabled_manually(release) {
-            self.plan.warnings.push(format!("{}: was disabled manually and stays so", release.id));
+            self.warn(release, "was disabled manually and stays so");
         }
         if let Some(warning) = flags.warning.as_ref().filter(|_| !changes.is_empty()) {
-            self.plan.warnings.push(format!("{}: {warning}", release.id));
+            self.warn(release, warning);
         }
         if let Some(details) = entry.and_then(|entry| entry.details.as_ref()) {
             self.reconcile_details(release, details, &mut spec, &mut changes);
@@ -245,15 +228,15 @@ impl<'a> Planner<'a> {
             match policy::with_ramp(self.known.policies.get(&release.id), &release.id, ramp) {
                 Ok(Some(policy)) if is_ours => {
                     self.plan.summary.push(format!("{}: {}", release.id, policy::describe(ramp)));
-                    self.objects.policies.push(Spec::Policy(policy));
+                    self.apply(Spec::Policy(policy));
                 }
                 Ok(_) => {}
-                Err(warning) => self.plan.warnings.push(format!("{}: {warning}", release.id)),
+                Err(warning) => self.warn(release, &warning),
             }
         }
         if !changes.is_empty() {
             self.plan.summary.push(format!("{}: {}", release.id, changes.join(", ")));
-            self.objects.releases.push(Spec::Release(Box::new(spec)));
+            self.apply(Spec::Release(Box::new(spec)));
         }
     }
 
@@ -278,33 +261,29 @@ impl<'a> Planner<'a> {
         spec.published_at = details.published_at;
         let Some(bundle) = bundle else { return };
         if is_looser(&item.requirement, &bundle.requires) {
-            let id = &bundle.id;
-            self.plan
-                .warnings
-                .push(format!("{}: bundle {id} is immutable and has stricter requirements than the stream", release.id));
+            self.warn(release, &format!("bundle {} is immutable and has stricter requirements than the stream", bundle.id));
         }
         if bundle.artifacts != details.artifacts {
-            let id = &bundle.id;
             let advice = "to release other files, give them a new version and import again";
-            self.plan
-                .warnings
-                .push(format!("{}: bundle {id} is immutable and keeps the files it was imported with; {advice}", release.id));
+            self.warn(release, &format!("bundle {} is immutable and keeps the files it was imported with; {advice}", bundle.id));
         } else if bundle.signatures != details.signatures {
             self.plan.summary.push(format!("bundle {}: signatures", bundle.id));
-            self.objects.bundles.push(Spec::Bundle(Bundle { signatures: details.signatures, ..bundle.clone() }));
+            self.apply(Spec::Bundle(Bundle { signatures: details.signatures, ..bundle.clone() }));
         }
     }
 
-    fn into_plan(self) -> Plan {
-        let Objects { containers, bundles, releases, policies } = self.objects;
-        let specs = containers.into_iter().chain(bundles).chain(releases).chain(policies);
-        let documents: Vec<_> = specs.map(|spec| Document { spec, expected_version: None }).collect();
-        let mut commands = self.completions;
-        if !documents.is_empty() {
-            commands.push(Command::Apply(documents));
-        }
-        commands.extend(self.publish);
-        Plan { commands, ..self.plan }
+    fn apply(&mut self, spec: Spec) {
+        self.commands.documents.push(Document { spec, expected_version: None });
+    }
+
+    fn warn(&mut self, release: &Release, text: &str) {
+        self.plan.warnings.push(format!("{}: {text}", release.id));
+    }
+
+    fn into_plan(mut self) -> Plan {
+        // The display order: containers, bundles, releases, policies.
+        self.commands.documents.sort_by_key(|document| document.spec.kind());
+        Plan { commands: self.commands.into_vec(), ..self.plan }
     }
 }
 

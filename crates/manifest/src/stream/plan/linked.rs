@@ -113,7 +113,7 @@ impl<'a> Planner<'a> {
         let details = entry.details.as_ref();
         if is_new {
             let artifacts = details.map(|details| &details.artifacts).or(self.stream.payloads.get(version));
-            self.objects.bundles.push(Spec::Bundle(Bundle {
+            self.apply(Spec::Bundle(Bundle {
                 version: Some(version.clone()),
                 artifacts: artifacts.cloned().unwrap_or_default(),
                 requires: details.map(|details| details.requirement.clone()).unwrap_or_default(),
@@ -152,10 +152,6 @@ impl<'a> Planner<'a> {
         };
         let (previous, next) = self.edges(index, context);
         let spec = ReleaseSpec {
-            id: id.clone(),
-            product: self.product.clone(),
-            cohort: self.cohort.clone(),
-            bundle,
             version: Some(version),
             version_requirement: Some(version_requirement),
             required: flags.required,
@@ -169,15 +165,15 @@ impl<'a> Planner<'a> {
             previous,
             next,
             adopt: !is_draft,
-            replace: false,
+            ..ReleaseSpec::new(id.clone(), self.product.clone(), self.cohort.clone(), bundle)
         };
         self.plan.warnings.extend(flags.warning.as_ref().map(|warning| format!("{id}: {warning}")));
         self.plan.summary.push(format!("new release {id}: {}", flags.describe(throttle.map(|(_, ramp)| ramp))));
-        self.objects.releases.push(Spec::Release(Box::new(spec)));
+        self.apply(Spec::Release(Box::new(spec)));
         if let Some((_, ramp)) = throttle {
-            self.objects.policies.push(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.defaults)));
-            self.publish =
-                Some(Command::Transition(Transition::new(id, Verb::Publish { supersede: false, insert_unphased: false })));
+            self.apply(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.defaults)));
+            let publish = Transition::new(id, Verb::Publish { supersede: false, insert_unphased: false });
+            self.commands.publications.push(Command::Transition(publish));
         }
     }
 

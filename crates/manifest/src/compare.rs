@@ -37,18 +37,13 @@ pub fn value(object: &Object, name: &str) -> Option<Value> {
 }
 
 /// Fills in the fields whose omission means "keep the stored value", so that specs are comparable.
-fn with_defaults(spec: Spec) -> Spec {
-    match spec {
-        Spec::Product(mut product) => {
-            product.version_identifies_release = Some(product.version_identifies_release.unwrap_or(true));
-            Spec::Product(product)
-        }
-        Spec::Release(mut release) => {
-            release.disabled = Some(release.disabled.unwrap_or(false));
-            Spec::Release(release)
-        }
-        other => other,
+fn with_defaults(mut spec: Spec) -> Spec {
+    match &mut spec {
+        Spec::Product(product) => product.version_identifies_release = product.version_identifies_release.or(Some(true)),
+        Spec::Release(release) => release.disabled = release.disabled.or(Some(false)),
+        _ => {} // Other kinds have no such fields.
     }
+    spec
 }
 
 #[cfg(test)]

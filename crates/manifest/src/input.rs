@@ -116,7 +116,7 @@ fn is_empty(node: &Node) -> bool {
 impl<'p> Input<'p> {
     /// A field, unless it is missing or null. A scalar does not count as imported yet.
     pub fn get(self, field: &str) -> Option<Self> {
-        self.node.get(field).filter(|node| !node.is_null()).map(|node| Self { node, ..self }.opened())
+        self.node.given(field).map(|node| Self { node, ..self }.opened())
     }
 
     /// A field's text; `None` if it is missing, empty or not a scalar.
@@ -150,8 +150,7 @@ impl<'p> Input<'p> {
 
     /// The keys and values of a map.
     pub fn entries(self) -> Vec<(&'p str, Self)> {
-        let Data::Map(fields) = &self.node.data else { return Vec::new() };
-        fields.iter().map(|field| (field.name.as_str(), Self { node: &field.value, ..self }.opened())).collect()
+        self.node.fields().iter().map(|field| (field.name.as_str(), Self { node: &field.value, ..self }.opened())).collect()
     }
 
     /// Excludes the value from [`unread`], because it is imported or has a warning of its own.

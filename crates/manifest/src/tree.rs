@@ -125,10 +125,19 @@ impl Node {
     /// The value of a field, if this is a map that has it.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Self> {
-        match &self.data {
-            Data::Map(fields) => fields.iter().find(|field| field.name == name).map(|field| &field.value),
-            Data::Scalar(_) | Data::List(_) => None,
-        }
+        self.fields().iter().find(|field| field.name == name).map(|field| &field.value)
+    }
+
+    /// Like [`Node::get`], but a null counts as absent.
+    #[must_use]
+    pub fn given(&self, name: &str) -> Option<&Self> {
+        self.get(name).filter(|value| !value.is_null())
+    }
+
+    /// The fields of a map; none for other nodes.
+    #[must_use]
+    pub fn fields(&self) -> &[Field] {
+        if let Data::Map(fields) = &self.data { fields } else { &[] }
     }
 
     /// True for an unquoted `null`, `~` or empty value, which is equivalent to an omitted field.

@@ -20,9 +20,9 @@ pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Desired> {
     let kind = kind(context, node)?;
     context.document = name(kind, node);
     let mut fields = Fields::open(context, node, "")?;
-    fields.optional("kind", |_, _, _| Some(()));
+    fields.find("kind");
     // Output only; ignored on input.
-    fields.optional("status", |_, _, _| Some(()));
+    fields.find("status");
     let expected_version = fields.optional("expected_version", values::number);
     let spec = kinds::read(kind, &mut fields);
     let on_create = OnCreate::read(kind, &mut fields);
@@ -54,13 +54,8 @@ pub fn field_names(kind: ObjectKind) -> Vec<&'static str> {
 }
 
 fn kind(context: &mut Context<'_>, node: &Node) -> Option<ObjectKind> {
-    let Some(written) = node.get("kind").filter(|kind| !kind.is_null()) else {
-        let joined = match &node.data {
-            Data::Map(fields) => {
-                fields.iter().find_map(|field| typos::colon(&field.name).map(|typo| (field.name.as_str(), typo)))
-            }
-            Data::Scalar(_) | Data::List(_) => None,
-        };
+    let Some(written) = node.given("kind") else {
+        let joined = node.fields().iter().find_map(|field| typos::colon(&field.name).map(|typo| (field.name.as_str(), typo)));
         let (value, rule) = joined.unwrap_or(("", "must be given"));
         context.report(node, tidegate_model::Invalid::new("kind", value, rule));
         return None;

@@ -2,7 +2,7 @@
 
 use super::context::Context;
 use crate::error::UNKNOWN_FIELD;
-use crate::tree::{Data, Field, Node};
+use crate::tree::{Data, Node};
 
 /// A map being decoded. Every valid field must be requested before [`Fields::finish`].
 pub struct Fields<'c, 'a, 'n> {
@@ -10,7 +10,6 @@ pub struct Fields<'c, 'a, 'n> {
     pub context: &'c mut Context<'a>,
     /// The map itself.
     pub node: &'n Node,
-    fields: &'n [Field],
     path: String,
     known: Vec<&'static str>,
 }
@@ -24,7 +23,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
     /// Starts decoding `node`, which must be a map.
     pub fn open(context: &'c mut Context<'a>, node: &'n Node, path: &str) -> Option<Self> {
         match &node.data {
-            Data::Map(fields) => Some(Self { context, node, fields, path: path.to_owned(), known: Vec::new() }),
+            Data::Map(_) => Some(Self { context, node, path: path.to_owned(), known: Vec::new() }),
             Data::Scalar(_) | Data::List(_) => {
                 context.refuse(node, path, "must be a map");
                 None
@@ -42,9 +41,10 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
         &self.known
     }
 
-    fn find(&mut self, name: &'static str) -> Option<&'n Node> {
+    /// Accepts a field without decoding it, and returns its value unless that is absent or null.
+    pub fn find(&mut self, name: &'static str) -> Option<&'n Node> {
         self.known.push(name);
-        self.fields.iter().find(|field| field.name == name).map(|field| &field.value).filter(|value| !value.is_null())
+        self.node.given(name)
     }
 
     /// Decodes an optional field.
@@ -56,7 +56,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     /// Decodes a required field.
     pub fn required<T>(&mut self, name: &'static str, read: impl Read<T>) -> Option<T> {
-        if self.node.get(name).is_none_or(Node::is_null) {
+        if self.node.given(name).is_none() {
             self.context.report(self.node, tidegate_model::Invalid::new(self.path(name), "", "must be given"));
         }
         self.optional(name, read)
@@ -79,8 +79,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     fn choice(&mut self, names: &[&'static str], rule_start: &str) -> Option<&'static str> {
         self.known.extend(names);
-        let is_present = |name: &&&str| self.node.get(name).is_some_and(|value| !value.is_null());
-        let present: Vec<_> = names.iter().filter(is_present).copied().collect();
+        let present: Vec<_> = names.iter().copied().filter(|name| self.node.given(name).is_some()).collect();
         match present.as_slice() {
             [one] => Some(one),
             [] => {
@@ -97,7 +96,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     /// Rejects all fields that were not requested, suggesting the closest name.
     pub fn finish(self) {
-        for field in self.fields.iter().filter(|field| !self.known.contains(&field.name.as_str())) {
+        for field in self.node.fields().iter().filter(|field| !self.known.contains(&field.name.as_str())) {
             let whose = if self.path.is_empty() { String::new() } else { format!(" of {}", self.path) };
             let rule = match suggestion(&field.name, &self.known) {
                 Some(nearest) => format!("{UNKNOWN_FIELD}{whose}; did you mean {nearest}?"),

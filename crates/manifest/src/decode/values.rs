@@ -110,13 +110,8 @@ fn parsed_number<T>(
     rule: &str,
     read: impl FnOnce(&str) -> Option<T>,
 ) -> Option<T> {
-    let value = node.scalar().and_then(|scalar| read(&scalar.text));
-    if value.is_none() {
-        let has_comma = node.quote().contains(',');
-        let hint = if has_comma { "; use a decimal point and no thousands separators" } else { "" };
-        context.refuse(node, path, format!("{rule}{hint}"));
-    }
-    value
+    let hint = if node.quote().contains(',') { "; use a decimal point and no thousands separators" } else { "" };
+    parsed(context, node, path, &format!("{rule}{hint}"), read)
 }
 
 /// `true` or `false`, also in quotes and as YAML 1.1 has them: `yes`, `no`, `on`, `off`.
@@ -163,18 +158,18 @@ pub fn instant(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Tim
 }
 
 /// A keyword, case-insensitive.
-pub fn word<T: Copy>(words: &'static [(&'static str, T)]) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
+pub fn word<T: Clone>(words: &'static [(&'static str, T)]) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     word_or(words, &[])
 }
 
 /// A keyword in a field that also accepts `other_forms`. The caller parses those; the error lists them too.
-pub fn word_or<T: Copy>(
+pub fn word_or<T: Clone>(
     words: &'static [(&'static str, T)],
     other_forms: &'static [&'static str],
 ) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     move |context, node, path| {
         if let Some((_, value)) = words.iter().find(|(name, _)| name.eq_ignore_ascii_case(node.quote())) {
-            return Some(*value);
+            return Some(value.clone());
         }
         let names: Vec<_> = words.iter().map(|(name, _)| *name).collect();
         let forms = match [&names, other_forms].concat().as_slice() {

@@ -1,5 +1,7 @@
 //! Parses the stream. An invalid release is skipped with a warning, but a barrier or dead end stays in force.
 
+#![expect(clippy::result_large_err, reason = "returned at most once per release")]
+
 mod number;
 
 use std::collections::BTreeMap;
@@ -48,48 +50,34 @@ struct Reader<'a> {
 /// The maximum timestamp in a stream: the end of the year 9999.
 const INSTANT_SECS_MAX: u64 = 253_402_300_799;
 
-type Read<'n, T> = Result<T, FieldError<'n>>;
-
-struct FieldError<'n> {
-    node: &'n Node,
-    field: String,
-    rule: String,
-}
-
-impl<'n> FieldError<'n> {
-    fn new(node: &'n Node, field: impl Into<String>, rule: impl Into<String>) -> Self {
-        Self { node, field: field.into(), rule: rule.into() }
-    }
-}
-
 impl Reader<'_> {
-    fn refuse(&mut self, error: &FieldError<'_>) {
+    fn refuse(&mut self, error: ManifestError) {
         if self.errors.len() < limits::ERRORS_MAX {
-            self.errors.push(self.error(error));
+            self.errors.push(error);
         }
     }
 
-    fn error(&self, error: &FieldError<'_>) -> ManifestError {
-        ManifestError::at(self.source_name, error.node.mark, error.node.refuse(&error.field, error.rule.as_str()))
+    fn error(&self, node: &Node, field: &str, rule: impl Into<String>) -> ManifestError {
+        ManifestError::at(self.source_name, node.mark, node.refuse(field, rule))
     }
 
-    fn warn(&mut self, error: &FieldError<'_>, consequence: &str) {
-        let ManifestError { line, field, value, rule, .. } = self.error(error);
+    fn warn(&mut self, error: &ManifestError, consequence: &str) {
+        let ManifestError { line, field, value, rule, .. } = error;
         self.warnings.push(format!("line {line}: {field}: {value:?} {rule}: {consequence}"));
     }
 
     /// Records why a release is skipped, and returns no entry for it.
-    fn skip(&mut self, error: &FieldError<'_>) -> Option<Entry> {
-        self.warn(error, "the release is left out");
+    fn skip(&mut self, error: ManifestError) -> Option<Entry> {
+        self.warn(&error, "the release is left out");
         if self.skipped.len() < limits::ERRORS_MAX {
-            self.skipped.push(self.error(error));
+            self.skipped.push(error);
         }
         None
     }
 
     fn stream(&mut self, node: &Node) -> Option<Stream> {
         if !matches!(node.data, Data::Map(_)) {
-            self.refuse(&FieldError::new(node, "", "must be a map"));
+            self.refuse(self.error(node, "", "must be a map"));
         }
         self.known_fields(node, "", &["stream", "metadata", "releases", "note"]);
         let written = node.get("metadata").and_then(|metadata| metadata.get("last-modified"));
@@ -97,17 +85,17 @@ impl Reader<'_> {
             let read = scalar::instant(written.quote());
             if read.is_none() {
                 let rule = "must be a timestamp such as 2026-01-01T00:00:00Z";
-                self.warn(&FieldError::new(written, "metadata.last-modified", rule), "older ramps count as unfinished");
+                self.warn(&self.error(written, "metadata.last-modified", rule), "older ramps count as unfinished");
             }
             read
         });
         let Some(Node { data: Data::List(items), .. }) = node.get("releases") else {
-            self.refuse(&FieldError::new(node, "releases", "must be a list"));
+            self.refuse(self.error(node, "releases", "must be a list"));
             return None;
         };
         if items.len() > limits::STREAM_RELEASES_MAX {
             let rule = format!("must be at most {}", limits::STREAM_RELEASES_MAX);
-            self.refuse(&FieldError::new(node, "releases", rule));
+            self.refuse(self.error(node, "releases", rule));
             return None;
         }
         let mut entries: BTreeMap<DottedVersion, Entry> = BTreeMap::new();
@@ -117,7 +105,7 @@ impl Reader<'_> {
             match entries.remove(&entry.version) {
                 None => drop(entries.insert(entry.version, entry)),
                 Some(earlier) => {
-                    let error = FieldError::new(item.get("version").unwrap_or(item), format!("{path}.version"), "occurs twice");
+                    let error = self.error(item.get("version").unwrap_or(item), &format!("{path}.version"), "occurs twice");
                     self.warn(&error, "the stricter entry applies");
                     entries.insert(earlier.version, stricter(earlier, entry));
                 }
@@ -145,29 +133,29 @@ impl Reader<'_> {
     fn entry(&mut self, node: &Node, path: &str) -> Option<Entry> {
         self.known_fields(node, path, &["version", "metadata"]);
         let empty = Node::unmarked(Data::Map(Vec::new()));
-        let metadata = node.get("metadata").filter(|metadata| !metadata.is_null()).unwrap_or(&empty);
+        let metadata = node.given("metadata").unwrap_or(&empty);
         let at = format!("{path}.metadata");
-        let is_guard = ["barrier", "deadend"].iter().any(|name| metadata.get(name).is_some_and(|guard| !guard.is_null()));
-        let (version, text) = match version(node, &format!("{path}.version")) {
+        let is_guard = ["barrier", "deadend"].iter().any(|name| metadata.given(name).is_some());
+        let (version, text) = match self.version(node, &format!("{path}.version")) {
             Ok(read) => read,
             // Skipping it would let devices bypass the barrier or dead end.
             Err(error) if is_guard => {
-                self.refuse(&error);
+                self.refuse(error);
                 return None;
             }
-            Err(error) => return self.skip(&error),
+            Err(error) => return self.skip(error),
         };
         if !matches!(metadata.data, Data::Map(_)) {
-            return self.skip(&FieldError::new(metadata, at, "must be a map"));
+            return self.skip(self.error(metadata, &at, "must be a map"));
         }
         self.known_fields(metadata, &at, &["barrier", "deadend", "rollout"]);
-        let barrier = self.reason(metadata.get("barrier"), &format!("{at}.barrier"));
-        let dead_end = self.reason(metadata.get("deadend"), &format!("{at}.deadend"));
+        let barrier = metadata.given("barrier").map(|node| self.reason(node, &format!("{at}.barrier")));
+        let dead_end = metadata.given("deadend").map(|node| self.reason(node, &format!("{at}.deadend")));
         if barrier.is_some() && dead_end.is_some() {
             let rule = "must not be both barrier and deadend: no device could update past it";
-            self.refuse(&FieldError::new(metadata, at.as_str(), rule));
+            self.refuse(self.error(metadata, &at, rule));
         }
-        let rollout = match metadata.get("rollout").filter(|rollout| !rollout.is_null()) {
+        let rollout = match metadata.given("rollout") {
             None => None,
             Some(rollout) => match self.rollout(rollout, &format!("{at}.rollout")) {
                 Ok(rollout) => Some(rollout),
@@ -179,7 +167,7 @@ impl Reader<'_> {
                     self.warn(&error, "it is not offered anyway");
                     None
                 }
-                Err(error) => return self.skip(&error),
+                Err(error) => return self.skip(error),
             },
         };
         if dead_end.is_some() && rollout.is_some() {
@@ -189,39 +177,38 @@ impl Reader<'_> {
     }
 
     /// The reason of a barrier or dead end; empty if missing or invalid.
-    fn reason(&mut self, node: Option<&Node>, path: &str) -> Option<String> {
-        let node = node.filter(|node| !node.is_null())?;
+    fn reason(&mut self, node: &Node, path: &str) -> String {
         self.known_fields(node, path, &["reason"]);
         let reason = match &node.data {
-            Data::Map(_) => node.get("reason").filter(|reason| !reason.is_null()),
+            Data::Map(_) => node.given("reason"),
             Data::Scalar(_) | Data::List(_) => Some(node),
         };
-        let Some(reason) = reason else { return Some(String::new()) };
+        let Some(reason) = reason else { return String::new() };
         if !is_text(reason) || reason.quote().len() > tidegate_model::limits::TEXT_BYTES_MAX / 2 {
-            let error = FieldError::new(reason, format!("{path}.reason"), "must be text of at most 2048 bytes");
+            let error = self.error(reason, &format!("{path}.reason"), "must be text of at most 2048 bytes");
             self.warn(&error, "the reason is dropped");
-            return Some(String::new());
+            return String::new();
         }
-        Some(reason.quote().to_owned())
+        reason.quote().to_owned()
     }
 
-    fn rollout<'n>(&mut self, node: &'n Node, path: &str) -> Read<'n, Rollout> {
+    fn rollout(&mut self, node: &Node, path: &str) -> Result<Rollout, ManifestError> {
         if !matches!(node.data, Data::Map(_)) {
-            return Err(FieldError::new(node, path, "must be a map"));
+            return Err(self.error(node, path, "must be a map"));
         }
         self.known_fields(node, path, &["start_epoch", "start_percentage", "duration_minutes"]);
-        let number = |name: &str, max: u64| -> Read<'n, Option<u64>> {
-            let Some(written) = node.get(name).filter(|value| !value.is_null()) else { return Ok(None) };
+        let number = |name: &str, max: u64| -> Result<Option<u64>, ManifestError> {
+            let Some(written) = node.given(name) else { return Ok(None) };
             let read = Some(written).filter(|node| is_number(node)).and_then(|node| number::integer(node.quote()));
             let rule = || format!("must be a whole number of at most {max}");
-            read.filter(|read| *read <= max).map(Some).ok_or_else(|| FieldError::new(written, format!("{path}.{name}"), rule()))
+            read.filter(|read| *read <= max).map(Some).ok_or_else(|| self.error(written, &format!("{path}.{name}"), rule()))
         };
         // A negative start time is clamped to the Unix epoch.
         let is_before_epoch = node.get("start_epoch").is_some_and(|epoch| is_number(epoch) && number::is_negative(epoch.quote()));
         let epoch = if is_before_epoch { Some(0) } else { number("start_epoch", INSTANT_SECS_MAX)? };
         // The upstream service treats 0 minutes as 1.
         let minutes = number("duration_minutes", tidegate_model::limits::SPAN_MS_MAX / 60_000)?.map(|minutes| minutes.max(1));
-        let from = match node.get("start_percentage").filter(|value| !value.is_null()) {
+        let from = match node.given("start_percentage") {
             Some(written) => self.share(written, &format!("{path}.start_percentage"))?,
             None => Ppm::NOBODY,
         };
@@ -241,10 +228,10 @@ impl Reader<'_> {
 
     /// A fraction (despite the field's name), rounded down to millionths. As upstream, 100 means all devices. 50 is rejected:
     /// upstream treats it as all, but the author must have meant half.
-    fn share<'n>(&mut self, node: &'n Node, path: &str) -> Read<'n, Ppm> {
+    fn share(&mut self, node: &Node, path: &str) -> Result<Ppm, ManifestError> {
         let read = Some(node).filter(|node| is_number(node)).and_then(|node| number::share(node.quote()));
         let Some((share, is_rounded)) = read else {
-            return Err(FieldError::new(node, path, "must be a share from 0 to 1 (0.5 is half), or 100 for everybody"));
+            return Err(self.error(node, path, "must be a share from 0 to 1 (0.5 is half), or 100 for everybody"));
         };
         if is_rounded {
             self.warnings.push(format!("{path}: {} is rounded down to {share} %", node.quote()));
@@ -254,21 +241,20 @@ impl Reader<'_> {
 
     /// Warns of unknown fields.
     fn known_fields(&mut self, node: &Node, path: &str, known: &[&str]) {
-        let Data::Map(fields) = &node.data else { return };
-        for field in fields.iter().filter(|field| !known.contains(&field.name.as_str())).take(limits::ERRORS_MAX) {
+        for field in node.fields().iter().filter(|field| !known.contains(&field.name.as_str())).take(limits::ERRORS_MAX) {
             let whole = if path.is_empty() { field.name.clone() } else { format!("{path}.{}", field.name) };
             self.warnings.push(format!("line {}: {whole} is unknown and ignored", field.mark.line));
         }
     }
-}
 
-fn version<'n>(node: &'n Node, field: &str) -> Read<'n, (DottedVersion, VersionText)> {
-    let written = node.get("version").unwrap_or(node);
-    if !is_text(written) {
-        return Err(FieldError::new(written, field, "must be text"));
+    fn version(&self, node: &Node, field: &str) -> Result<(DottedVersion, VersionText), ManifestError> {
+        let written = node.get("version").unwrap_or(node);
+        if !is_text(written) {
+            return Err(self.error(written, field, "must be text"));
+        }
+        let read = DottedVersion::parse(written.quote()).and_then(|version| Ok((version, VersionText::new(written.quote())?)));
+        read.map_err(|invalid| self.error(written, field, invalid.rule))
     }
-    let read = DottedVersion::parse(written.quote()).and_then(|version| Ok((version, VersionText::new(written.quote())?)));
-    read.map_err(|invalid| FieldError::new(written, field, invalid.rule))
 }
 
 /// A rollout that never admits a device.

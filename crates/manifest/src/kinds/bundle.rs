@@ -17,7 +17,7 @@ impl Manifest for Bundle {
         let version = fields.optional("version", version);
         let artifacts = fields.optional("artifacts", list(nested(read_artifact))).unwrap_or_default();
         reject_empty(fields, &["requires", "security_epoch", "recalled"]);
-        let requires = fields.optional("requires", requirement::read).unwrap_or_default();
+        let requires = fields.optional("requires", nested(requirement::read)).unwrap_or_default();
         let provides = fields.optional("provides", list(nested(read_provides))).unwrap_or_default();
         let security_epoch = fields.optional("security_epoch", number).unwrap_or(0);
         let recalled = fields.optional("recalled", flag).unwrap_or(false);

@@ -4,14 +4,14 @@ use tidegate_model::{Cohort, CohortId, ProductId, ReleaseId, Salt};
 
 use super::{Manifest, policy, selector};
 use crate::decode::fields::Fields;
-use crate::decode::values::{checked, checked_verbatim, list};
+use crate::decode::values::{checked, checked_verbatim, list, nested};
 use crate::print::map::Map;
 
 impl Manifest for Cohort {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(CohortId::new));
         let product = fields.required("product", checked(ProductId::new));
-        let rules = fields.optional("rules", list(selector::read)).unwrap_or_default();
+        let rules = fields.optional("rules", list(nested(selector::read))).unwrap_or_default();
         let entry_release = fields.optional("entry_release", checked(ReleaseId::new));
         let follows = fields.optional("follows", checked(CohortId::new));
         let fixed_salt = fields.optional("fixed_salt", checked_verbatim(Salt::from_hex));

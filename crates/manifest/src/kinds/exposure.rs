@@ -77,7 +77,7 @@ fn read_ramp(fields: &mut Fields<'_, '_, '_>) -> Option<Ramp> {
         }),
         Some(_) => fields.required("linear", nested(read_linear)),
         None => {
-            fields.optional("interval", |_, _, _| Some(()));
+            fields.find("interval");
             None
         }
     }

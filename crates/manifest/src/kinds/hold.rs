@@ -7,7 +7,7 @@ use super::{Manifest, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty_with_hint;
-use crate::decode::values::{checked, flag, instant, span, text, word};
+use crate::decode::values::{checked, flag, instant, nested, span, text, word};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::tree::Node;
@@ -79,7 +79,7 @@ fn read_scope(context: &mut Context<'_>, node: &Node, path: &str, own: Option<&P
     let mut fields = Fields::open(context, node, path)?;
     let scope = match fields.exactly_one(&["device", "selector", "cohort", "product"])? {
         "device" => fields.required("device", checked(DeviceKey::new)).map(HoldScope::Device),
-        "selector" => fields.required("selector", selector::read).map(HoldScope::Selector),
+        "selector" => fields.required("selector", nested(selector::read)).map(HoldScope::Selector),
         "cohort" => fields.required("cohort", checked(CohortId::new)).map(HoldScope::Cohort),
         _ => fields.required("product", |context: &mut Context<'_>, node: &Node, path: &str| {
             let named = checked(ProductId::new)(context, node, path)?;

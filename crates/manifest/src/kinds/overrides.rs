@@ -5,7 +5,7 @@ use tidegate_model::{BundleId, OverrideId, OverrideSpec, OverrideTarget, Product
 use super::{Manifest, selector};
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty;
-use crate::decode::values::{checked, flag, instant};
+use crate::decode::values::{checked, flag, instant, nested};
 use crate::print::map::Map;
 use crate::print::value::Value;
 
@@ -15,7 +15,7 @@ impl Manifest for OverrideSpec {
         let product = fields.required("product", checked(ProductId::new));
         let target = fields.exactly_one(&["devices", "selector"]).and_then(|name| match name {
             "devices" => fields.required("devices", selector::devices).map(OverrideTarget::Devices),
-            _ => fields.required("selector", selector::read).map(OverrideTarget::Selector),
+            _ => fields.required("selector", nested(selector::read)).map(OverrideTarget::Selector),
         });
         let bundle = fields.required("bundle", checked(BundleId::new));
         reject_empty(fields, &["starts_at", "ends_at", "force"]);

@@ -89,7 +89,7 @@ fn read_stage(fields: &mut Fields<'_, '_, '_>) -> Option<Stage> {
     reject_empty_with_hint(fields, &["selector"], "{} for everybody");
     reject_empty_with_hint(fields, &["exposure"], "all for everybody");
     reject_empty(fields, &["domains", "gate"]);
-    let selector = fields.optional("selector", selector::read).unwrap_or_default();
+    let selector = fields.optional("selector", nested(selector::read)).unwrap_or_default();
     let exposure = fields.optional("exposure", exposure::read).unwrap_or(Exposure::All);
     let domains = fields.optional("domains", nested(read_domains));
     let gate = fields.optional("gate", nested(read_gate));

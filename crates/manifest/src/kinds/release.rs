@@ -1,5 +1,7 @@
 //! Releases.
 
+use std::collections::BTreeSet;
+
 use tidegate_model::{BundleId, CohortId, InstallMode, ProductId, ReleaseId, ReleaseSpec, Urgency};
 
 use super::{Manifest, requirement};
@@ -11,12 +13,11 @@ use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::tree::{Data, Node};
 
-#[derive(Clone, Copy)]
-enum Mode {
-    Auto,
-    Ask,
-    Info,
-}
+const INSTALL_MODES: &[(&str, InstallMode)] = &[
+    ("auto", InstallMode::Auto),
+    ("ask", InstallMode::Ask { auto_from: None }),
+    ("info", InstallMode::Info { versions: BTreeSet::new(), below: None }),
+];
 
 impl Manifest for ReleaseSpec {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
@@ -31,7 +32,7 @@ impl Manifest for ReleaseSpec {
             required: fields.optional("required", flag).unwrap_or(false),
             disabled: fields.optional("disabled", flag),
             dead_end: fields.optional("dead_end", flag).unwrap_or(false),
-            requirement: fields.optional("requirement", requirement::read).unwrap_or_default(),
+            requirement: fields.optional("requirement", nested(requirement::read)).unwrap_or_default(),
             urgency: fields.optional("urgency", read_urgency).unwrap_or(Urgency::Normal),
             install_mode: fields.optional("install_mode", read_install_mode).unwrap_or(InstallMode::Auto),
             published_at: fields.optional("published_at", instant),
@@ -95,20 +96,14 @@ fn read_urgency(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ur
         fields.finish();
         return below.map(Urgency::CriticalBelow);
     }
-    let is_critical = word_or(&[("normal", false), ("critical", true)], &["{critical_below: VERSION}"])(context, node, path)?;
-    Some(if is_critical { Urgency::Critical } else { Urgency::Normal })
+    word_or(&[("normal", Urgency::Normal), ("critical", Urgency::Critical)], &["{critical_below: VERSION}"])(context, node, path)
 }
 
 /// `auto`, `ask`, `info`, or the latter two with their rules.
 fn read_install_mode(context: &mut Context<'_>, node: &Node, path: &str) -> Option<InstallMode> {
     if !matches!(node.data, Data::Map(_)) {
         let long_forms = &["{ask: {auto_from: VERSION}}", "{info: {versions: [VERSION], below: VERSION}}"];
-        return match word_or(&[("auto", Mode::Auto), ("ask", Mode::Ask), ("info", Mode::Info)], long_forms)(context, node, path)?
-        {
-            Mode::Auto => Some(InstallMode::Auto),
-            Mode::Ask => Some(InstallMode::Ask { auto_from: None }),
-            Mode::Info => Some(InstallMode::Info { versions: Default::default(), below: None }),
-        };
+        return word_or(INSTALL_MODES, long_forms)(context, node, path);
     }
     let mut fields = Fields::open(context, node, path)?;
     let mode = match fields.exactly_one_or(&["ask", "info"], "auto, ask or info")? {

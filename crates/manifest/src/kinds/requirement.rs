@@ -4,20 +4,16 @@ use tidegate_eligibility::spelling::Tidy as _;
 use tidegate_model::{DottedVersion, Framework, Requirement};
 
 use super::selector;
-use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty;
 use crate::decode::values::{dotted, list, nested, text, texts};
 use crate::print::map::Map;
-use crate::tree::Node;
 
-pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Requirement> {
-    let mut fields = Fields::open(context, node, path)?;
-    reject_empty(&mut fields, &["attributes", "os", "frameworks"]);
+pub fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Requirement> {
+    reject_empty(fields, &["attributes", "os", "frameworks"]);
     let attributes = fields.optional("attributes", selector::attributes(texts)).unwrap_or_default();
     let os = fields.optional("os", nested(read_os));
     let frameworks = fields.optional("frameworks", list(nested(read_framework))).unwrap_or_default();
-    fields.finish();
     let (os_min, os_max) = os.unwrap_or_default();
     Some(Requirement { attributes, os_min, os_max, frameworks }.tidied())
 }

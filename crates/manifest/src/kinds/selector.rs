@@ -8,28 +8,26 @@ use tidegate_model::{DeviceKey, Selector};
 use crate::decode::context::Context;
 use crate::decode::fields::{Fields, Read};
 use crate::decode::guards::reject_empty;
-use crate::decode::values::{checked, map, set, texts};
+use crate::decode::values::{checked, map, nested, set, texts};
 use crate::print::map::Map;
 use crate::print::value::Value;
 use crate::tree::{Data, Node};
 
 /// `{attributes: {...}, tags: {any_of, all_of, none_of}, devices: [...]}`.
-pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Selector> {
-    let mut fields = Fields::open(context, node, path)?;
-    reject_empty(&mut fields, &["attributes", "tags", "devices"]);
+pub fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Selector> {
+    reject_empty(fields, &["attributes", "tags", "devices"]);
     let attributes = fields.optional("attributes", attributes(texts)).unwrap_or_default();
-    let tags = fields.optional("tags", |context: &mut Context<'_>, node: &Node, path: &str| {
-        let mut fields = Fields::open(context, node, path)?;
-        reject_empty(&mut fields, &["any_of", "all_of", "none_of"]);
-        reject_empty_list(&mut fields, "any_of");
-        let mut of = |name| fields.optional(name, texts).unwrap_or_default();
-        let tags = (of("any_of"), of("all_of"), of("none_of"));
-        fields.finish();
-        Some(tags)
-    });
-    reject_empty_list(&mut fields, "devices");
+    let tags = fields.optional(
+        "tags",
+        nested(|fields| {
+            reject_empty(fields, &["any_of", "all_of", "none_of"]);
+            reject_empty_list(fields, "any_of");
+            let mut of = |name| fields.optional(name, texts).unwrap_or_default();
+            Some((of("any_of"), of("all_of"), of("none_of")))
+        }),
+    );
+    reject_empty_list(fields, "devices");
     let devices = fields.optional("devices", devices).unwrap_or_default();
-    fields.finish();
     let (tags_any_of, tags_all_of, tags_none_of) = tags.unwrap_or_default();
     Some(Selector { attributes, tags_any_of, tags_all_of, tags_none_of, devices }.tidied())
 }

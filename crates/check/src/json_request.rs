@@ -69,7 +69,7 @@ impl<'de> Visitor<'de> for Body<'_> {
         let (mut seen, mut metrics) = (SeenFields::default(), serde_json::Value::Null);
         while let Some(key) = map.next_key_seed(Seed(Name { seen: &mut seen, error_slot }))? {
             // Serde itself rejects a value of the wrong shape, so set the error in advance.
-            let type_error = |field: Field| *error_slot.borrow_mut() = Some(BadRequest::of(field.name(), field.rule()));
+            let type_error = |field: Field| *error_slot.borrow_mut() = Some(BadRequest::of(field.as_str(), field.rule()));
             match key {
                 Key::Unknown => {
                     map.next_value::<Skipped>()?;
@@ -249,7 +249,7 @@ impl<'de> Visitor<'de> for Tags<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
         while let Some(item) = items.next_element::<Scalar>()? {
-            let refuse = |rule| abort(self.error_slot, BadRequest::of(Field::Tags.name(), rule));
+            let refuse = |rule| abort(self.error_slot, BadRequest::of(Field::Tags.as_str(), rule));
             let tag = item.text().map_err(refuse)?;
             self.request.tags.push(tag.ok_or_else(|| refuse(Field::Tags.rule()))?);
         }

@@ -1,26 +1,29 @@
 //! Request fields and their accepted spellings.
 
 use tidegate_eligibility::spelling::trimmed;
+use tidegate_model::named_enum;
 
 use crate::request::BadRequest;
 
-/// Fields of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Field {
-    Product,
-    Device,
-    Release,
-    Bundle,
-    Version,
-    Attributes,
-    Tags,
-    Mode,
-    Group,
-    SecurityEpoch,
-    MinConfigVersion,
-    Pending,
-    Nonce,
-    Explain,
+named_enum! {
+    /// Fields of a request.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) enum Field {
+        Product = "product",
+        Device = "device",
+        Release = "release",
+        Bundle = "bundle",
+        Version = "version",
+        Attributes = "attributes",
+        Tags = "tags",
+        Mode = "mode",
+        Group = "group",
+        SecurityEpoch = "security_epoch",
+        MinConfigVersion = "min_config_version",
+        Pending = "pending",
+        Nonce = "nonce",
+        Explain = "explain",
+    }
 }
 
 /// A parsed field name.
@@ -37,13 +40,13 @@ const ATTRIBUTE_PREFIXES: [&str; 2] = ["attributes", "attr"];
 impl<'n> FieldName<'n> {
     /// Ignores case and word separators, since clients derive names from their own identifiers. `None` for an unknown name.
     pub(crate) fn parse(name: &'n str) -> Option<Self> {
-        if let Some(field) = Field::ALL.into_iter().find(|field| field.name() == name) {
+        if let Some(field) = Field::parse(name) {
             return Some(Self::Field(field));
         }
         let name = trimmed(name);
         let in_brackets = name.strip_suffix(']').and_then(|name| name.split_once('['));
         let Some((list, item)) = in_brackets.or_else(|| name.split_once('.')) else {
-            return Field::ALL.into_iter().find(|field| is_same(name, field.name())).map(Self::Field);
+            return Field::ALL.into_iter().find(|field| is_same(name, field.as_str())).map(Self::Field);
         };
         if ATTRIBUTE_PREFIXES.iter().any(|known| is_same(list, known)) {
             return Some(item).filter(|item| !item.is_empty()).map(Self::Attribute);
@@ -73,16 +76,16 @@ impl SeenFields {
     /// Records a field, or rejects it as a duplicate.
     pub(crate) fn insert(&mut self, field: Field, name: &str) -> Result<(), BadRequest> {
         if !std::mem::replace(&mut self.fields[field as usize], true) {
-            if name != field.name() {
+            if name != field.as_str() {
                 self.names.push((field, name.to_owned()));
             }
             return Ok(());
         }
-        let before = self.names.iter().find(|(named, _)| *named == field).map_or(field.name(), |(_, name)| name);
+        let before = self.names.iter().find(|(named, _)| *named == field).map_or(field.as_str(), |(_, name)| name);
         if before == name {
-            return Err(BadRequest::of(field.name(), "must not appear twice"));
+            return Err(BadRequest::of(field.as_str(), "must not appear twice"));
         }
-        Err(BadRequest::of(field.name(), format!("must not appear twice: {before:?} and {name:?} are the same field")))
+        Err(BadRequest::of(field.as_str(), format!("must not appear twice: {before:?} and {name:?} are the same field")))
     }
 }
 
@@ -93,42 +96,6 @@ fn is_same(name: &str, known: &str) -> bool {
 }
 
 impl Field {
-    const ALL: [Self; 14] = [
-        Self::Product,
-        Self::Device,
-        Self::Release,
-        Self::Bundle,
-        Self::Version,
-        Self::Attributes,
-        Self::Tags,
-        Self::Mode,
-        Self::Group,
-        Self::SecurityEpoch,
-        Self::MinConfigVersion,
-        Self::Pending,
-        Self::Nonce,
-        Self::Explain,
-    ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Product => "product",
-            Self::Device => "device",
-            Self::Release => "release",
-            Self::Bundle => "bundle",
-            Self::Version => "version",
-            Self::Attributes => "attributes",
-            Self::Tags => "tags",
-            Self::Mode => "mode",
-            Self::Group => "group",
-            Self::SecurityEpoch => "security_epoch",
-            Self::MinConfigVersion => "min_config_version",
-            Self::Pending => "pending",
-            Self::Nonce => "nonce",
-            Self::Explain => "explain",
-        }
-    }
-
     /// The error message for a value of the wrong type.
     pub(crate) const fn rule(self) -> &'static str {
         match self {

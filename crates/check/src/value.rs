@@ -71,7 +71,7 @@ impl CheckRequest {
         if value == Scalar::Null {
             return Ok(());
         }
-        let refuse = |rule: &'static str| BadRequest::of(field.name(), rule);
+        let refuse = |rule: &'static str| BadRequest::of(field.as_str(), rule);
         let type_error = || refuse(field.rule());
         match field {
             Field::Product => self.product = value.text().map_err(refuse)?.unwrap_or_default(),

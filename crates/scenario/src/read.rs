@@ -141,7 +141,7 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
         if which.is_none() {
             // Expectations cannot be validated without a valid action.
             for name in ["expect", "expect_error"] {
-                fields.optional(name, |_, _, _| Some(()));
+                fields.find(name);
             }
         }
         action
@@ -157,8 +157,7 @@ fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &Re
             let expected = fields.optional("expect", expect::response(clock));
             let error = refusal(fields);
             if let (Some(_), Some(_)) = (&expected, &error) {
-                let node = fields.node;
-                fields.context.refuse(node, "expect_error", "must not be combined with expect");
+                fields.context.refuse(fields.node, "expect_error", "must not be combined with expect");
             }
             let expected = match (expected, error) {
                 (_, Some(code)) => Expected::Error(code),
@@ -168,12 +167,12 @@ fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &Re
             Some(Action::Check { request: request?, expected })
         }
         "fleet" => {
-            let fleet = fields.required("fleet", fleet::fleet);
+            let fleet = fields.required("fleet", values::nested(fleet::fleet));
             let fleet = fleet::with_expectation(fields, clock, fleet?);
             Some(Action::Fleet(Box::new(fleet)))
         }
         "do" => {
-            let act = fields.required("do", act::act);
+            let act = fields.required("do", values::nested(act::act));
             let refused_with = refusal(fields);
             Some(Action::Do { act: Box::new(act?), refused_with })
         }
@@ -187,7 +186,7 @@ fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &Re
             let refused_with = refusal(fields);
             Some(Action::Events { events: events?, refused_with })
         }
-        "expect_rollout" => fields.required("expect_rollout", object::rollout).map(Action::ExpectRollout),
+        "expect_rollout" => fields.required("expect_rollout", values::nested(object::rollout)).map(Action::ExpectRollout),
         _ => fields.required("expect_object", object::object).map(Action::ExpectObject),
     }
 }

@@ -1,6 +1,7 @@
 //! Compares a check's response with a test's expectation.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt;
 
 use tidegate_eligibility::{Decision, Entry};
@@ -49,6 +50,7 @@ pub(crate) enum Value<'a> {
     Number(u64),
     Text(Cow<'a, str>),
     Instant(Timestamp),
+    Set(BTreeSet<String>),
     Artifacts(&'a [Artifact]),
     /// A list of maps. Only the fields that a map names are compared.
     ExpectedArtifacts(Node),
@@ -144,12 +146,11 @@ fn is_equal(expected: &Value<'_>, actual: &Value<'_>) -> bool {
 
 /// True if the artifact has every field that is named.
 fn is_artifact(expected: &Node, actual: &Artifact) -> bool {
-    let Data::Map(fields) = &expected.data else { return false };
     let optional = |node: &Node, actual: &Option<String>| match actual {
         Some(actual) => node.quote() == actual,
         None => node.is_null(),
     };
-    fields.iter().all(|field| match field.name.as_str() {
+    expected.fields().iter().all(|field| match field.name.as_str() {
         "name" => field.value.quote() == actual.name,
         "size" => matches!(&field.value.data, Data::Scalar(s) if s.scalar_type() == ScalarType::Number && s.text == actual.size.to_string()),
         "sha256" => field.value.quote() == actual.sha256,
@@ -167,6 +168,7 @@ impl fmt::Display for Value<'_> {
             Self::Number(number) => write!(f, "{number}"),
             Self::Text(text) => f.write_str(text),
             Self::Instant(at) => write!(f, "{at}"),
+            Self::Set(set) => write!(f, "[{}]", Vec::from_iter(set.iter().map(String::as_str)).join(", ")),
             Self::ExpectedArtifacts(node) => f.write_str(node.quote()),
             Self::Artifacts(artifacts) => {
                 let names: Vec<_> = artifacts.iter().map(|artifact| artifact.name.as_str()).collect();

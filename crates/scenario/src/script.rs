@@ -1,12 +1,10 @@
 //! A parsed rollout test.
 
-use std::collections::BTreeSet;
-
 use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
 use tidegate_model::{Document, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition, named_enum};
 
-use crate::response::Expectation;
+use crate::response::{Expectation, Value};
 
 /// A whole file.
 #[derive(Clone, Debug)]
@@ -23,20 +21,6 @@ pub struct Scenario {
     /// The source of `objects`, for error locations.
     pub(crate) manifests: Manifests,
     pub(crate) steps: Vec<Step>,
-}
-
-impl Scenario {
-    /// Number of steps.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.steps.len()
-    }
-
-    /// True if there is nothing to do; [`crate::load`] reads no such file.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.steps.is_empty()
-    }
 }
 
 /// The manifests of one apply, each with its file if that is not the test itself.
@@ -193,7 +177,7 @@ impl Series {
 #[derive(Clone, Debug)]
 pub(crate) struct RolloutExpectation {
     pub release: ReleaseId,
-    pub fields: Vec<(RolloutField, ExpectedValue)>,
+    pub fields: Vec<(RolloutField, Value<'static>)>,
 }
 
 named_enum! {
@@ -218,16 +202,6 @@ named_enum! {
         Succeeded = "succeeded",
         Failed = "failed",
     }
-}
-
-/// An expected value of a rollout.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ExpectedValue {
-    Nothing,
-    Text(String),
-    Bool(bool),
-    Number(u64),
-    Set(BTreeSet<String>),
 }
 
 /// What is expected of an object.

@@ -5,7 +5,7 @@ use std::path::Path;
 use tidegate_manifest::Source;
 
 use crate::response::{Expectation, ResponseField, Value};
-use crate::script::{Action, Expected, ExpectedValue, Scenario};
+use crate::script::{Action, Expected, Scenario};
 use crate::{load_with_files, run};
 
 fn scenarios() -> Vec<Scenario> {
@@ -39,7 +39,7 @@ fn opposite(action: &Action) -> Option<Action> {
         }
         Action::ExpectRollout(expected) => {
             for (_, expectation) in &mut expected.fields {
-                *expectation = ExpectedValue::Text("something else".to_owned());
+                *expectation = Value::Text("something else".into());
             }
         }
         Action::ExpectObject(expected) => expected.exists = !expected.exists,

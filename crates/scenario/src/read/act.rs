@@ -2,8 +2,7 @@
 //!
 //! An invalid option value is not a parse error: the step runs and is rejected, like a manifest with that value.
 
-use tidegate_manifest::read::{Context, Errors, Fields, values};
-use tidegate_manifest::tree::Node;
+use tidegate_manifest::read::{Context, Errors, Fields, Read, values};
 use tidegate_model::{CohortId, DeviceKey, Ppm, Principal, RequestId, Transition, Verb};
 
 use super::object;
@@ -15,8 +14,7 @@ const VERBS: [&str; 13] = [
 ];
 
 /// `do: {VERB: RELEASE, ...}`.
-pub(super) fn act(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Write> {
-    let mut fields = Fields::open(context, node, path)?;
+pub(super) fn act(fields: &mut Fields<'_, '_, '_>) -> Option<Write> {
     let verb = fields.exactly_one(&VERBS);
     let by = fields.optional("by", values::checked_verbatim(Principal::new));
     let request_id = fields.optional("request_id", values::checked(RequestId::new));
@@ -31,11 +29,10 @@ pub(super) fn act(context: &mut Context<'_>, node: &Node, path: &str) -> Option<
         }
         Some(verb) => {
             let release = fields.required(verb, object::release);
-            let verb = options(&mut fields, verb, by.clone(), &mut malformed);
+            let verb = options(fields, verb, by.clone(), &mut malformed);
             release.zip(verb).map(|(release, verb)| WriteKind::Transition(Transition { release, expected_version, reason, verb }))
         }
     };
-    fields.finish();
     Some(Write { by, request_id, what: what?, malformed })
 }
 
@@ -71,11 +68,11 @@ fn value<T>(
     fields: &mut Fields<'_, '_, '_>,
     name: &'static str,
     malformed: &mut Option<String>,
-    read: impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<T>,
+    read: impl Read<T>,
 ) -> Option<T> {
-    let node = fields.optional(name, |_: &mut Context<'_>, node: &Node, _: &str| Some(node.clone()))?;
+    let node = fields.find(name)?;
     let mut errors = Errors::default();
-    let value = read(&mut Context::new("", &mut errors), &node, name);
+    let value = read(&mut Context::new("", &mut errors), node, name);
     if let Some(error) = errors.into_result(()).err().and_then(|errors| errors.into_iter().next()) {
         *malformed = Some(format!("{}: \"{}\" {}", error.field, error.value, error.rule));
     }

@@ -92,7 +92,7 @@ fn codes(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Vec<Strin
 fn artifacts(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Node> {
     let item = values::nested(|fields| {
         for name in ["name", "size", "sha256", "base_sha256", "url"] {
-            fields.optional(name, |_, _, _| Some(()));
+            fields.find(name);
         }
         Some(())
     });

@@ -9,23 +9,17 @@ use crate::limits;
 use crate::script::{Fleet, FleetExpectation, Overlap};
 
 /// `fleet: {...}`.
-pub(super) fn fleet(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Fleet> {
-    let mut fields = Fields::open(context, node, path)?;
+pub(super) fn fleet(fields: &mut Fields<'_, '_, '_>) -> Option<Fleet> {
     let count = fields.required("count", values::number);
     let first = fields.optional("first", values::number).unwrap_or(0);
     let remember = fields.optional("remember", values::verbatim);
     let mut expected = FleetExpectation::default();
-    sets(&mut fields, &mut expected);
-    let request = request::request(&mut fields);
-    let count = count.filter(|count| {
-        let fits = *count <= limits::FLEET_MAX && first.checked_add(*count).is_some();
-        if !fits {
-            let rule = format!("must be at most {}", limits::FLEET_MAX);
-            fields.context.refuse(node.get("count").unwrap_or(node), "fleet.count", rule);
-        }
-        fits
-    });
-    fields.finish();
+    sets(fields, &mut expected);
+    let request = request::request(fields);
+    if count.is_some_and(|count| count > limits::FLEET_MAX || first.checked_add(count).is_none()) {
+        fields.refuse(fields.node.get("count")?, "count", format!("must be at most {}", limits::FLEET_MAX));
+        return None;
+    }
     Some(Fleet { count: count?, first, request, remember, expected })
 }
 
@@ -59,8 +53,7 @@ fn sets(fields: &mut Fields<'_, '_, '_>, expected: &mut FleetExpectation) {
 fn once<T>(fields: &mut Fields<'_, '_, '_>, name: &'static str, read: impl Read<T>, value: &mut Option<T>) {
     if let Some(written) = fields.optional(name, read) {
         if value.is_some() {
-            let node = fields.node;
-            fields.context.refuse(node, name, "occurs twice");
+            fields.context.refuse(fields.node, name, "occurs twice");
         }
         *value = Some(written);
     }

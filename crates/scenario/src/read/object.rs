@@ -8,7 +8,8 @@ use tidegate_manifest::read::{Context, Fields, field_names, values};
 use tidegate_manifest::tree::Node;
 use tidegate_model::{ObjectKind, ReleaseId, RolloutState};
 
-use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
+use crate::response::Value;
+use crate::script::{ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
 
 /// `{kind, id}`; cohorts and devices may be written `PRODUCT/ID` or have a `product` beside it, a policy is named by its
 /// `release`, an attestation by `BUNDLE/TYPE/BY` or by these three fields.
@@ -41,7 +42,7 @@ pub(super) fn release(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
 
 /// The object that a manifest names, even if its other fields are invalid.
 pub(crate) fn named(manifest: &Node) -> Option<ObjectName> {
-    let text = |name: &str| manifest.get(name).filter(|node| !node.is_null()).map(|node| node.quote().to_owned());
+    let text = |name: &str| manifest.given(name).map(|node| node.quote().to_owned());
     let kind = ObjectKind::parse(&text("kind")?.to_ascii_lowercase())?;
     let id = match kind {
         ObjectKind::Policy => text("release")?,
@@ -70,7 +71,7 @@ pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Opti
         if matches!(name, "id" | "version") {
             continue;
         }
-        fields.optional(name, |_, _, _| Some(()));
+        fields.find(name);
         if let Some(value) = node.get(name) {
             expected.push((name.to_owned(), value.clone()));
         }
@@ -83,39 +84,37 @@ pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Opti
 }
 
 /// `expect_rollout: {...}`.
-pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Option<RolloutExpectation> {
-    let mut fields = Fields::open(context, node, path)?;
+pub(super) fn rollout(fields: &mut Fields<'_, '_, '_>) -> Option<RolloutExpectation> {
     let release = fields.required("release", release);
     let mut expected = Vec::new();
-    let text = |text: &str| ExpectedValue::Text(text.to_owned());
+    let text = |text: &str| Value::Text(text.to_owned().into());
     for field in RolloutField::ALL {
         let name = field.as_str();
         let expectation = match field {
             RolloutField::State => fields.optional(name, values::word(RolloutState::NAMES)).map(|state| text(state.as_str())),
             RolloutField::SubStatus => fields.optional(name, values::word(SubStatus::NAMES)).map(|status| text(status.as_str())),
             RolloutField::Stage | RolloutField::Reason | RolloutField::Flag => {
-                fields.optional(name, values::verbatim).map(ExpectedValue::Text)
+                fields.optional(name, values::verbatim).map(|written| text(&written))
             }
             RolloutField::Status => fields.optional(name, values::word(State::NAMES)).map(|state| text(state.as_str())),
             RolloutField::Cause => fields.optional(name, values::word(Cause::NAMES)).map(|cause| text(cause.as_str())),
             RolloutField::Causes => fields
                 .optional(name, values::list(values::word(Cause::NAMES)))
-                .map(|causes| ExpectedValue::Set(causes.iter().map(|cause| cause.as_str().to_owned()).collect())),
-            RolloutField::Offered => fields.optional(name, values::flag).map(ExpectedValue::Bool),
+                .map(|causes| Value::Set(causes.iter().map(|cause| cause.as_str().to_owned()).collect())),
+            RolloutField::Offered => fields.optional(name, values::flag).map(Value::Flag),
             RolloutField::Action => fields.optional(name, values::word(Action::NAMES)).map(|action| text(action.as_str())),
             RolloutField::Admitted
             | RolloutField::Targets
             | RolloutField::Blocked
             | RolloutField::Succeeded
-            | RolloutField::Failed => fields.optional(name, values::number).map(ExpectedValue::Number),
-            RolloutField::OpenDomains | RolloutField::PassedDomains => fields.optional(name, domains).map(ExpectedValue::Set),
+            | RolloutField::Failed => fields.optional(name, values::number).map(Value::Number),
+            RolloutField::OpenDomains | RolloutField::PassedDomains => fields.optional(name, domains).map(Value::Set),
         };
-        let is_null = node.get(name).is_some_and(Node::is_null);
-        if let Some(expectation) = expectation.or_else(|| is_null.then_some(ExpectedValue::Nothing)) {
+        let is_null = fields.node.get(name).is_some_and(Node::is_null);
+        if let Some(expectation) = expectation.or_else(|| is_null.then_some(Value::Nothing)) {
             expected.push((field, expectation));
         }
     }
-    fields.finish();
     Some(RolloutExpectation { release: release?, fields: expected })
 }
 

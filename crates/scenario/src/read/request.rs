@@ -29,8 +29,8 @@ const FIELDS: [&str; 15] = [
 pub(super) fn request(fields: &mut Fields<'_, '_, '_>) -> CheckFields {
     let mut written = Map::new();
     for name in FIELDS {
-        if let Some(value) = fields.optional(name, |_, node: &Node, _| Some(json(name, node))) {
-            written.insert(name.to_owned(), value);
+        if let Some(value) = fields.find(name) {
+            written.insert(name.to_owned(), json(name, value));
         }
     }
     CheckFields { fields: written }

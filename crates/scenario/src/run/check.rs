@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, Query, apply_update_slots, request_from_json};
 use tidegate_controller::{CheckTiming, ReportedRelease, Sighting};
-use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Snapshot, Urgency, decide, decide_traced};
+use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Urgency, decide, decide_traced};
 use tidegate_model::{CohortId, DeviceKey, ProductId, Span, Timestamp, update_slots};
 
 use crate::report::Mismatch;
@@ -65,9 +65,9 @@ impl<'r> PreparedCheck<'r> {
     }
 
     /// The decision trace.
-    pub(super) fn explain<'s>(&self, snapshot: &'s Snapshot, device: Option<&str>, now: Timestamp) -> Vec<Entry<'s>> {
+    pub(super) fn explain<'s>(&self, world: &'s World, device: Option<&str>) -> Vec<Entry<'s>> {
         let mut trace = Vec::new();
-        let _decision: Decision<'s> = decide_traced(snapshot, &self.borrowed(device), now, &mut trace);
+        let _decision: Decision<'s> = decide_traced(world.snapshot(), &self.borrowed(device), world.now(), &mut trace);
         trace
     }
 
@@ -110,15 +110,12 @@ pub(super) fn check(world: &mut World, fields: &CheckFields, expected: &Expected
     };
     let prepared = PreparedCheck::new(&request);
     let device = request.device.as_deref();
-    let actual = {
-        let (snapshot, now) = (world.snapshot(), world.now());
-        let response = prepared.decide(world, device);
-        if is_error(response.decision.reason) {
-            let detail = format!("product {:?}", request.product);
-            return verify_error(expected, response.decision.reason, &detail, now);
-        }
-        verify(expected, &response, &prepared.explain(snapshot, device, now))?
-    };
+    let response = prepared.decide(world, device);
+    if is_error(response.decision.reason) {
+        let detail = format!("product {:?}", request.product);
+        return verify_error(expected, response.decision.reason, &detail, world.now());
+    }
+    let actual = verify(expected, &response, &prepared.explain(world, device))?;
     prepared.sight(world, device);
     Ok(actual)
 }

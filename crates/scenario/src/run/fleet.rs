@@ -1,6 +1,5 @@
 //! Executes `fleet` steps: one check per device at a single instant.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
@@ -89,12 +88,9 @@ fn checked(world: &World, fields: &CheckFields, number: u64) -> Result<CheckRequ
 
 impl CheckFields {
     /// Substitutes the device number in all strings.
-    fn numbered(&self, number: u64) -> Cow<'_, Self> {
-        if !self.fields.values().any(varies) {
-            return Cow::Borrowed(self);
-        }
+    fn numbered(&self, number: u64) -> Self {
         let fields = self.fields.iter().map(|(name, value)| (name.clone(), replaced(value, number))).collect();
-        Cow::Owned(Self { fields })
+        Self { fields }
     }
 
     /// True if the devices of a fleet differ in nothing but their keys.
@@ -130,7 +126,6 @@ impl FleetResult {
         prepared: &PreparedCheck<'_>,
         device: &str,
     ) -> Result<(), Mismatch> {
-        let (snapshot, now) = (world.snapshot(), world.now());
         let key = (!device.is_empty()).then_some(device);
         let response = prepared.decide(world, key);
         let reason = response.decision.reason;
@@ -151,13 +146,13 @@ impl FleetResult {
         }
         let Some(others) = &expected.others else { return Ok(()) };
         let needs_trace = !others.trace_has.is_empty();
-        let trace = if needs_trace { prepared.explain(snapshot, key, now) } else { Vec::new() };
+        let trace = if needs_trace { prepared.explain(world, key) } else { Vec::new() };
         if response.matches(others) && trace_has(&trace, &others.trace_has) {
             return Ok(());
         }
         self.mismatches += 1;
         if self.first_mismatch.is_none() {
-            let trace = prepared.explain(snapshot, key, now);
+            let trace = prepared.explain(world, key);
             let actual = format!("{device} receives {}", check::actual(&response, others));
             self.first_mismatch = Some(check::wrong(format!("others: {others}"), actual, &trace));
         }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use tidegate_controller::status::Status;
 use tidegate_manifest::compare;
-use tidegate_manifest::print::Value;
 use tidegate_manifest::tree::{Data, Node};
 use tidegate_model::{
     Cell, CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState,
 };
 
 use crate::report::Mismatch;
-use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
+use crate::response::Value;
+use crate::script::{ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
 use crate::world::World;
 
 /// `expect_rollout`.
@@ -22,68 +22,50 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     let statuses = world.statuses();
     let status = statuses.of(&stored.body, world.counters(&expected.release).as_ref());
     let value = |field: RolloutField| field_of(&status, field);
-    let summary = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
-        let fields: Vec<_> = expected
-            .fields
-            .iter()
-            .map(|(field, expectation)| format!("{}: {}", field.as_str(), of(*field, expectation)))
-            .collect();
-        fields.join(", ")
-    };
-    let wanted = summary(&|_, expectation| print(expectation));
-    let all = RolloutField::ALL.map(|field| format!("{}: {}", field.as_str(), print(&value(field)))).join(", ");
-    let is_equal = |field: RolloutField, expectation: &ExpectedValue| match (expectation, value(field)) {
-        (ExpectedValue::Nothing, ExpectedValue::Set(set)) => set.is_empty(),
-        (ExpectedValue::Nothing, ExpectedValue::Number(number)) => number == 0,
+    let wanted = expected.fields.iter().map(|(field, expectation)| format!("{}: {expectation}", field.as_str()));
+    let all = RolloutField::ALL.map(|field| format!("{}: {}", field.as_str(), value(field))).join(", ");
+    let is_equal = |field: RolloutField, expectation: &Value<'_>| match (expectation, value(field)) {
+        (Value::Nothing, Value::Set(set)) => set.is_empty(),
+        (Value::Nothing, Value::Number(number)) => number == 0,
         (expectation, actual) => *expectation == actual,
     };
     if expected.fields.iter().all(|(field, expectation)| is_equal(*field, expectation)) {
         Ok(all)
     } else {
-        Err(Mismatch::new(wanted, all))
+        Err(Mismatch::new(Vec::from_iter(wanted).join(", "), all))
     }
 }
 
-fn field_of(status: &Status<'_>, field: RolloutField) -> ExpectedValue {
+fn field_of(status: &Status<'_>, field: RolloutField) -> Value<'static> {
     let rollout = &status.release.rollout;
-    let count = |count: Option<u64>| count.map_or(ExpectedValue::Nothing, ExpectedValue::Number);
-    let text = |text: &str| if text.is_empty() { ExpectedValue::Nothing } else { ExpectedValue::Text(text.to_owned()) };
+    let count = |count: Option<u64>| count.map_or(Value::Nothing, Value::Number);
+    let text = |text: &str| if text.is_empty() { Value::Nothing } else { Value::Text(text.to_owned().into()) };
     let cells = |is_selected: fn(&Cell) -> bool| {
-        ExpectedValue::Set(rollout.cells.iter().filter(|(_, cell)| is_selected(cell)).map(|(domain, _)| domain.clone()).collect())
+        Value::Set(rollout.cells.iter().filter(|(_, cell)| is_selected(cell)).map(|(domain, _)| domain.clone()).collect())
     };
     match field {
         RolloutField::State => text(rollout.state.as_str()),
-        RolloutField::Stage if rollout.state == RolloutState::Draft => ExpectedValue::Nothing,
-        RolloutField::Stage => status.stage().map_or(ExpectedValue::Nothing, |stage| text(&stage.name)),
-        RolloutField::SubStatus => status.sub_status().map_or(ExpectedValue::Nothing, |status| text(status.as_str())),
+        RolloutField::Stage if rollout.state == RolloutState::Draft => Value::Nothing,
+        RolloutField::Stage => status.stage().map_or(Value::Nothing, |stage| text(&stage.name)),
+        RolloutField::SubStatus => status.sub_status().map_or(Value::Nothing, |status| text(status.as_str())),
         RolloutField::Reason => text(&rollout.reason),
-        RolloutField::Admitted => ExpectedValue::Number(tidegate_model::roster::size(rollout)),
+        RolloutField::Admitted => Value::Number(tidegate_model::roster::size(rollout)),
         // A finished rollout holds no domain, whatever its cell states.
         RolloutField::OpenDomains if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) => {
-            ExpectedValue::Set(BTreeSet::new())
+            Value::Set(BTreeSet::new())
         }
         RolloutField::OpenDomains => cells(Cell::holds_token),
         RolloutField::PassedDomains => cells(|cell| cell.state == CellState::Passed),
         RolloutField::Status => text(status.state().as_str()),
         RolloutField::Cause => text(status.cause().as_str()),
-        RolloutField::Causes => ExpectedValue::Set(status.conditions.iter().map(|it| it.cause.as_str().to_owned()).collect()),
-        RolloutField::Offered => ExpectedValue::Bool(status.is_offered()),
+        RolloutField::Causes => Value::Set(status.conditions.iter().map(|it| it.cause.as_str().to_owned()).collect()),
+        RolloutField::Offered => Value::Flag(status.is_offered()),
         RolloutField::Action => text(status.action().map_or("", |action| action.as_str())),
         RolloutField::Targets => count(status.counts.targets),
         RolloutField::Blocked => count(status.counts.blocked),
         RolloutField::Succeeded => count(status.counts.total.map(|total| total.succeeded)),
         RolloutField::Failed => count(status.counts.total.map(|total| total.failed)),
         RolloutField::Flag => text(rollout.flag.as_deref().unwrap_or_default()),
-    }
-}
-
-fn print(expectation: &ExpectedValue) -> String {
-    match expectation {
-        ExpectedValue::Nothing => "null".to_owned(),
-        ExpectedValue::Text(text) => text.clone(),
-        ExpectedValue::Bool(value) => value.to_string(),
-        ExpectedValue::Number(number) => number.to_string(),
-        ExpectedValue::Set(set) => format!("[{}]", set.iter().cloned().collect::<Vec<_>>().join(", ")),
     }
 }
 
@@ -136,7 +118,7 @@ fn field(world: &World, source_name: &str, object: &Object, name: &str, wanted: 
     match compare::has(object, source_name, name, wanted) {
         Ok(true) => Ok(()),
         Ok(false) => {
-            let actual = compare::value(object, name).map_or_else(|| "left out".to_owned(), |value: Value| value.to_json());
+            let actual = compare::value(object, name).map_or_else(|| "left out".to_owned(), |value| value.to_json());
             Err(Mismatch::new(expected(), format!("{name}: {actual}")))
         }
         Err(errors) => {

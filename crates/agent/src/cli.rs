@@ -3,7 +3,6 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use tidegate_platform::Platform;
@@ -15,7 +14,7 @@ use crate::agent::{self, Control};
 use crate::commands::UserCommand;
 use crate::data_dir::DataDir;
 use crate::error::Error;
-use crate::flags::{RunArguments, check_in_file, duration};
+use crate::flags::{RunArguments, check_in_file};
 use crate::join::{self, Join};
 use crate::process::HANDOVER_SIGNAL;
 use crate::status::{Overview, Status};
@@ -51,20 +50,9 @@ pub enum Command {
     Join(Box<Join>),
     /// Show the installed version, the pending update and the next check
     Status,
-    /// Confirm that the installed update works
-    Confirm,
-    /// Install the pending release now, even if it failed on this device before
-    Approve,
-    /// Disable updates until `opt-in`
-    OptOut,
-    /// Enable updates again
-    OptIn,
-    /// Postpone installation
-    Defer {
-        /// Duration, e.g. 30m, 2h or 1d; 0s cancels the deferral
-        #[arg(value_parser = duration)]
-        time: Duration,
-    },
+    /// The commands of the device's user.
+    #[command(flatten)]
+    User(UserCommand),
     /// Print the version
     Version,
 }
@@ -107,17 +95,13 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
             return print(&text);
         }
         Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
-        Some(Command::Confirm) => UserCommand::Confirm,
-        Some(Command::Approve) => UserCommand::Approve,
-        Some(Command::OptOut) => UserCommand::OptOut,
-        Some(Command::OptIn) => UserCommand::OptIn,
-        Some(Command::Defer { time }) => UserCommand::Defer(*time),
+        Some(Command::User(user_command)) => user_command,
     };
     if is_ambiguous {
         return Err(Error::Usage("this agent runs several services: name one with --service".to_owned()));
     }
     user_command.check(&dir)?;
-    let is_running = crate::commands::submit(&dir, &user_command, platform.clock.wall_ms())?;
+    let is_running = crate::commands::submit(&dir, user_command, platform.clock.wall_ms())?;
     let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };
     Ok(writeln!(std::io::stdout().lock(), "{when}")?)
 }

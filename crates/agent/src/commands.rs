@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use clap::Subcommand;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::data_dir::DataDir;
@@ -9,18 +10,22 @@ use crate::error::Error;
 use crate::state::{Phase, UserChoices};
 
 /// A command of the device's user.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum UserCommand {
-    /// Confirm that the installation works.
+    /// Confirm that the installed update works
     Confirm,
-    /// Install the pending release.
+    /// Install the pending release now, even if it failed on this device before
     Approve,
-    /// Disable updates.
+    /// Disable updates until `opt-in`
     OptOut,
-    /// Enable updates.
+    /// Enable updates again
     OptIn,
-    /// Postpone installation for this long.
-    Defer(Duration),
+    /// Postpone installation
+    Defer {
+        /// Duration, e.g. 30m, 2h or 1d; 0s cancels the deferral
+        #[arg(value_parser = crate::flags::duration)]
+        time: Duration,
+    },
 }
 
 impl UserCommand {
@@ -38,7 +43,7 @@ impl UserCommand {
             Self::Approve if dir.choices().is_opted_out => {
                 Err(Error::Refused("this device is opted out of updates: opt in first"))
             }
-            Self::Approve | Self::OptOut | Self::OptIn | Self::Defer(_) => Ok(()),
+            Self::Approve | Self::OptOut | Self::OptIn | Self::Defer { .. } => Ok(()),
         }
     }
 
@@ -50,7 +55,7 @@ impl UserCommand {
             Self::Approve => choices.approved_at_ms = after(choices.approved_at_ms),
             Self::OptOut => choices.is_opted_out = true,
             Self::OptIn => choices.is_opted_out = false,
-            Self::Defer(time) => {
+            Self::Defer { time } => {
                 choices.deferred_at_ms = after(choices.deferred_at_ms);
                 choices.deferred_for_ms = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
             }
@@ -116,7 +121,7 @@ mod tests {
             assert_ne!(seen.last(), Some(&choices));
             seen.push(choices.clone());
         }
-        UserCommand::Defer(Duration::from_secs(7_200)).add_to(&mut choices, 9);
+        UserCommand::Defer { time: Duration::from_secs(7_200) }.add_to(&mut choices, 9);
         assert_eq!((choices.deferred_at_ms, choices.deferred_for_ms), (Some(9), 7_200_000));
     }
 }

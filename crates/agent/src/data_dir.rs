@@ -303,19 +303,7 @@ impl DataDir {
     /// # Errors
     /// The write failed; the old file remains.
     pub fn write_json(&self, path: &Path, value: &impl Serialize) -> io::Result<()> {
-        let content = serde_json::to_vec(value)?;
-        let mut staging = path.as_os_str().to_owned();
-        staging.push(".new");
-        let staging = PathBuf::from(staging);
-        match self.vfs.remove_file(&staging) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            Ok(()) | Err(_) => {}
-        }
-        let file = self.vfs.open(&staging, OpenMode::CreateNew)?;
-        file.write_at(0, &content)?;
-        file.sync_data()?;
-        self.vfs.rename(&staging, path)?;
-        self.vfs.sync_dir(path.parent().unwrap_or(&self.path))
+        self.vfs.replace(path, &serde_json::to_vec(value)?)
     }
 
     /// Removes all downloads and unpacked archives except those with these digests.

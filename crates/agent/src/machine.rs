@@ -224,14 +224,7 @@ impl Machine {
         }
         self.state.fallback = self.state.fallback.take().filter(|fallback| now < fallback.until_ms);
         let is_stale = |offered_ms: i64| now - offered_ms >= UNOFFERED_RETENTION_MS;
-        if self
-            .state
-            .update
-            .as_ref()
-            .is_some_and(|update| !update.is_offered && !update.phase.is_begun() && is_stale(update.offered_ms))
-        {
-            self.state.update = None;
-        }
+        self.state.update.take_if(|update| !update.is_offered && !update.phase.is_begun() && is_stale(update.offered_ms));
         self.expire_confirmation(now);
         if self.recovery_due_ms().is_some_and(|due_ms| due_ms <= now) {
             self.recovered();

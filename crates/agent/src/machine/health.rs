@@ -43,6 +43,11 @@ pub(super) struct Probing {
 }
 
 impl Probing {
+    /// Without a deadline, it begins as healthy.
+    fn new(probe: Probe, began_ms: i64, due_ms: Option<i64>, deadline_ms: Option<i64>) -> Self {
+        Self { probe, began_ms, due_ms, deadline_ms, has_passed: deadline_ms.is_none(), has_failed: false, reports: 0 }
+    }
+
     pub(super) fn instants(&mut self) -> impl Iterator<Item = &mut i64> {
         [&mut self.began_ms].into_iter().chain(&mut self.due_ms).chain(&mut self.deadline_ms)
     }
@@ -113,15 +118,7 @@ impl Machine {
                 // The process may have run for long, beside a version that has failed.
                 (false, _) => allowance_ms.max(now + UNHEALTHY_INTERVALS * self.rules.health_every_ms),
             };
-            Probing {
-                probe,
-                began_ms: now,
-                due_ms,
-                deadline_ms: Some(deadline_ms),
-                has_passed: false,
-                has_failed: false,
-                reports: 0,
-            }
+            Probing::new(probe, now, due_ms, Some(deadline_ms))
         });
     }
 
@@ -141,15 +138,7 @@ impl Machine {
         self.recovered();
         let every_ms = self.rules.health_every_ms;
         let due_ms = (every_ms > 0 && self.rules.alive_ms.is_none()).then_some(now + every_ms);
-        self.probing = self.probe().map(|probe| Probing {
-            probe,
-            began_ms: now,
-            due_ms,
-            deadline_ms: None,
-            has_passed: true,
-            has_failed: false,
-            reports: 0,
-        });
+        self.probing = self.probe().map(|probe| Probing::new(probe, now, due_ms, None));
     }
 
     /// A probe that started at `started_ms` failed. `output` may explain why. Returns whether that makes it unhealthy.

@@ -87,26 +87,18 @@ impl Machine {
     #[must_use]
     pub fn wanted(&self) -> Vec<Wanted> {
         let Mode::Service { is_beside } = self.rules.mode else { return Vec::new() };
+        let wanted = |target: &Target, sha256: &String, run: &Run| Wanted {
+            target: target.clone(),
+            sha256: sha256.clone(),
+            is_up: run.is_up,
+            due_ms: run.due_ms,
+        };
         let trial = self.state.update.as_ref().and_then(|update| match &update.phase {
-            Phase::Trying { run, .. } => Some(Wanted {
-                target: update.target.clone(),
-                sha256: update.artifact.sha256.clone(),
-                is_up: run.is_up,
-                due_ms: run.due_ms,
-            }),
+            Phase::Trying { run, .. } => Some(wanted(&update.target, &update.artifact.sha256, run)),
             Phase::Fetching | Phase::Ready | Phase::Installing { .. } | Phase::Confirming { .. } => None,
         });
-        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || (is_beside && !self.is_trial_alone)).and_then(
-            |installed| {
-                let sha256 = installed.sha256.clone()?;
-                Some(Wanted {
-                    target: installed.target.clone(),
-                    sha256,
-                    is_up: installed.run.is_up,
-                    due_ms: installed.run.due_ms,
-                })
-            },
-        );
+        let steady = self.state.installed.as_ref().filter(|_| trial.is_none() || (is_beside && !self.is_trial_alone));
+        let steady = steady.and_then(|installed| Some(wanted(&installed.target, installed.sha256.as_ref()?, &installed.run)));
         steady.into_iter().chain(trial).collect()
     }
 

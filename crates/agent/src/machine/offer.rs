@@ -154,14 +154,7 @@ impl Machine {
             reason: Some(response.reason.clone()),
             announcement: None,
         };
-        if self
-            .state
-            .last_error
-            .as_ref()
-            .is_some_and(|last_error| [NO_ANSWER, UNKNOWN_PRODUCT, UNAUTHENTICATED].contains(&&*last_error.code))
-        {
-            self.state.last_error = None;
-        }
+        self.state.last_error.take_if(|error| [NO_ANSWER, UNKNOWN_PRODUCT, UNAUTHENTICATED].contains(&&*error.code));
         self.checked_ms = Some(now);
         // Not from the start: a cohort's `entry_release` takes precedence for a device without a version.
         if response.reason == "POSITION_UNKNOWN" && context.runs.is_none() && !std::mem::replace(&mut self.reports_oldest, true) {

@@ -203,12 +203,6 @@ impl Replica {
         self.verified.as_ref()
     }
 
-    /// The followed products.
-    #[must_use]
-    pub fn scope(&self) -> &Scope {
-        &self.scope
-    }
-
     /// The first message of a new stream. Discards unverified data.
     #[must_use]
     pub fn open(&mut self) -> edge::FollowOpen {
@@ -335,11 +329,9 @@ impl Replica {
         let changes = Arc::from(changes);
         let (batch, roots) = Batch::between(stamp.config_version, &current.catalog, &catalog, &current.roots, changes);
         let next = VerifiedCatalog { cluster_id: current.cluster_id, stamp, catalog, roots };
-        let mut pending =
-            self.pending.take().unwrap_or_else(|| UnverifiedChanges { verified: next.clone(), changes: 0, batches: Vec::new() });
-        pending.verified = next;
-        pending.changes += count;
-        pending.batches.push(batch);
+        let (earlier, mut batches) = self.pending.take().map(|pending| (pending.changes, pending.batches)).unwrap_or_default();
+        batches.push(batch);
+        let pending = UnverifiedChanges { verified: next, changes: earlier + count, batches };
         if pending.changes.max(pending.batches.len()) > UNVERIFIED_CHANGES_MAX {
             return Err(ReplicaError::HashMismatch { config_version: stamp.config_version });
         }

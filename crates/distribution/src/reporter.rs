@@ -149,8 +149,8 @@ impl Reporter {
         request: &Q,
         call: impl Fn(SnapshotServiceClient<Channel>, Request<Q>) -> F,
     ) -> Result<A, ReportError> {
-        let mut reason = "none is configured".to_owned();
         let tried = async {
+            let mut reason = "none is configured".to_owned();
             for _ in 0..self.upstreams.count() {
                 let (number, client) = match self.client().await {
                     Ok(found) => found,
@@ -161,25 +161,22 @@ impl Reporter {
                     }
                 };
                 match call(client, self.upstreams.authorized(request.clone())).await {
-                    Ok(response) => return Some(Ok(response.into_inner())),
+                    Ok(response) => return Ok(response.into_inner()),
                     Err(status) if status.code() == Code::InvalidArgument => {
-                        return Some(Err(ReportError::Invalid { reason: status.message().to_owned() }));
+                        return Err(ReportError::Invalid { reason: status.message().to_owned() });
                     }
-                    Err(status) if status.code() == Code::NotFound => return Some(Err(ReportError::NotFound)),
-                    Err(status) if status.code() == Code::ResourceExhausted => return Some(Err(exhausted(&status))),
+                    Err(status) if status.code() == Code::NotFound => return Err(ReportError::NotFound),
+                    Err(status) if status.code() == Code::ResourceExhausted => return Err(exhausted(&status)),
                     Err(status) => {
                         reason = StreamError::from(status).to_string();
                         self.fail_over(number).await;
                     }
                 }
             }
-            None
+            Err(ReportError::Unreachable { reason })
         };
-        match tokio::time::timeout(CALL_TIMEOUT, tried).await {
-            Ok(Some(result)) => result,
-            Ok(None) => Err(ReportError::Unreachable { reason }),
-            Err(_) => Err(ReportError::Unreachable { reason: format!("no response within {CALL_TIMEOUT:?}") }),
-        }
+        let result = tokio::time::timeout(CALL_TIMEOUT, tried).await;
+        result.map_err(|_| ReportError::Unreachable { reason: format!("no response within {CALL_TIMEOUT:?}") })?
     }
 
     async fn client(&self) -> Result<(usize, SnapshotServiceClient<Channel>), (usize, StreamError)> {

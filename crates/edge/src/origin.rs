@@ -45,12 +45,12 @@ impl Origin for EdgeOrigin {
     }
 
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {
-        self.shared.snapshots.recent_since(config_version)
+        self.shared.snapshots.recent().since(config_version)
     }
 
     async fn since(&self, config_version: u64) -> Result<Vec<Batch>, FollowError> {
-        let floor = self.shared.snapshots.recent_floor();
-        self.shared.snapshots.recent_since(config_version).ok_or(FollowError::Gone { from: config_version, floor })
+        let floor = self.shared.snapshots.recent().floor();
+        self.shared.snapshots.recent().since(config_version).ok_or(FollowError::Gone { from: config_version, floor })
     }
 
     fn versions(&self) -> watch::Receiver<(u64, u64)> {

@@ -102,14 +102,6 @@ impl SnapshotStore {
         self.stops.load().len()
     }
 
-    pub(crate) fn recent_since(&self, config_version: u64) -> Option<Vec<Batch>> {
-        self.recent().since(config_version)
-    }
-
-    pub(crate) fn recent_floor(&self) -> u64 {
-        self.recent().floor()
-    }
-
     pub(crate) fn versions(&self) -> watch::Receiver<(u64, u64)> {
         self.version.subscribe()
     }
@@ -118,7 +110,7 @@ impl SnapshotStore {
         self.downstream_stops.subscribe()
     }
 
-    fn recent(&self) -> std::sync::MutexGuard<'_, RecentBatches> {
+    pub(crate) fn recent(&self) -> std::sync::MutexGuard<'_, RecentBatches> {
         self.recent.lock().expect("no panic happens under this lock")
     }
 }

@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::error::Error;
 use crate::file::Provider;
-use crate::transport::{self, field, retry};
+use crate::transport::{self, field, retry, unavailable};
 
 const WAIT_MAX: Duration = Duration::from_secs(1_800);
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -192,8 +192,4 @@ fn failure<E: ErrorResponse>(error: RequestTokenError<Error, E>) -> Error {
         RequestTokenError::Parse(cause, _) => Error::Unavailable(format!("its response is malformed at {}", cause.path())),
         RequestTokenError::Other(cause) => Error::Unavailable(cause),
     }
-}
-
-fn unavailable(cause: impl ToString) -> Error {
-    Error::Unavailable(cause.to_string())
 }

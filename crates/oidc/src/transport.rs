@@ -103,6 +103,6 @@ fn encode(form: &[(String, String)]) -> String {
     form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish()
 }
 
-fn unavailable(error: tidegate_http::Error) -> Error {
-    Error::Unavailable(error.to_string())
+pub(crate) fn unavailable(cause: impl ToString) -> Error {
+    Error::Unavailable(cause.to_string())
 }

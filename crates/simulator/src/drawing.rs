@@ -3,6 +3,7 @@
 use tidegate_model::Span;
 
 use crate::report::{Ending, Point, Report};
+use crate::targets::percentile;
 
 /// Widest bar, in characters.
 const BAR: usize = 28;
@@ -54,13 +55,12 @@ fn sentence(report: &Report, devices: u64) -> String {
 }
 
 fn summary(reports: &[Report]) -> String {
-    let mut harmed: Vec<u64> = reports.iter().map(|report| report.last().harmed).collect();
-    harmed.sort_unstable();
-    let at = |percent: usize| harmed[(harmed.len() * percent).div_ceil(100).max(1) - 1];
+    let harmed = || reports.iter().map(|report| report.last().harmed as f64);
+    let at = |percent: usize| percentile(harmed(), percent);
     let count = |is: fn(&Ending) -> bool| reports.iter().filter(|report| is(&report.ending)).count();
     let stopped = count(|ending| matches!(ending, Ending::Stopped(_)));
     let through = count(|ending| matches!(ending, Ending::Everybody));
-    let mean = harmed.iter().sum::<u64>() as f64 / harmed.len() as f64;
+    let mean = harmed().sum::<f64>() / reports.len() as f64;
     format!(
         "{} runs: {stopped} stopped, {through} through, {} wait; harmed: {mean:.1} on average, {} in half of the runs at most, {} in 99 of 100, {} at worst\n",
         reports.len(),

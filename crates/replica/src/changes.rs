@@ -44,14 +44,10 @@ impl ChangeFeed {
     }
 
     async fn read(&self, from: u64, on_omitted: OnOmitted) -> Result<Vec<Batch>> {
-        match self.snapshots.recent_since(from) {
-            Some(batches) => Ok(batches),
-            None => self.older_changes(from, on_omitted).await,
+        if let Some(batches) = self.snapshots.recent_since(from) {
+            return Ok(batches);
         }
-    }
-
-    /// Reads changes that are no longer in memory from the history.
-    async fn older_changes(&self, from: u64, on_omitted: OnOmitted) -> Result<Vec<Batch>> {
+        // Changes that are no longer in memory are read from the history.
         let published = self.snapshots.load();
         let floor = self.snapshots.recent_floor();
         let journal = self.journal.clone();

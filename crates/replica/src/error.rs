@@ -218,6 +218,12 @@ impl RequestError {
         Self::NotFound(object.to_string(), Some(Box::new(object.into())))
     }
 
+    /// A rejection that a node makes itself, without the state machine.
+    #[must_use]
+    pub fn rejected(code: &str, message: String) -> Self {
+        Self::Rejected(Box::new(Rejection { code: code.to_owned(), message, ..Rejection::default() }))
+    }
+
     /// The class, from which adapters derive their status code.
     #[must_use]
     pub fn class(&self) -> ErrorClass {

@@ -5,8 +5,7 @@
 
 use tidegate_consensus::Status;
 use tidegate_machine::State;
-use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{Command, Principal, SettingsChange};
+use tidegate_model::{Command, SettingsChange};
 use tokio::time::Instant;
 
 use crate::limits::{INITIAL_VERSION_POLL_INTERVAL, INITIAL_VERSION_TIMEOUT};
@@ -64,12 +63,7 @@ impl Replica {
 
     fn raise_to(&self, version: u32) -> Write {
         let change = SettingsChange { cluster_version: Some(version), ..SettingsChange::default() };
-        Write {
-            principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
-            auth_epoch: 0,
-            request_id: self.generate_request_id(),
-            command: Command::Settings(change),
-        }
+        self.own_write(Command::Settings(change))
     }
 }
 

@@ -215,7 +215,7 @@ impl Application for ReplicatedState {
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        Box::new(self.journal.gate_snapshot(FrozenState::new(self.state.clone(), self.cluster_id), self.state.applied_index()))
+        self.journal.gate_snapshot(FrozenState::new(self.state.clone(), self.cluster_id), self.state.applied_index())
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {

@@ -28,7 +28,7 @@ async fn compare(replica: &Replica) {
     let request = wire::question::Kind::Digest(wire::DigestQuestion { config_version });
     let response = peer::request(&replica.consensus, Target::Leader, request, Instant::now() + PEER_TIMEOUT).await;
     let Some(wire::answer::Kind::Digest(response)) = response else { return };
-    if verdict(&response, published.state.epoch(), config_version, &published.snapshot.digest().0) == Verdict::Differs {
+    if differs(&response, published.state.epoch(), config_version, &published.snapshot.digest().0) {
         tracing::error!(
             config_version,
             own = %published.snapshot.digest(),
@@ -38,20 +38,10 @@ async fn compare(replica: &Replica) {
     }
 }
 
-/// The result of a comparison.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Verdict {
-    Agrees,
-    Differs,
-    /// The leader has no digest for this epoch and config version.
-    Incomparable,
-}
-
-fn verdict(response: &wire::DigestAnswer, epoch: u64, config_version: u64, digest: &[u8; 32]) -> Verdict {
-    if response.digest.is_empty() || response.epoch != epoch || response.config_version != config_version {
-        return Verdict::Incomparable;
-    }
-    if response.digest[..] == digest[..] { Verdict::Agrees } else { Verdict::Differs }
+/// False too if the leader has no digest for this epoch and config version.
+fn differs(response: &wire::DigestAnswer, epoch: u64, config_version: u64, digest: &[u8; 32]) -> bool {
+    let is_comparable = !response.digest.is_empty() && response.epoch == epoch && response.config_version == config_version;
+    is_comparable && response.digest[..] != digest[..]
 }
 
 #[cfg(test)]
@@ -66,10 +56,10 @@ mod tests {
             digest: bytes::Bytes::from_static(digest),
         };
         const OWN: [u8; 32] = [1; 32];
-        assert_eq!(verdict(&response(1, 7, &OWN), 1, 7, &OWN), Verdict::Agrees);
-        assert_eq!(verdict(&response(1, 7, &[2; 32]), 1, 7, &OWN), Verdict::Differs);
-        assert_eq!(verdict(&response(1, 7, &[]), 1, 7, &OWN), Verdict::Incomparable);
-        assert_eq!(verdict(&response(2, 7, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
-        assert_eq!(verdict(&response(1, 8, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
+        assert!(!differs(&response(1, 7, &OWN), 1, 7, &OWN));
+        assert!(differs(&response(1, 7, &[2; 32]), 1, 7, &OWN));
+        assert!(!differs(&response(1, 7, &[]), 1, 7, &OWN));
+        assert!(!differs(&response(2, 7, &[2; 32]), 1, 7, &OWN));
+        assert!(!differs(&response(1, 8, &[2; 32]), 1, 7, &OWN));
     }
 }

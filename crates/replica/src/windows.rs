@@ -8,12 +8,17 @@ use tidegate_machine::Code;
 use tidegate_model::{Command, HoldSpec, Invalid, ObjectRef, Spec};
 use tidegate_proto::types::v1 as types;
 
+use crate::codec::violation;
+
 /// The rejection of a command that contains an invalid window.
 pub(crate) fn rejection(command: &Command) -> Option<types::Rejection> {
     let holds = invalid_windows(command);
     let (_, first, error) = holds.first()?;
     let message = format!("hold {}: {error}", first.id);
-    let fields = holds.iter().map(|(document, hold, error)| violation(*document, hold, error)).collect();
+    let fields = holds
+        .into_iter()
+        .map(|(document, hold, error)| violation(Some(document), Some(&ObjectRef::Hold(hold.id.clone())), error))
+        .collect();
     let code = Code::InvalidObject.as_str().to_owned();
     Some(types::Rejection { code, message, fields, ..types::Rejection::default() })
 }
@@ -31,16 +36,6 @@ fn invalid_windows(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
         }
         Command::Batch(commands) => commands.iter().flat_map(invalid_windows).collect(),
         _ => Vec::new(), // Only documents have windows.
-    }
-}
-
-fn violation(document: u32, hold: &HoldSpec, error: &Invalid) -> types::FieldViolation {
-    types::FieldViolation {
-        document: Some(document),
-        field: error.field.clone(),
-        value: error.value.clone(),
-        rule: error.rule.clone(),
-        object: Some((&ObjectRef::Hold(hold.id.clone())).into()),
     }
 }
 

@@ -59,6 +59,20 @@ pub struct DryRun {
 }
 
 impl DryRun {
+    /// The result of `entry`, which has turned `before` into `after`.
+    fn of(before: &Published, entry: &Entry, after: &State, outcome: types::Outcome, changes: Arc<[CatalogChange]>) -> Self {
+        Self {
+            outcome,
+            before: before.snapshot.clone(),
+            after: after.catalog().clone(),
+            at: after.log_time(),
+            changes,
+            impact: Impact::of_entry(&before.state, entry),
+            needs_review: false,
+            early_stops: Arc::default(),
+        }
+    }
+
     /// What would wait for a review, and what would not. `None` if the write needs no review.
     #[must_use]
     pub fn review_notice(&self) -> Option<String> {
@@ -120,18 +134,7 @@ impl Replica {
             return Ok(DryRun { early_stops: applied.changes, ..as_approved(&published, &entry)? });
         }
         let outcome = types::Outcome { config_version, ..outcome(codec::result_out(&applied.result))? };
-        let (after, at) = (state.catalog().clone(), state.log_time());
-        let (impact, changes) = (Impact::of_entry(&published.state, &entry), applied.changes);
-        Ok(DryRun {
-            outcome,
-            before: published.snapshot,
-            after,
-            at,
-            changes,
-            impact,
-            needs_review: false,
-            early_stops: Arc::default(),
-        })
+        Ok(DryRun::of(&published, &entry, &state, outcome, applied.changes))
     }
 
     /// Returns what a proposed command would do if it were approved now.
@@ -208,12 +211,7 @@ impl Replica {
 
     /// Proposes a controller step. It does not retry, also if this node is not the leader.
     pub async fn propose_as_controller(&self, command: Command) -> Result<types::Result> {
-        let write = Write {
-            principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
-            auth_epoch: self.published()?.state.auth_epoch(),
-            request_id: self.generate_request_id(),
-            command,
-        };
+        let write = Write { auth_epoch: self.published()?.state.auth_epoch(), ..self.own_write(command) };
         let deadline = Instant::now() + self.config.write_timeout;
         self.propose(&write, deadline).await.map_err(|error| match error {
             AttemptError::NotExecuted => RequestError::NoLeader,
@@ -327,16 +325,7 @@ fn as_approved(published: &Published, entry: &Entry) -> Result<DryRun> {
         Err(rejection) => (Err(*rejection), Arc::default()),
     };
     let outcome = types::Outcome { config_version: published.state.config_version(), ..outcome(codec::result_out(&result))? };
-    Ok(DryRun {
-        outcome,
-        before: published.snapshot.clone(),
-        after: state.catalog().clone(),
-        at: state.log_time(),
-        changes,
-        impact: Impact::of_entry(&published.state, entry),
-        needs_review: true,
-        early_stops: Arc::default(),
-    })
+    Ok(DryRun { needs_review: true, ..DryRun::of(published, entry, &state, outcome, changes) })
 }
 
 /// Encodes an entry, unless it exceeds the log's size limit.

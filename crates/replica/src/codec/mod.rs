@@ -7,7 +7,7 @@ mod rows;
 mod state;
 mod trust;
 
-pub(crate) use result::result_out;
+pub(crate) use result::{result_out, violation};
 pub(crate) use rows::{audit_row, history_row};
 pub(crate) use state::read_state;
 pub use state::{FrozenState, settings_out};
@@ -55,7 +55,7 @@ pub fn documents_in(documents: Vec<types::Document>) -> Result<Vec<Document>> {
     for (number, document) in (0_u32..).zip(documents) {
         match Document::try_from(document) {
             Ok(document) => converted.push(document),
-            Err(error) => violations.push(violation(Some(number), error)),
+            Err(error) => violations.push(violation(Some(number), None, error.into_invalid())),
         }
     }
     if violations.is_empty() { Ok(converted) } else { Err(RequestError::Invalid(violations)) }
@@ -70,12 +70,7 @@ pub fn reference_in(reference: Option<types::ObjectRef>) -> Result<ObjectRef> {
 /// The request error for a malformed message.
 #[must_use]
 pub fn malformed(error: Malformed) -> RequestError {
-    RequestError::Invalid(vec![violation(None, error)])
-}
-
-fn violation(document: Option<u32>, error: Malformed) -> types::FieldViolation {
-    let invalid = error.into_invalid();
-    types::FieldViolation { document, field: invalid.field, value: invalid.value, rule: invalid.rule, object: None }
+    RequestError::Invalid(vec![violation(None, None, error.into_invalid())])
 }
 
 /// Encodes a peer request.

@@ -98,13 +98,12 @@ fn reference_in(reference: Option<types::ObjectRef>) -> Result<Option<ObjectRef>
 }
 
 fn field_out(field: &FieldError) -> types::FieldViolation {
-    types::FieldViolation {
-        document: field.document.and_then(|number| u32::try_from(number).ok()),
-        field: field.invalid.field.clone(),
-        value: field.invalid.value.clone(),
-        rule: field.invalid.rule.clone(),
-        object: field.object.as_ref().map(Into::into),
-    }
+    violation(field.document.and_then(|number| u32::try_from(number).ok()), field.object.as_ref(), field.invalid.clone())
+}
+
+pub(crate) fn violation(document: Option<u32>, object: Option<&ObjectRef>, invalid: Invalid) -> types::FieldViolation {
+    let Invalid { field, value, rule } = invalid;
+    types::FieldViolation { document, field, value, rule, object: object.map(Into::into) }
 }
 
 fn field_in(field: types::FieldViolation) -> Result<FieldError, String> {

@@ -31,7 +31,7 @@ use crate::error::{RequestError, Result};
 use crate::limits::{AUDIT_TAIL_MAX, HISTORY_SCAN_MAX, PAGE_BYTES_MAX, ROWS_PER_PAGE_MAX};
 
 use queue::{Sender, queue};
-use snapshot_gate::SnapshotGate;
+pub use snapshot_gate::gated;
 use writer::Writer;
 
 /// What one entry adds to the journal.
@@ -260,12 +260,6 @@ impl Shared {
 }
 
 impl JournalWriter {
-    /// Wraps the state at `index`, so that its snapshot is not written before the rows up to there are durable.
-    pub(crate) fn gate_snapshot<F>(&self, frozen: F, index: u64) -> SnapshotGate<F> {
-        self.writer.send(Message::Flush);
-        SnapshotGate::new(frozen, index, Arc::downgrade(&self.shared))
-    }
-
     /// Queues the rows of an entry. If the queue is full, the oldest are dropped and backfilled later.
     pub fn write(&mut self, rows: Rows) {
         let previous = std::mem::replace(&mut self.last, rows.index());

@@ -3,7 +3,6 @@
 
 mod releases;
 
-use tidegate_consensus::Frozen as _;
 use tidegate_machine::{Genesis, State};
 use tidegate_model::{
     Cohort, CohortId, Command, Delete, Document, Entry, Principal, ProductId, RequestId, Seed, SettingsChange, Spec, Timestamp,

@@ -5,11 +5,10 @@
 //! their events. Applying never waits for it: `backfill` fetches what it failed to store. The log retains an entry until its
 //! events are on disk ([`Archived`]).
 
-use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -106,10 +105,13 @@ impl ArchiveWriter {
         }
     }
 
-    /// Delays writing `frozen` until its `arrivals` events are on disk.
-    pub(crate) fn archived<F>(&self, frozen: F, arrivals: u64) -> Archived<F> {
+    /// A snapshot that waits until its events are archived, because the log that could replay them is purged afterwards.
+    pub(crate) fn archived(&self, frozen: impl Frozen, arrivals: u64) -> Box<dyn Frozen> {
         let (archive, newest) = (Arc::downgrade(&self.archive), self.archive.base + arrivals);
-        Archived { frozen, newest, archive, refusals: AtomicU32::new(0) }
+        tidegate_replica::journal::gated(frozen, move |refusals| {
+            let is_on_disk = archive.upgrade().is_some_and(|archive| archive.newest() >= newest && archive.store.sync().is_ok());
+            is_on_disk || refusals >= ARCHIVE_SNAPSHOT_REFUSALS_MAX
+        })
     }
 }
 
@@ -228,25 +230,6 @@ impl EventArchive {
     /// Bytes on disk.
     pub fn bytes(&self) -> u64 {
         self.store.bytes()
-    }
-}
-
-/// A snapshot that waits until its events are archived, because the log that could replay them is purged afterwards.
-pub(crate) struct Archived<F> {
-    frozen: F,
-    newest: u64,
-    archive: Weak<EventArchive>,
-    refusals: AtomicU32,
-}
-
-impl<F: Frozen> Frozen for Archived<F> {
-    fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
-        let is_on_disk =
-            self.archive.upgrade().is_some_and(|archive| archive.newest() >= self.newest && archive.store.sync().is_ok());
-        if !is_on_disk && self.refusals.fetch_add(1, Ordering::Relaxed) < ARCHIVE_SNAPSHOT_REFUSALS_MAX {
-            return Err(io::ErrorKind::WouldBlock.into());
-        }
-        self.frozen.write(sink)
     }
 }
 

@@ -7,7 +7,7 @@ use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
 use tidegate_controller::health::History;
 use tidegate_controller::health::Register;
-use tidegate_controller::health::rows::{HealthRow, Reports, SeenRow, Trial};
+use tidegate_controller::health::rows::{HealthRow, Reports, SeenRow};
 use tidegate_controller::{Attribution, CheckTiming, CrashStats, Event, Finished, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Outcomes, ProductId, ReleaseId, Span, Timestamp};
 use tidegate_proto::storage::v1 as storage;
@@ -144,19 +144,15 @@ fn timing_in(check: &storage::DeviceChecks) -> Option<CheckTiming> {
 }
 
 fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
-    seen_out(SeenRow {
-        product: sighting.product,
-        device: sighting.device,
-        at: Timestamp::from_millis(0),
-        attributes: sighting.attributes.into_iter().collect(),
-        tags: sighting.tags,
-        runs: sighting.runs,
-        offered: sighting.offered,
-        offered_at: None,
-        crashed_at: None,
-        checks: None,
-        history: History::default(),
-    })
+    storage::SeenDevice {
+        product: sighting.product.to_string(),
+        device: sighting.device.to_string(),
+        attributes: sighting.attributes.into_iter().map(|(name, value)| storage::Fact { name, value }).collect(),
+        tags: sighting.tags.into_iter().collect(),
+        runs: release_out(sighting.runs.as_ref()),
+        offered: release_out(sighting.offered.as_ref()),
+        ..storage::SeenDevice::default()
+    }
 }
 
 fn sighting_in((seen, timing): (storage::SeenDevice, Option<CheckTiming>)) -> Result<Sighting, String> {
@@ -250,7 +246,9 @@ impl FrozenEvents {
                 bundle: bundle.to_string(),
             }),
             HealthRow::Code(release, code, reports) => Kind::Code(code_out(&release, code, reports)),
-            HealthRow::Trial(release, device, trial) => Kind::Attempt(attempt_out(&release, &device, trial)),
+            HealthRow::Trial(release, device, trial) => {
+                Kind::Attempt(storage::Attempt { release: release.to_string(), device: device.to_string(), ..trial_out(trial) })
+            }
             HealthRow::Troubles(release, troubles) => {
                 let (hours, millionths) = troubles.hours.into_iter().unzip();
                 Kind::Troubles(storage::ReleaseTroubles {
@@ -495,8 +493,4 @@ fn code_in(code: storage::FailureCode) -> Result<HealthRow, String> {
         reports.reporters.insert(row.stage, devices);
     }
     Ok(HealthRow::Code(release, code.code, reports))
-}
-
-fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage::Attempt {
-    storage::Attempt { release: release.to_string(), device: device.to_string(), ..trial_out(trial) }
 }

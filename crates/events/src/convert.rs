@@ -29,9 +29,8 @@ pub(crate) fn events_in(events: Vec<device::InstallEvent>, at: Timestamp) -> Res
 
 /// Converts an event without checking the ingest limits, which may have been different when it entered the log.
 pub(crate) fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, Invalid> {
-    let invalid = |field: &'static str| move |invalid: Invalid| Invalid { field: field.to_owned(), ..invalid };
-    let no_kind =
-        |kind: i32| Invalid { field: "kind".to_owned(), value: kind.to_string(), rule: "must be a kind of event".to_owned() };
+    let invalid = |field: &'static str| move |invalid: Invalid| invalid.at(field);
+    let no_kind = |kind: i32| Invalid::new("kind", kind.to_string(), "must be a kind of event");
     Ok(Event {
         product: ProductId::new(&event.product).map_err(invalid("product"))?,
         device: DeviceKey::new(&event.device).map_err(invalid("device"))?,

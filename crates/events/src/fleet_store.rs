@@ -4,7 +4,7 @@
 //! write buffer has no files.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 
@@ -75,6 +75,12 @@ impl DiskUsage {
 }
 
 impl FleetStores {
+    /// The stores of the event log in `log_dir`, without an archive.
+    pub(crate) fn new(log_dir: &Path, cluster_id: u128, epoch: u64, platform: Platform, cache_bytes: u64) -> Self {
+        let (fault, archive, usage, last_number) = Default::default();
+        Self { directory: log_dir.join(FLEET_DIR), cluster_id, epoch, platform, cache_bytes, fault, archive, usage, last_number }
+    }
+
     /// Whether an earlier run has created files.
     pub(crate) fn has_directory(&self) -> bool {
         self.platform.vfs.exists(&self.directory).unwrap_or(true)

@@ -44,10 +44,7 @@ impl Events {
         let request = encode_request(question::Kind::Evidence(evidence));
         loop {
             let error = match self.log.call(Target::Leader, request.clone(), deadline).await {
-                Ok(response) => match decode_response(&response) {
-                    Some(answer::Kind::TakenIn(ingested)) => return Ok(ingested),
-                    Some(_) | None => return Err(RequestError::NoLeader),
-                },
+                Ok(response) => return decode_ingested(&response),
                 Err(error) => error,
             };
             match error {
@@ -117,4 +114,11 @@ fn chunks<M: prost::Message>(messages: Vec<M>) -> Vec<Vec<M>> {
         chunks.last_mut().expect("starts with one chunk").push(message);
     }
     chunks
+}
+
+pub(crate) fn decode_ingested(response: &[u8]) -> Result<TakenIn> {
+    match decode_response(response) {
+        Some(answer::Kind::TakenIn(ingested)) => Ok(ingested),
+        Some(_) | None => Err(RequestError::NoLeader),
+    }
 }

@@ -14,8 +14,7 @@ pub fn write_event_json(out: &mut String, recorded: &RecordedEvent) {
     let kind = event.kind().name();
     let mut text = |name: &'static str, value: Option<&str>| {
         if let Some(value) = value {
-            json::field(out, name);
-            json::text(out, value);
+            json::text_field(out, name, value);
         }
     };
     text("event_id", Some(&event.event_id));

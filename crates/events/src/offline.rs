@@ -5,7 +5,7 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use tidegate_consensus::offline::{self, OfflineError, OfflineStore};
@@ -15,7 +15,7 @@ use tidegate_proto::storage::v1::EventStateMeta;
 
 use crate::archive::epoch_base;
 use crate::codec;
-use crate::fleet_store::{FLEET_DIR, FleetStores};
+use crate::fleet_store::FleetStores;
 use crate::install::Installer;
 use crate::limits::{OFFLINE_CACHE_BYTES, RAFT_GROUP};
 use crate::records::Records;
@@ -50,17 +50,7 @@ pub fn replay(
     if store.cluster_id() != cluster_id {
         return Err(InstallError::State { reason: "the event log belongs to another cluster".to_owned() }.into());
     }
-    let stores = FleetStores {
-        directory: node_dir.join(DATA_DIR).join(FLEET_DIR),
-        cluster_id,
-        epoch: store.epoch(),
-        platform: platform.clone(),
-        cache_bytes: OFFLINE_CACHE_BYTES,
-        fault: Arc::default(),
-        archive: Weak::new(),
-        usage: Default::default(),
-        last_number: Arc::default(),
-    };
+    let stores = FleetStores::new(&node_dir.join(DATA_DIR), cluster_id, store.epoch(), platform.clone(), OFFLINE_CACHE_BYTES);
     let installer = Installer::new(stores, true, Box::new(|_, _| Err(io::Error::other("use another node, or a backup"))));
     let mut application = Replay { records: Records::default(), installer, error: None };
     let log = store.replay(RAFT_GROUP, &mut application, progress)?;

@@ -10,13 +10,14 @@ use tidegate_consensus::{RpcError, RpcRejection, Target};
 use tidegate_model::Timestamp;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
-use tidegate_replica::codec::{decode_response, encode_request};
+use tidegate_replica::codec::encode_request;
 use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
 use tokio::time::Instant;
 
 use crate::convert;
 use crate::events::Events;
+use crate::forward::decode_ingested;
 use crate::limits::NEWS_SYNC_TIMEOUT;
 use crate::news::NewsFilter;
 
@@ -84,13 +85,6 @@ impl Events {
             }
         });
         join_all(responses).await
-    }
-}
-
-fn decode_ingested(response: &[u8]) -> Result<wire::TakenIn> {
-    match decode_response(response) {
-        Some(wire::answer::Kind::TakenIn(ingested)) => Ok(ingested),
-        Some(_) | None => Err(RequestError::NoLeader),
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use tidegate_platform::Backoff;
 use tidegate_replica::RequestError;
 use tidegate_store::archive::ScrubState;
 use tidegate_store::{Archive, Fault};
@@ -59,7 +60,7 @@ impl Scrubber {
     }
 
     async fn scrub_until_done(&self) -> ScrubState {
-        let mut backoff = SCRUB_BACKOFF_MIN;
+        let mut backoff = Backoff::new(SCRUB_BACKOFF_MIN, SCRUB_BACKOFF_MAX);
         loop {
             self.service.loaded().await;
             let (began_ms, erasures) = (self.now_ms(), self.service.records.erasures());
@@ -78,8 +79,7 @@ impl Scrubber {
                 let has_more = self.service.records.erasures().generation() > generation;
                 return ScrubState { generation, pending_since_ms: has_more.then_some(began_ms) };
             }
-            sleep(backoff).await;
-            backoff = (backoff * 2).min(SCRUB_BACKOFF_MAX);
+            sleep(backoff.next_delay()).await;
         }
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_consensus::{Handle, Retention, Settings, Slot, Timing};
+use tidegate_consensus::{Retention, Settings, Slot, Timing};
 use tidegate_platform::spawn::Task;
 use tidegate_platform::{Platform, Spawner};
 use tidegate_replica::peer::Router;
@@ -12,10 +12,10 @@ use tidegate_store::ArchiveBounds;
 use tokio::sync::mpsc;
 use tracing::{Instrument as _, Span};
 
-use crate::archive::EventArchive;
 use crate::availability::Availability;
+use crate::batch::{Incoming, Outgoing};
 use crate::events::Events;
-use crate::fleet_store::{DiskUsage, FLEET_DIR, FleetStores};
+use crate::fleet_store::FleetStores;
 use crate::limits::{LOG_BYTES_MIN, LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES_MAX};
 use crate::loader::Loader;
 use crate::monitor::Monitor;
@@ -45,13 +45,10 @@ pub struct EventsConfig {
 
 /// The service before its Raft group runs.
 pub struct EventsBuilder {
-    log: Handle,
-    availability: Arc<Availability>,
-    replica: Arc<Replica>,
-    records: Arc<Records>,
-    archive: Arc<EventArchive>,
+    events: Arc<Events>,
     erasure_delay: Duration,
-    fleet_usage: DiskUsage,
+    to_forward: mpsc::Receiver<Outgoing>,
+    to_propose: mpsc::Receiver<Incoming>,
     wanted_stores: mpsc::Receiver<Wanted>,
 }
 
@@ -69,17 +66,16 @@ impl EventsBuilder {
         let settings = settings(base);
         let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
         let snapshots = Arc::clone(&replica.snapshots);
-        let (fleet_usage, (wants_store, wanted_stores)) = (DiskUsage::default(), mpsc::channel(1));
+        let (wants_store, wanted_stores) = mpsc::channel(1);
         let fleet = FleetStores {
-            directory: settings.data_dir.join(FLEET_DIR),
-            cluster_id: settings.cluster_id,
-            epoch: settings.epoch,
-            platform: platform.clone(),
-            cache_bytes: config.fleet_cache_bytes,
-            fault: Arc::default(),
             archive: Arc::downgrade(&archive),
-            usage: fleet_usage.clone(),
-            last_number: Arc::default(),
+            ..FleetStores::new(
+                &settings.data_dir,
+                settings.cluster_id,
+                settings.epoch,
+                platform.clone(),
+                config.fleet_cache_bytes,
+            )
         };
         let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
         let platform = Platform { spawner, ..platform };
@@ -95,14 +91,6 @@ impl EventsBuilder {
             fleet,
             wanted_stores: wants_store,
         };
-        let erasure_delay = config.erasure_delay;
-        (Self { log, availability, replica, records, archive, erasure_delay, fleet_usage, wanted_stores }, loader)
-    }
-
-    /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
-    #[must_use]
-    pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
-        let Self { log, availability, replica, records, archive, erasure_delay, fleet_usage, wanted_stores } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards, controller) = Default::default();
@@ -111,7 +99,7 @@ impl EventsBuilder {
             availability,
             records,
             archive,
-            fleet_usage,
+            fleet_usage: loader.fleet.usage.clone(),
             transfers: Default::default(),
             sightings,
             monitor: Monitor::new(&replica.platform.clock),
@@ -124,6 +112,13 @@ impl EventsBuilder {
             outgoing,
             incoming,
         });
+        (Self { events, erasure_delay: config.erasure_delay, to_forward, to_propose, wanted_stores }, loader)
+    }
+
+    /// Starts the service, without waiting for its group. `config_peers` and `log_peers` route the requests of the two groups.
+    #[must_use]
+    pub fn start(self, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
+        let Self { events, erasure_delay, to_forward, to_propose, wanted_stores } = self;
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
         config_peers.add(&events, monitoring::handle_probe);

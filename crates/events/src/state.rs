@@ -115,12 +115,12 @@ impl Application for EventState {
         let arrivals = frozen.state.health.arrivals();
         let may_refer = self.store.files().is_some() && self.snapshots.load().state.settings().cluster_version >= FLEET_STORE;
         if !self.is_stuck && !may_refer && !self.store.is_referenced() {
-            return Box::new(self.archive.archived(frozen, arrivals));
+            return self.archive.archived(frozen, arrivals);
         }
         self.store.set_referenced();
         let record = codec::encode_reference(frozen.cluster_id, frozen.epoch, frozen.state.next_index);
         let reference = StoreReference { records: Arc::clone(&self.records), record: Some(record).filter(|_| !self.is_stuck) };
-        Box::new(self.archive.archived(reference, arrivals))
+        self.archive.archived(reference, arrivals)
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {

@@ -109,7 +109,7 @@ pub fn refusal_error(refusal: Refusal) -> RequestError {
         Refusal::Invalid(invalid) => invalid.into(),
         Refusal::NotFound(object) => RequestError::not_found(&object),
         // The others are about the current state.
-        _ => rejection(refusal.code(), refusal.to_string()),
+        _ => RequestError::rejected(refusal.code(), refusal.to_string()),
     }
 }
 
@@ -158,12 +158,8 @@ fn dry_run_unsigned(node: &Backends, caller: &Caller, published: &Published, com
 }
 
 fn conflict(Plan { cohort, release, .. }: &Plan) -> RequestError {
-    rejection(
+    RequestError::rejected(
         Code::Conflict.as_str(),
         format!("another write changed cohort {cohort} while {release} was planned; repeat the request"),
     )
-}
-
-fn rejection(code: &str, message: String) -> RequestError {
-    RequestError::Rejected(Box::new(types::Rejection { code: code.to_owned(), message, ..Default::default() }))
 }

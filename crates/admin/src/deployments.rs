@@ -16,10 +16,6 @@ use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
 
-fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<Document>> {
-    codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
-}
-
 fn bundle_id(service: &str, version: &str) -> Result<String> {
     id("service", service, ProductId::new)?;
     Ok(id("version", &format!("{service}-{version}"), BundleId::new)?.to_string())
@@ -37,11 +33,6 @@ impl Admin {
         self.execute(caller, "", Command::Apply(specs.map(|spec| Document { spec, expected_version: None }).collect()))
             .await
             .map(drop)
-    }
-
-    async fn apply_specs(&self, caller: &Caller, specs: Vec<types::document::Spec>) -> Result<()> {
-        self.execute(caller, "", Command::Apply(documents(specs)?)).await?;
-        Ok(())
     }
 
     /// Uploads a file as a new version of a service. The first part names both.
@@ -79,7 +70,8 @@ impl Admin {
             artifacts: vec![artifact],
             ..types::Bundle::default()
         };
-        self.apply_specs(caller, vec![types::document::Spec::Bundle(spec)]).await?;
+        let document = types::Document { expected_version: None, spec: Some(types::document::Spec::Bundle(spec)) };
+        self.execute(caller, "", Command::Apply(codec::documents_in(vec![document])?)).await?;
         Ok(admin::UploadNewPayloadsResponse { bundle, sha256, size })
     }
 

@@ -94,8 +94,7 @@ impl Admin {
         let has_changed =
             |(object, revision): &&(ObjectRef, u64)| state.catalog().get(object).map_or(0, |now| now.version()) != *revision;
         if let Some((object, _)) = revisions.iter().find(has_changed).filter(|_| !is_retry) {
-            let (code, message) = ("CONFLICT".to_owned(), format!("{object} has changed"));
-            return Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })));
+            return Err(RequestError::rejected("CONFLICT", format!("{object} has changed")));
         }
         drop(state);
         let has_reason = set_reason(&mut command, &reason);

@@ -8,7 +8,6 @@ use tidegate_events::Events;
 use tidegate_machine::retention::{self, Plan};
 use tidegate_model::{Command, ProductId, PruneReleases, ReleaseId, RetentionChange, RetentionRule, Span};
 use tidegate_planning::plural;
-use tidegate_proto::types::v1 as types;
 use tidegate_replica::{Published, Replica, RequestError, Result};
 
 use crate::limits::{PRUNE_INTERVAL, PRUNE_NAMES_MAX};
@@ -55,8 +54,7 @@ pub(crate) async fn require_unneeded(replica: &Replica, events: &Events, command
     let (rule, only) = (RetentionRule { keep: 0, min_age: Span::ZERO }, releases.iter().cloned().collect());
     let Planned { plan, .. } = plan_now(replica, events, product.clone(), rule, only).await?;
     let Some((id, kept)) = releases.iter().find_map(|id| Some((id, (*plan.get(id)?)?))) else { return Ok(()) };
-    let (code, message) = ("CONFLICT".to_owned(), format!("{id} is needed now ({}), so nothing can be deleted", kept.as_str()));
-    Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })))
+    Err(RequestError::rejected("CONFLICT", format!("{id} is needed now ({}), so nothing can be deleted", kept.as_str())))
 }
 
 /// What the command would delete at once, if it sets a rule.

@@ -119,9 +119,8 @@ impl Admin {
         let current =
             stored.map(|stored| Targets::verify(&Root::verify(known)?, product.as_str(), &stored.targets.json)).transpose();
         if current.map_err(refused)?.map_or(0, |targets| targets.version) != expected_version || !roots.starts_with(known) {
-            let (code, message) =
-                ("CONFLICT".to_owned(), format!("product {product} has other roots or targets than the signer started from"));
-            return Err(RequestError::Rejected(Box::new(types::Rejection { code, message, ..Default::default() })));
+            let message = format!("product {product} has other roots or targets than the signer started from");
+            return Err(RequestError::rejected("CONFLICT", message));
         }
         let root = Root::verify(&roots).map_err(refused)?;
         let targets = Targets::verify(&root, product.as_str(), &json).map_err(refused)?;

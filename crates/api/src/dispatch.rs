@@ -19,7 +19,7 @@ use tower::ServiceExt as _;
 
 use crate::grpc::Rpc;
 use crate::http_response::problem;
-use crate::limits::DISCARD_TIMEOUT;
+use crate::limits::{DISCARD_TIMEOUT, LOGIN_TIMEOUT};
 use crate::metrics::ApiMetrics;
 use crate::routes::Route;
 use crate::status::to_status;
@@ -33,7 +33,8 @@ pub(crate) struct Dispatch {
     pub(crate) services: Routes,
     /// One permit per request in flight. Further requests are refused, not queued.
     pub(crate) slots: Semaphore,
-    pub(crate) logins: login::Slots,
+    /// Logins have their own slots, so that neither strangers nor a hanging provider can use up those of a pause.
+    pub(crate) logins: Semaphore,
 }
 
 impl Dispatch {
@@ -52,7 +53,8 @@ impl Dispatch {
 
     async fn admit(&self, route: Option<Route>, request: &mut Request<Body>) -> Result<Response<Body>> {
         if matches!(route, Some(Route::Login(_))) || request.uri().path() == login::PATH {
-            return self.logins.run(self.serve(route, request)).await;
+            let _slot = self.logins.try_acquire().map_err(|_| RequestError::Busy)?;
+            return tokio::time::timeout(LOGIN_TIMEOUT, self.serve(route, request)).await.map_err(|_| RequestError::Busy)?;
         }
         let Ok(_slot) = self.slots.try_acquire() else {
             self.metrics.count_refused("BUSY");

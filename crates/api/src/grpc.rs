@@ -29,9 +29,7 @@ type Handler<In, Out> = fn(Arc<Admin>, Caller, In) -> BoxFuture<'static, Result<
 /// An operation on encoded messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Rpc {
-    Unary(Handler<Bytes, Bytes>),
-    /// For a response message that has no field for warnings.
-    UnaryWithWarnings(Handler<Bytes, (Bytes, Vec<Warning>)>),
+    Unary(Handler<Bytes, Response<Bytes>>),
     ServerStreaming(Handler<Bytes, Messages>),
     ClientStreaming(Handler<Messages, Bytes>),
 }
@@ -52,15 +50,8 @@ impl Rpc {
         };
         match self {
             Self::Unary(handler) => {
-                let call = |request: Request<Bytes>| {
-                    handler(Arc::clone(admin), caller.clone(), request.into_inner()).map_ok(Response::new).map_err(failed)
-                };
-                grpc.unary(service_fn(call), request).await
-            }
-            Self::UnaryWithWarnings(handler) => {
-                let call = |request: Request<Bytes>| {
-                    handler(Arc::clone(admin), caller.clone(), request.into_inner()).map_ok(with_warnings).map_err(failed)
-                };
+                let call =
+                    |request: Request<Bytes>| handler(Arc::clone(admin), caller.clone(), request.into_inner()).map_err(failed);
                 grpc.unary(service_fn(call), request).await
             }
             Self::ServerStreaming(handler) => {
@@ -80,9 +71,10 @@ impl Rpc {
     }
 }
 
-/// Sends warnings as metadata. A message that is no valid header value is reduced to its code.
-fn with_warnings((message, warnings): (Bytes, Vec<Warning>)) -> Response<Bytes> {
-    let mut response = Response::new(message);
+/// Sends warnings as metadata, for a response that has no field for them. A message that is no valid header value is reduced
+/// to its code.
+pub(crate) fn with_warnings((message, warnings): (impl Message, Vec<Warning>)) -> Response<Bytes> {
+    let mut response = Response::new(encode(message));
     for Warning { code, message, .. } in warnings.iter().take(METADATA_WARNINGS_MAX) {
         if let Ok(value) = format!("{code}: {message}").parse().or_else(|_| code.parse()) {
             response.metadata_mut().append("tidegate-warning", value);

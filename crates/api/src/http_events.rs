@@ -17,18 +17,15 @@ use tidegate_proto::admin::v1::{Consistency, EventFilter, ListEventsRequest, Lis
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_replica::{RequestError, Result};
 
-use crate::http_response::{problem, uncached};
+use crate::http_response::{json, uncached};
 
 pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
     let answer = |State(admin): State<Arc<Admin>>,
                   Extension(caller): Extension<Caller>,
                   query: Result<Query<Vec<(String, String)>>, QueryRejection>| async move {
         let parameters = query.map_err(|rejection| RequestError::field("query", "", rejection.body_text()));
-        let page = match parameters.and_then(|Query(parameters)| parse_query(&parameters)) {
-            Ok(request) => admin.list_events(&caller, request).await,
-            Err(error) => Err(error),
-        };
-        page.map_or_else(|refusal| problem(&refusal), |page| uncached(StatusCode::OK, "application/json", to_json(&page)))
+        let page = async { admin.list_events(&caller, parse_query(&parameters?.0)?).await };
+        json(page.await.map(|page| to_json(&page)))
     };
     get(answer).fallback(|| async {
         let detail = "this path accepts only GET; send events to the device listener";

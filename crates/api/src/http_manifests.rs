@@ -6,7 +6,6 @@ use std::sync::Arc;
 use axum::Extension;
 use axum::extract::{Query, Request, State};
 use axum::routing::{MethodRouter, get, post};
-use http::{Response, StatusCode};
 use tidegate_admin::{Admin, Caller};
 use tidegate_manifest::limits::MANIFEST_BYTES_MAX;
 use tidegate_manifest::print::{Value, view};
@@ -16,30 +15,23 @@ use tidegate_model::{Catalog, Command, ObjectKind, ObjectRef};
 use tidegate_proto::admin::v1::Consistency;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
-use tonic::body::Body;
 
-use crate::http_response::{problem, uncached};
+use crate::http_response::json;
 
 type Parameters = Query<Vec<(String, String)>>;
 
 /// Applies YAML or JSON manifests atomically.
 pub(crate) fn apply_route() -> MethodRouter<Arc<Admin>> {
     post(|State(admin): State<Arc<Admin>>, Extension(caller), Query(parameters): Parameters, request: Request| async move {
-        let applied = apply(&admin, &caller, &parameters, request).await;
-        applied.map_or_else(|refusal| problem(&refusal), |value| json(&value))
+        json(apply(&admin, &caller, &parameters, request).await.map(|value| value.to_json()))
     })
 }
 
 /// Returns one object as a manifest, with its revision in `status`.
 pub(crate) fn objects_route() -> MethodRouter<Arc<Admin>> {
     get(|State(admin): State<Arc<Admin>>, Extension(caller), Query(parameters): Parameters| async move {
-        let read = object(&admin, &caller, &parameters).await;
-        read.map_or_else(|refusal| problem(&refusal), |value| json(&value))
+        json(object(&admin, &caller, &parameters).await.map(|value| value.to_json()))
     })
-}
-
-fn json(value: &Value) -> Response<Body> {
-    uncached(StatusCode::OK, "application/json", value.to_json())
 }
 
 /// The value of a parameter. Fails if any parameter is not in `known`.

@@ -3,7 +3,7 @@
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
 use tidegate_check::{Problem, ProblemField};
-use tidegate_replica::{ErrorClass, RequestError};
+use tidegate_replica::{ErrorClass, RequestError, Result};
 use tonic::body::Body;
 
 /// A response that must not be cached.
@@ -13,6 +13,11 @@ pub(crate) fn uncached(status: StatusCode, media_type: &'static str, body: Strin
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
+}
+
+/// A JSON document, or the problem.
+pub(crate) fn json(result: Result<String>) -> Response<Body> {
+    result.map_or_else(|refusal| problem(&refusal), |json| uncached(StatusCode::OK, "application/json", json))
 }
 
 /// An error as a problem document.

@@ -64,7 +64,7 @@ pub fn serve(
         table: routes::table(),
         services,
         slots: Semaphore::new(requests_max),
-        logins: login::Slots::new(),
+        logins: Semaphore::new(crate::limits::LOGINS_MAX),
     });
     let service = tower::service_fn(move |request| Arc::clone(&dispatch).respond(request).map(Ok));
     let shutdown = ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || to_status(RequestError::NotReady) };

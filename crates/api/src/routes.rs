@@ -7,7 +7,7 @@ use axum::routing::MethodRouter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use tidegate_admin::{Action, Admin};
 
-use crate::grpc::{Rpc, decode, encode};
+use crate::grpc::{Rpc, decode, encode, with_warnings};
 use crate::limits::{ADMIN_MESSAGE_BYTES_MAX, UPLOAD_MESSAGE_BYTES_MAX};
 use crate::login::{self, LoginRpc};
 use crate::{http_events, http_manifests, open_api};
@@ -87,7 +87,7 @@ fn unary_operations() -> Vec<(String, Route)> {
     macro_rules! routes {
         ($($service:ident: $($method:ident),*;)*) => { vec![$($({
             let rpc = Rpc::Unary(|admin, caller, request| {
-                Box::pin(async move { admin.$method(&caller, decode(request)?).await.map(encode) })
+                Box::pin(async move { admin.$method(&caller, decode(request)?).await.map(encode).map(tonic::Response::new) })
             });
             (path(stringify!($service), stringify!($method)), Route::Operation(rpc))
         },)*)*] };
@@ -122,11 +122,8 @@ fn unary_operations() -> Vec<(String, Route)> {
 }
 
 fn deploy_to_targets() -> (String, Route) {
-    let rpc = Rpc::UnaryWithWarnings(|admin, caller, request| {
-        Box::pin(async move {
-            let (response, warnings) = admin.request_deploy_payload_to_targets(&caller, decode(request)?).await?;
-            Ok((encode(response), warnings))
-        })
+    let rpc = Rpc::Unary(|admin, caller, request| {
+        Box::pin(async move { admin.request_deploy_payload_to_targets(&caller, decode(request)?).await.map(with_warnings) })
     });
     (path("DeploymentService", "request_deploy_payload_to_targets"), Route::Operation(rpc))
 }
@@ -177,11 +174,7 @@ mod tests {
             {
                 let path = format!("/{}.{}/{}", file.package(), service.name(), method.name());
                 let fits = match (table.remove(&path), method.client_streaming(), method.server_streaming()) {
-                    (
-                        Some(Route::Operation(Rpc::Unary(_) | Rpc::UnaryWithWarnings(_)) | Route::Service(_) | Route::Login(_)),
-                        false,
-                        false,
-                    )
+                    (Some(Route::Operation(Rpc::Unary(_)) | Route::Service(_) | Route::Login(_)), false, false)
                     | (Some(Route::Stream(Rpc::ServerStreaming(_), _)), false, true)
                     | (Some(Route::Stream(Rpc::ClientStreaming(_), _)), true, false) => true,
                     (route, _, is_streaming) => is_streaming && matches!(route, Some(Route::ServiceStream(_))),

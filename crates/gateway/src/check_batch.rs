@@ -34,10 +34,7 @@ pub(crate) async fn post(service: &CheckService, body: &[u8], origin: RequestOri
         let request = tidegate_check::request_from_json(check.to_string().as_bytes())?;
         if request.explain {
             // Traces would multiply the size of the response.
-            return Err(Refusal::InvalidRequest {
-                field: Some("explain".to_owned()),
-                rule: "is not supported in a batch".to_owned(),
-            });
+            return Err(Refusal::field("explain", "is not supported in a batch"));
         }
         let own = tokens.get(&request.product).map(|secret| DeviceToken::new(&format!("Bearer {secret}")));
         let encode = move |check: &CheckResponse<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.to_json()));
@@ -45,26 +42,21 @@ pub(crate) async fn post(service: &CheckService, body: &[u8], origin: RequestOri
     };
     let decided = join_all(checks.iter().map(decide)).await;
     let (metrics, latency) = (service.metrics(), service.elapsed_since(started));
-    let results = decided.into_iter().map(|result| match result {
-        Ok((reason, json)) => {
-            metrics.check_decided(Transport::Http, reason, latency);
-            format!(r#"{{"response":{json}}}"#)
-        }
-        Err(refusal) => {
-            metrics.check_refused(Transport::Http, refusal.code(), latency);
-            format!(r#"{{"error":{}}}"#, refusal.to_json())
-        }
-    });
+    let results =
+        decided.into_iter().inspect(|result| metrics.check_ended(Transport::Http, result, latency)).map(|result| match result {
+            Ok((_, json)) => format!(r#"{{"response":{json}}}"#),
+            Err(refusal) => format!(r#"{{"error":{}}}"#, refusal.to_json()),
+        });
     Ok(respond(StatusCode::OK, JSON, format!(r#"{{"results":[{}]}}"#, results.collect::<Vec<_>>().join(","))))
 }
 
 fn parse(body: &[u8]) -> Result<Batch, Refusal> {
     require_shallow(body)?;
     let batch: Batch = serde_json::from_slice(body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body))
-        .map_err(|error| Refusal::InvalidRequest { field: None, rule: format!("body must be a batch of checks: {error}") })?;
+        .map_err(|error| Refusal::malformed(format!("body must be a batch of checks: {error}")))?;
     if !(1..=BATCH_CHECKS_MAX).contains(&batch.checks.len()) {
         let rule = format!("must have 1 to {BATCH_CHECKS_MAX} entries, has {}", batch.checks.len());
-        return Err(Refusal::InvalidRequest { field: Some("checks".to_owned()), rule });
+        return Err(Refusal::field("checks", rule));
     }
     Ok(batch)
 }

@@ -129,9 +129,7 @@ impl CheckService {
         let retry_after_s = |after: Span| jitter.retry_after_s(unproven.unwrap_or(after).as_millis());
         let response = decided.response(self.source.node(), request.nonce.as_deref(), retry_after_s);
         let response = response.map_err(|error| match error {
-            NoDecision::InvalidRequest => {
-                Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }
-            }
+            NoDecision::InvalidRequest => Refusal::malformed("a field of the request is over its limit"),
             NoDecision::UnknownProduct => Refusal::UnknownProduct,
             NoDecision::NotReady => self.not_ready(),
         })?;

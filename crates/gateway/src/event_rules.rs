@@ -87,11 +87,7 @@ pub fn normalize(event: &mut InstallEvent) {
 /// The first invalid field, with the index of its event.
 pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
     if events.is_empty() || events.len() > EVENTS_MAX {
-        return Err(Invalid {
-            field: "events".to_owned(),
-            value: events.len().to_string(),
-            rule: format!("must be 1 to {EVENTS_MAX}"),
-        });
+        return Err(Invalid::new("events", events.len().to_string(), format!("must be 1 to {EVENTS_MAX}")));
     }
     events.iter().enumerate().try_for_each(|(number, event)| at_index(number, check_one(event)))
 }
@@ -130,7 +126,7 @@ fn check_one(event: &InstallEvent) -> Result<(), Invalid> {
     if let Some(at) = event.at_ms.filter(|at| !(INSTANT_MS_MIN..=INSTANT_MS_MAX).contains(at)) {
         return Err(invalid("at_ms", at.to_string(), "must be in the years 1 to 9999"));
     }
-    let named = |field: &'static str| move |invalid: Invalid| Invalid { field: field.to_owned(), ..invalid };
+    let named = |field: &'static str| move |invalid: Invalid| invalid.at(field);
     ProductId::new(&event.product).map_err(named("product"))?;
     DeviceKey::new(&event.device).map_err(named("device"))?;
     event.release.as_deref().map(ReleaseId::new).transpose().map_err(named("release"))?;

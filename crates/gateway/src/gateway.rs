@@ -312,11 +312,7 @@ impl Gateway {
     async fn check<B: RequestBody>(&self, request: &mut Request<B>) -> Response<Body> {
         let started = self.clock.boot();
         let result = self.with_load_shedding(pin!(self.decide(request))).await.unwrap_or_else(Err);
-        let latency = self.clock.boot().since(started);
-        match &result {
-            Ok((reason, _)) => self.metrics().check_decided(Transport::Http, *reason, latency),
-            Err(refusal) => self.metrics().check_refused(Transport::Http, refusal.code(), latency),
-        }
+        self.metrics().check_ended(Transport::Http, &result, self.check_service.elapsed_since(started));
         result.map_or_else(|refusal| refusal.to_http(), |(_, response)| response)
     }
 
@@ -324,9 +320,8 @@ impl Gateway {
         let checking = match *request.method() {
             Method::POST => {
                 let coding = Coding::of(request.headers())?;
-                let max = limits::BODY_BYTES_MAX;
-                let body = http_check::read_body(request.body_mut(), max).await?;
-                http_check::post(&self.check_service, &coding.decoded(body, max)?, RequestOrigin::of(request, &self.listener))?
+                let body = http_check::read_body(request.body_mut(), coding, limits::BODY_BYTES_MAX).await?;
+                http_check::post(&self.check_service, &body, RequestOrigin::of(request, &self.listener))?
             }
             Method::GET | Method::HEAD => {
                 let origin = RequestOrigin::of(request, &self.listener);
@@ -338,8 +333,8 @@ impl Gateway {
     }
 
     async fn check_batch<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
-        let (coding, max) = (Coding::of(request.headers())?, limits::BATCH_BODY_BYTES_MAX);
-        let body = coding.decoded(http_check::read_body(request.body_mut(), max).await?, max)?;
+        let coding = Coding::of(request.headers())?;
+        let body = http_check::read_body(request.body_mut(), coding, limits::BATCH_BODY_BYTES_MAX).await?;
         let origin = RequestOrigin::of(request, &self.listener);
         check_batch::post(&self.check_service, &body, origin, self.clock.boot()).await
     }
@@ -356,8 +351,7 @@ impl Gateway {
         let is_log = route == Route::Mender && request.uri().path().ends_with("/log");
         let _permit = is_log.then(|| self.event_service.permit()).transpose()?;
         let max = if is_log { limits::EVENTS_BODY_BYTES_MAX } else { limits::BODY_BYTES_MAX };
-        let body = http_check::read_body(request.body_mut(), max).await?;
-        let body = coding.decoded(body, max)?;
+        let body = http_check::read_body(request.body_mut(), coding, max).await?;
         let handler = ProtocolHandler {
             checks: &self.check_service,
             events: &self.event_service,
@@ -406,9 +400,8 @@ impl Gateway {
     async fn events<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
         let coding = Coding::of(request.headers())?;
         let _permit = self.event_service.permit()?;
-        let max = limits::EVENTS_BODY_BYTES_MAX;
-        let body = http_check::read_body(request.body_mut(), max).await?;
-        let events = install_events::from_json(&coding.decoded(body, max)?)?;
+        let body = http_check::read_body(request.body_mut(), coding, limits::EVENTS_BODY_BYTES_MAX).await?;
+        let events = install_events::from_json(&body)?;
         let token = DeviceToken::from_headers(request.headers());
         self.event_service.record(events, token).await.map(install_events::accepted)
     }

@@ -38,11 +38,7 @@ impl DeviceService for DeviceApi {
             Ok(request) => self.check_service.check(request, origin.device_token(), encode).await,
             Err(error) => Err(error.into()),
         };
-        let latency = self.clock.boot().since(started);
-        match &decided {
-            Ok((reason, _)) => self.check_service.metrics().check_decided(Transport::Grpc, *reason, latency),
-            Err(refusal) => self.check_service.metrics().check_refused(Transport::Grpc, refusal.code(), latency),
-        }
+        self.check_service.metrics().check_ended(Transport::Grpc, &decided, self.check_service.elapsed_since(started));
         decided.map(|(_, check)| Response::new(check)).map_err(|refusal| refusal.to_grpc())
     }
 

@@ -11,6 +11,7 @@ use tidegate_eligibility::Reason;
 
 use crate::body::{Body, RequestBody};
 use crate::check_service::{CheckFuture, CheckService};
+use crate::coding::Coding;
 use crate::limits;
 use crate::problem::Refusal;
 use crate::request_origin::RequestOrigin;
@@ -19,8 +20,8 @@ use crate::response::{JSON, etag, if_none_match, respond};
 /// A response with its reason code, for the metrics.
 pub(crate) type CheckResult = (Reason, Response<Body>);
 
-/// Reads a body, subject to a size limit and a timeout.
-pub(crate) async fn read_body<B: RequestBody>(body: &mut B, max: usize) -> Result<Bytes, Refusal> {
+/// Reads and decodes a body, subject to a size limit and a timeout.
+pub(crate) async fn read_body<B: RequestBody>(body: &mut B, coding: Coding, max: usize) -> Result<Bytes, Refusal> {
     // `Content-Length`.
     if body.size_hint().lower() > max as u64 {
         return Err(Refusal::BodyTooLarge { max });
@@ -33,7 +34,7 @@ pub(crate) async fn read_body<B: RequestBody>(body: &mut B, max: usize) -> Resul
     };
     match read {
         Err(_) => Err(Refusal::BodyTooSlow { max_s: limits::BODY_TIMEOUT.as_secs() }),
-        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Ok(body)) => coding.decoded(body.to_bytes(), max),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(Refusal::BodyTooLarge { max }),
         Ok(Err(error)) => Err(Refusal::InvalidRequest { field: None, rule: format!("cannot read the body: {error}") }),
     }

@@ -16,20 +16,17 @@ use crate::source::IngestCounts;
 
 /// Reads the events of a body.
 pub(crate) fn from_json(body: &[u8]) -> Result<Vec<InstallEvent>, Refusal> {
-    let malformed = |rule: String| Refusal::InvalidRequest { field: None, rule };
     // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     // A log excerpt can be in another encoding, or end in the middle of a character.
     let text = String::from_utf8_lossy(body);
     let is_repaired = matches!(text, Cow::Owned(_));
-    let read = serde_json::from_str(&text).map_err(|error| malformed(format!("body is not a JSON object: {error}")))?;
-    let Value::Object(mut fields) = read else { return Err(malformed("body must be an object with events".to_owned())) };
-    let Some(Value::Array(events)) = fields.remove("events") else { return Err(invalid("events", "must be a list of events")) };
+    let read = serde_json::from_str(&text).map_err(|error| Refusal::malformed(format!("body is not a JSON object: {error}")))?;
+    let Value::Object(mut fields) = read else { return Err(Refusal::malformed("body must be an object with events")) };
+    let Some(Value::Array(events)) = fields.remove("events") else {
+        return Err(Refusal::field("events", "must be a list of events"));
+    };
     events.into_iter().enumerate().map(|(number, event)| parse_event(number, event, is_repaired)).collect()
-}
-
-fn invalid(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
-    Refusal::InvalidRequest { field: Some(field.into()), rule: rule.into() }
 }
 
 /// The fields of one event. Names ignore case and word separators.
@@ -41,7 +38,7 @@ struct Fields {
 }
 
 fn parse_event(number: usize, event: Value, is_repaired: bool) -> Result<InstallEvent, Refusal> {
-    let Value::Object(raw) = event else { return Err(invalid(format!("events[{number}]"), "must be an object")) };
+    let Value::Object(raw) = event else { return Err(Refusal::field(format!("events[{number}]"), "must be an object")) };
     let plain = |(mut name, value): (String, Value)| {
         name.retain(|letter| letter.is_ascii_alphanumeric());
         name.make_ascii_lowercase();
@@ -65,7 +62,7 @@ fn parse_event(number: usize, event: Value, is_repaired: bool) -> Result<Install
 
 impl Fields {
     fn invalid(&self, field: &str, rule: &str) -> Refusal {
-        invalid(format!("events[{}].{field}", self.number), rule)
+        Refusal::field(format!("events[{}].{field}", self.number), rule)
     }
 
     fn take(&mut self, field: &str) -> Value {

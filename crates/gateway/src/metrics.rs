@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -12,6 +12,7 @@ use prometheus_client::registry::Registry;
 use tidegate_eligibility::Reason;
 
 use crate::check_counters::{CheckCounters, CheckLabels, DurationHistogram, Transport};
+use crate::problem::Refusal;
 use crate::source::IngestCounts;
 
 /// Combines the sharded decision counters with the rare errors.
@@ -39,15 +40,10 @@ pub struct Metrics {
     refused: Family<CheckLabels, Counter>,
     pub(crate) probes_waited: Counter,
     pub(crate) shed: Counter,
-    events: Family<EventOutcome, Counter>,
+    /// By `outcome`: `accepted`, `duplicate`, `queued`, `discarded`, or the error code of a rejected request.
+    events: Family<[(&'static str, &'static str); 1], Counter>,
     pub(crate) connections: Gauge,
     pub(crate) connections_refused: Counter,
-}
-
-/// `accepted`, `duplicate`, `queued`, `discarded`, or the error code of a rejected request.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct EventOutcome {
-    outcome: &'static str,
 }
 
 impl Metrics {
@@ -88,13 +84,21 @@ impl Metrics {
         self.counters.decided(transport, reason, latency);
     }
 
+    #[inline]
+    pub(crate) fn check_ended<T>(&self, transport: Transport, result: &Result<(Reason, T), Refusal>, latency: Duration) {
+        match result {
+            Ok((reason, _)) => self.check_decided(transport, *reason, latency),
+            Err(refusal) => self.check_refused(transport, refusal.code(), latency),
+        }
+    }
+
     pub(crate) fn check_refused(&self, transport: Transport, code: &'static str, latency: Duration) {
         self.refused.get_or_create(&CheckLabels { transport, reason: code }).inc();
         self.counters.observe_latency(latency);
     }
 
     pub(crate) fn events_ingested(&self, counts: IngestCounts) {
-        let count = |outcome, events: u32| self.events.get_or_create(&EventOutcome { outcome }).inc_by(events.into());
+        let count = |outcome, events: u32| self.events.get_or_create(&[("outcome", outcome)]).inc_by(events.into());
         count("accepted", counts.accepted);
         count("duplicate", counts.duplicates);
         count("queued", counts.queued);
@@ -102,6 +106,6 @@ impl Metrics {
     }
 
     pub(crate) fn events_refused(&self, code: &'static str) {
-        self.events.get_or_create(&EventOutcome { outcome: code }).inc();
+        self.events.get_or_create(&[("outcome", code)]).inc();
     }
 }

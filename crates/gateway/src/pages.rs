@@ -8,7 +8,7 @@ use serde::Serialize;
 use tidegate_check::ceil_ms;
 
 use crate::body::Body;
-use crate::check_service::{CheckService, SnapshotInfo};
+use crate::check_service::CheckService;
 use crate::problem::HttpResult;
 use crate::response::{JSON, of_type, respond};
 
@@ -39,22 +39,17 @@ pub(crate) fn live() -> Response<Body> {
 
 /// `/readyz`: 200 only while checks are decided, that is, while the snapshot is within its bound.
 pub(crate) fn ready(check_service: &CheckService) -> HttpResult {
-    let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
-    let mut response = json(snapshot_page(check_service, &info));
-    if !info.is_ready {
-        *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
-    }
-    Ok(response)
+    snapshot_page(check_service, StatusCode::SERVICE_UNAVAILABLE)
 }
 
 /// `/v1/snapshot`: the same data, whether ready or not.
 pub(crate) fn snapshot(check_service: &CheckService) -> HttpResult {
-    let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
-    Ok(json(snapshot_page(check_service, &info)))
+    snapshot_page(check_service, StatusCode::OK)
 }
 
-fn snapshot_page(check_service: &CheckService, info: &SnapshotInfo) -> Bytes {
-    to_json(&SnapshotPage {
+fn snapshot_page(check_service: &CheckService, if_unready: StatusCode) -> HttpResult {
+    let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
+    let page = to_json(&SnapshotPage {
         config_version: info.stamp.config_version,
         epoch: info.stamp.epoch,
         applied_index: info.stamp.applied_index,
@@ -64,7 +59,8 @@ fn snapshot_page(check_service: &CheckService, info: &SnapshotInfo) -> Bytes {
         ready: info.is_ready,
         why: if info.is_ready { None } else { check_service.source().unready_reason() },
         node: check_service.source().node(),
-    })
+    });
+    Ok(respond(if info.is_ready { StatusCode::OK } else { if_unready }, JSON, page))
 }
 
 /// `/openapi.json`.

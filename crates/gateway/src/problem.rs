@@ -45,6 +45,15 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
+    /// An invalid request, where no single field is at fault.
+    pub(crate) fn malformed(rule: impl Into<String>) -> Self {
+        Self::InvalidRequest { field: None, rule: rule.into() }
+    }
+
+    pub(crate) fn field(field: impl Into<String>, rule: impl Into<String>) -> Self {
+        Self::InvalidRequest { field: Some(field.into()), rule: rule.into() }
+    }
+
     /// Error code, HTTP status, gRPC status and title.
     fn mapping(&self) -> (&'static str, u16, Code, &'static str) {
         match self {

@@ -67,39 +67,27 @@ impl<'a> CheckOutcome<'a> {
     }
 }
 
-/// Why a check was not recorded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DropReason {
-    /// The product does not exist, or serves only registered devices.
-    UnknownDevice,
-    /// The check was new or changed, and the queue was full.
-    QueueFull,
-    /// The check was unchanged or will be discarded, and the queue was half full.
-    Backlog,
-    /// The sighting was malformed.
-    Invalid,
-    /// The check was recorded without some of its metrics.
-    InvalidMetric,
-}
-
-impl DropReason {
-    const ALL: [Self; 5] = [Self::UnknownDevice, Self::QueueFull, Self::Backlog, Self::Invalid, Self::InvalidMetric];
-
-    const fn label(self) -> &'static str {
-        match self {
-            Self::UnknownDevice => "unknown_device",
-            Self::QueueFull => "queue_full",
-            Self::Backlog => "backlog",
-            Self::Invalid => "invalid",
-            Self::InvalidMetric => "invalid_metric",
-        }
+tidegate_model::named_enum! {
+    /// Why a check was not recorded.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum DropReason {
+        /// The product does not exist, or serves only registered devices.
+        UnknownDevice = "unknown_device",
+        /// The check was new or changed, and the queue was full.
+        QueueFull = "queue_full",
+        /// The check was unchanged or will be discarded, and the queue was half full.
+        Backlog = "backlog",
+        /// The sighting was malformed.
+        Invalid = "invalid",
+        /// The check was recorded without some of its metrics.
+        InvalidMetric = "invalid_metric",
     }
 }
 
 impl Default for Sightings {
     fn default() -> Self {
         let dropped_by_label = Family::<_, Counter>::default();
-        let dropped = DropReason::ALL.map(|reason| dropped_by_label.get_or_create(&[("reason", reason.label())]).clone());
+        let dropped = DropReason::ALL.map(|reason| dropped_by_label.get_or_create(&[("reason", reason.as_str())]).clone());
         Self {
             recent: ArcSwap::default(),
             intervals: ArcSwap::default(),

@@ -122,11 +122,10 @@ impl Device<'_, '_> {
                 Ok(self.tagged(ddi::auto_confirm(&device, self.links())))
             }
             Resource::ConfirmationFeedback(id) => {
-                let confirmation = match Confirmation::read(self.http.body) {
+                let Confirmation { is_confirmed, details } = match Confirmation::read(self.http.body) {
                     Ok(confirmation) => confirmation,
                     Err(rule) => return Ok(malformed(&rule)),
                 };
-                let Confirmation { is_confirmed, details } = confirmation;
                 let result = self.register.change(|device| action::confirm(device, id, is_confirmed, &details)).await?;
                 Ok(self.feedback_response(&result))
             }

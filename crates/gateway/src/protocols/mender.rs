@@ -90,10 +90,11 @@ impl Device<'_, '_> {
     async fn handle(&self, resource: Resource) -> HttpResult {
         let ProtocolRequest { body, query, method, .. } = *self.http;
         let recent = ReadConsistency::Recent;
-        let handled = match resource {
+        let (latest, malformed) = (ReadConsistency::Linearizable, |rule: String| Ok(refused((StatusCode::BAD_REQUEST, &rule))));
+        match resource {
             Resource::Next => match mender::read_provides(body, query) {
-                Ok(provides) => Ok(self.update(recent, |basis, device| self.poll(basis, device, &provides)).await),
-                Err(rule) => Err(rule),
+                Ok(provides) => self.update(recent, |basis, device| self.poll(basis, device, &provides)).await,
+                Err(rule) => malformed(rule),
             },
             Resource::Inventory => match mender::read_inventory(body) {
                 Ok(pairs) => {
@@ -101,23 +102,20 @@ impl Device<'_, '_> {
                         state::set_attributes(device, &pairs, method == Method::PUT);
                         Ok((empty(StatusCode::OK), None))
                     };
-                    Ok(self.update(recent, store).await)
+                    self.update(recent, store).await
                 }
-                Err(rule) => Err(rule),
+                Err(rule) => malformed(rule),
             },
             Resource::Status(id) => match Status::read(body) {
-                Ok(status) => {
-                    Ok(self.update(ReadConsistency::Linearizable, |basis, it| self.status(basis, it, id, &status)).await)
-                }
-                Err(rule) => Err(rule),
+                Ok(status) => self.update(latest, |basis, it| self.status(basis, it, id, &status)).await,
+                Err(rule) => malformed(rule),
             },
             Resource::Log(id) => match mender::read_log(body) {
-                Ok(log) => Ok(self.update(ReadConsistency::Linearizable, |_, device| self.log(device, id, &log)).await),
-                Err(rule) => Err(rule),
+                Ok(log) => self.update(latest, |_, device| self.log(device, id, &log)).await,
+                Err(rule) => malformed(rule),
             },
-            Resource::Authentication => return Err(Refusal::NotFound),
-        };
-        handled.unwrap_or_else(|rule| Ok(refused((StatusCode::BAD_REQUEST, &rule))))
+            Resource::Authentication => Err(Refusal::NotFound),
+        }
     }
 
     /// Checks the session, lets `work` change the device's state, and stores that with compare-and-set.

@@ -28,6 +28,7 @@ pub(super) enum Trigger {
 }
 
 /// The state of a device after a decision.
+#[derive(Default)]
 pub(super) struct Reconciled {
     pub(super) device: DdiDevice,
     /// The requested action, if the device may read it. After a poll, one that it may only download.
@@ -86,13 +87,7 @@ impl Device<'_, '_> {
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
         let runs = || state.running_release(&self.product, &self.key);
         let request = ddi::check_request(catalog, product, self.key.as_str(), before, attributes, runs)?;
-        let mut after = Reconciled {
-            device: before.clone(),
-            deployment: None,
-            is_deferred: false,
-            needs_attributes: false,
-            check_within: None,
-        };
+        let mut after = Reconciled { device: before.clone(), ..Reconciled::default() };
         if let Trigger::Start(id) = trigger {
             action::restart(&mut after.device, id);
         }

@@ -114,6 +114,6 @@ pub async fn end_login(console: &Console, caller: Option<&Caller>) {
 fn redirect_uri(console: &Console, headers: &HeaderMap) -> String {
     match &console.options.url {
         Some(_) => format!("{}{CALLBACK}", console.options.link().trim_end_matches('/')),
-        None => format!("{}://{}{CALLBACK}", if console.options.has_tls { "https" } else { "http" }, header(headers, "host")),
+        None => format!("{}://{}{CALLBACK}", console.options.scheme(), header(headers, "host")),
     }
 }

@@ -18,6 +18,7 @@ pub use self::form::{Form, choices};
 pub use self::graph::{Node, layout};
 pub use self::table::{Cell, Table};
 pub use self::timeline::{TimelineChart, VERSION_TONES};
+use crate::params::link;
 use crate::text;
 pub use crate::tone::Tone;
 
@@ -123,6 +124,11 @@ impl Button {
 
     pub fn primary(self) -> Self {
         Self { is_primary: true, ..self }
+    }
+
+    /// A link to the preview of an action on a release.
+    pub fn action(label: &'static str, action: &str, release: &str) -> Self {
+        Self::link(label, release, link(&format!("/actions/{action}"), &[("release", release)]))
     }
 }
 

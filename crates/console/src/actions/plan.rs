@@ -88,7 +88,7 @@ pub fn instant(cx: &Context<'_>, field: &str, text: &str) -> Result<Option<Times
 
 /// Chooses a product.
 pub fn product<'a>(cx: &Context<'a>, form: &mut Form<'_>) -> Result<&'a Product> {
-    let id = form.select("product", "Product", &choices(None, cx.view.catalog.products().keys().map(ProductId::as_str)));
+    let id = form.product(cx, None);
     cx.product(&id).map_err(|_| RequestError::field("product", id, "must be an existing product. Its first release creates it."))
 }
 

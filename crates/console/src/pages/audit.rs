@@ -152,22 +152,9 @@ pub fn export(cx: &Context<'_>) -> Result<Reply> {
     Ok(download("audit.csv", stream::iter([Ok(header)]).chain(parts).boxed()))
 }
 
-/// The kind of an audit record. The stored format has only the text of its action.
-enum Record<'a> {
-    /// The reason for the action with the same request id.
-    Reason(&'a str),
-    Backup,
-    Other,
-}
-
-impl<'a> Record<'a> {
-    fn of(row: &'a AuditRow) -> Self {
-        match row.action.strip_prefix(Confirmation::REASON_PREFIX) {
-            Some(reason) => Self::Reason(reason),
-            None if row.action.starts_with(Admin::BACKUP_PREFIX) => Self::Backup,
-            None => Self::Other,
-        }
-    }
+/// The reason, if this record states that of the action with the same request id. The stored format has only the action's text.
+fn stated_reason(row: &AuditRow) -> Option<&str> {
+    row.action.strip_prefix(Confirmation::REASON_PREFIX)
 }
 
 /// Records before an index, and where the next read continues. A batch does not end between a reason and its action.
@@ -175,7 +162,7 @@ async fn read(admin: &Admin, caller: &Caller, before_index: Option<u64>, page_si
     let request = ListAuditRequest { before_index, page_size, consistency: Consistency::Local.into(), ..Default::default() };
     let mut page = admin.list_audit(caller, request).await?;
     let has_more = !page.next_page_token.is_empty();
-    page.rows.pop_if(|row| has_more && page_size > REASON_DISTANCE && matches!(Record::of(row), Record::Reason(_)));
+    page.rows.pop_if(|row| has_more && page_size > REASON_DISTANCE && stated_reason(row).is_some());
     let next = page.rows.last().map(|row| row.index).filter(|_| has_more);
     Ok((page.rows, next))
 }
@@ -185,7 +172,7 @@ fn with_reasons(rows: Vec<AuditRow>) -> Vec<AuditRow> {
     let mut merged: Vec<AuditRow> = Vec::new();
     for row in rows.into_iter().rev() {
         let is_its_action = |other: &&mut AuditRow| other.request_id == row.request_id && other.principal == row.principal;
-        if let Record::Reason(reason) = Record::of(&row)
+        if let Some(reason) = stated_reason(&row)
             && let Some(action) = merged.iter_mut().rev().find(is_its_action)
         {
             action.reason = Some(reason.to_owned());
@@ -211,7 +198,7 @@ fn result(row: &AuditRow) -> Badge {
         Some(audit_row::Result::ConfigVersion(_)) => Badge::new(Tone::Good, "Done"),
         Some(audit_row::Result::Refused(code)) => Badge::new(Tone::Bad, code),
         // Only the client knows whether it has written the file.
-        None if matches!(Record::of(row), Record::Backup) => Badge::new(Tone::Neutral, "Requested"),
+        None if row.action.starts_with(Admin::BACKUP_PREFIX) => Badge::new(Tone::Neutral, "Requested"),
         None => Badge::new(Tone::Neutral, "Started"),
     }
 }

@@ -68,14 +68,14 @@ fn node(cx: &Context<'_>, NodeProbe { member, status, .. }: &NodeProbe) -> Vec<C
         Ok(status) => status,
         Err(error) => {
             let since = member.away_since_ms.map(|at| format!("Last seen {}", cx.ago(Timestamp::from_millis(at))));
-            let state = Cell::badge(&Badge::new(Tone::Bad, "Unreachable")).note(since.unwrap_or_else(|| format!("It {error}")));
+            let state = Cell::state(Tone::Bad, "Unreachable").note(since.unwrap_or_else(|| format!("It {error}")));
             return [title, state].into_iter().chain(std::iter::repeat_with(Cell::default)).take(7).collect();
         }
     };
     let state = match (status.ready, status.is_drained) {
-        (false, _) => Cell::badge(&Badge::new(Tone::Bad, "Not ready")).note(&status.unready),
-        (true, true) => Cell::badge(&Badge::new(Tone::Warn, "Drained")),
-        (true, false) => Cell::badge(&Badge::new(Tone::Good, "Ready")),
+        (false, _) => Cell::state(Tone::Bad, "Not ready").note(&status.unready),
+        (true, true) => Cell::state(Tone::Warn, "Drained"),
+        (true, false) => Cell::state(Tone::Good, "Ready"),
     };
     let disk = status.disk_free_bytes.zip(status.disk_bytes).map(|(free, total)| {
         let tone = if status.is_disk_low { Tone::Bad } else { Tone::Info };

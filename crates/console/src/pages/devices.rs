@@ -102,7 +102,7 @@ impl Devices<'_> {
                 .link(device_link(product, key))
                 .note(format!("{product} / {cohort}"))
                 .selecting(self.may_write.then(|| name.clone())),
-            Cell::badge(&Badge::new(tone(*status), text::capitalized(status.as_str()))).note(error),
+            Cell::state(tone(*status), text::capitalized(status.as_str())).note(error),
             device.runs.as_ref().map_or_else(|| Cell::text(device.version.as_deref().unwrap_or("Unknown")), release_cell),
             Cell::short(device.seen_at.map_or_else(|| "Never".to_owned(), |at| cx.ago(at))),
             Cell::default().note(facts),
@@ -159,8 +159,7 @@ pub async fn matches(cx: &Context<'_>, filter: &str) -> Result<Vec<(ProductId, D
 fn query(cx: &Context<'_>, form: &mut Form<'_>) -> Result<Query> {
     let given = |value: String| Some(value).filter(|value| !value.is_empty());
     let text = form.text("q", "Key or any value", "", "");
-    let product =
-        given(form.select("product", "Product", &choices(Some("All"), cx.view.catalog.products().keys().map(|id| id.as_str()))));
+    let product = given(form.product(cx, Some("All")));
     let cohort = given(form.text("cohort", "Cohort", "", ""));
     let state = given(form.select("state", "State", &choices(Some("All"), DeviceStatus::ALL.map(DeviceStatus::as_str))));
     let version = given(form.text("version", "Version or release", "", ""));

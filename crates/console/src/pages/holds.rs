@@ -1,7 +1,7 @@
 //! The freezes, maintenance windows and other holds that operators have set.
 
 use tidegate_controller::scans::operator_holds;
-use tidegate_model::{Hold, HoldKind, HoldScope, ProductId};
+use tidegate_model::{Hold, HoldKind, HoldScope};
 use tidegate_planning::holds;
 
 use super::rollouts::List;
@@ -10,14 +10,13 @@ use crate::context::Context;
 use crate::params::link;
 use crate::response::Page;
 use crate::text::{self, flag};
-use crate::widgets::{Badge, Button, Cell, Form, Table, Tone, choices};
+use crate::widgets::{Button, Cell, Form, Table, Tone, choices};
 
 pub const COLUMNS: [&str; 5] = ["Applies to", "Kind", "Ends", "Reason", "Actions"];
 
 pub fn page(cx: &Context<'_>) -> Page {
     let mut filter = Form::new(cx.params);
-    let product =
-        filter.select("product", "Product", &choices(Some("All"), cx.view.catalog.products().keys().map(ProductId::as_str)));
+    let product = filter.product(cx, Some("All"));
     let kind = filter.select("kind", "Kind", &choices(Some("All"), HoldKind::ALL.map(HoldKind::as_str)));
     let mut found = current(cx, &product);
     found.retain(|hold| kind.is_empty() || hold.kind.as_str() == kind);
@@ -57,7 +56,7 @@ pub fn add(table: &mut Table, cx: &Context<'_>, hold: &Hold) {
         Cell::text(format!("{}: {}", hold.product, holds::audience(hold)))
             .link(href)
             .note(only.map(|only| format!("Only {only}")).unwrap_or_default()),
-        Cell::badge(&Badge::new(tone, text::capitalized(&hold.kind.as_str().replace('_', "-"))))
+        Cell::state(tone, text::capitalized(&hold.kind.as_str().replace('_', "-")))
             .note(hold.window.as_ref().map(holds::describe).unwrap_or_default()),
         Cell::text(hold.until.map_or_else(|| "When lifted".to_owned(), |at| cx.when(at))).note(starts.unwrap_or_default()),
         Cell::text(&hold.reason).note(&hold.author),

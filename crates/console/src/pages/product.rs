@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::limits::PAGE_ROWS;
 use crate::params::link;
 use crate::text;
-use crate::widgets::{Badge, Bar, Button, Cell, Table, Tone};
+use crate::widgets::{Bar, Button, Cell, Table, Tone};
 
 /// A row for each version in each cohort.
 pub fn cohorts(cx: &Context<'_>, product: &Product, census: &Census) -> Table {
@@ -40,7 +40,7 @@ pub fn cohorts(cx: &Context<'_>, product: &Product, census: &Census) -> Table {
         let place = cohort.map_or("No cohort", CohortId::as_str);
         let cells = [
             Cell::text(version).note(place),
-            Cell::badge(&Badge::new(Tone::Neutral, "Not published here")),
+            Cell::state(Tone::Neutral, "Not published here"),
             share_cell(Tone::Neutral, devices, total),
             Cell::default(),
             Cell::buttons(None),
@@ -104,7 +104,7 @@ fn buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<B
         summary::button(cx, release, Action::Resume, "Resume").filter(|_| state == RolloutState::Paused),
         summary::button(cx, release, Action::Promote, "Promote").filter(|_| has_other_cohort && state != RolloutState::Paused),
         summary::widen_button(cx, release),
-        Some(Button::link("Roll back", id, link("/actions/rollback", &[("release", id)]))),
+        Some(Button::action("Roll back", "rollback", id)),
     ];
     buttons.into_iter().flatten().collect()
 }

@@ -7,7 +7,7 @@ use super::summary::{self, ROLLOUT_COLUMNS};
 use crate::context::Context;
 use crate::response::Page;
 use crate::text::flag;
-use crate::widgets::{Button, Form, Table, choices};
+use crate::widgets::{Button, Form, Table};
 
 /// A table with a filter.
 #[derive(Template)]
@@ -26,8 +26,7 @@ pub fn new_release_button(cx: &Context<'_>) -> Vec<Button> {
 pub fn page(cx: &Context<'_>) -> Page {
     let mut filter = Form::new(cx.params);
     let part = filter.text("q", "Release name contains", "", "");
-    let product =
-        filter.select("product", "Product", &choices(Some("All"), cx.view.catalog.products().keys().map(|id| id.as_str())));
+    let product = filter.product(cx, Some("All"));
     let states = [
         ("", "All"),
         ("ACTIVE", "Active"),

@@ -84,7 +84,7 @@ pub fn button(cx: &Context<'_>, release: &Release, action: Action, label: &'stat
     let id = release.id.as_str();
     (cx.may_write() && lifecycle::step_of(&release.rollout, action) != Step::No).then(|| match action {
         Action::Pause => Button::pause(id),
-        _ => Button::link(label, id, link(&format!("/actions/{}", action.as_str()), &[("release", id)])), // All others have a preview.
+        _ => Button::action(label, action.as_str(), id), // All others have a preview.
     })
 }
 
@@ -92,7 +92,7 @@ pub fn button(cx: &Context<'_>, release: &Release, action: Action, label: &'stat
 pub fn widen_button(cx: &Context<'_>, release: &Release) -> Option<Button> {
     let (id, is_live) = (release.id.as_str(), release.next.is_none() && promotion::is_promotable(release));
     (cx.may_write() && is_live && promotion::is_targeted(&cx.view.catalog, release))
-        .then(|| Button::link("Promote to environment", id, link("/actions/widen", &[("release", id)])))
+        .then(|| Button::action("Promote to environment", "widen", id))
 }
 
 /// Promote, disable or enable, and recall.
@@ -106,7 +106,7 @@ pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bo
         widen_button(cx, release),
         button(cx, release, Action::Enable, "Enable").filter(|_| release.disabled),
         button(cx, release, Action::Disable, "Disable").filter(|_| !release.disabled && !is_withdrawn),
-        Some(Button::link("Recall", id, link("/actions/recall", &[("release", id)]))),
+        Some(Button::action("Recall", "recall", id)),
     ];
     buttons.into_iter().flatten().collect()
 }

@@ -2,6 +2,7 @@
 
 use askama::Template;
 
+use crate::context::Context;
 use crate::limits::CHOICES_MAX;
 use crate::params::Params;
 
@@ -52,7 +53,7 @@ impl<'a> Form<'a> {
     }
 
     pub fn text(&mut self, name: &str, label: &str, default: &str, hint: &'static str) -> String {
-        self.add(name, label, default, Field { kind: "text", hint, ..Field::default() }).trim().to_owned()
+        self.picker("text", name, label, default, hint)
     }
 
     /// A date and time, or with the `kind` `time`, a time of day.
@@ -63,6 +64,11 @@ impl<'a> Form<'a> {
     /// Folds the fields that follow away, until one has a value or an error.
     pub fn more_options(&mut self) {
         self.has_optional = true;
+    }
+
+    /// A choice of the products, after the choice of `none`.
+    pub fn product(&mut self, cx: &Context<'_>, none: Option<&str>) -> String {
+        self.select("product", "Product", &choices(none, cx.view.catalog.products().keys().map(|id| id.as_str())))
     }
 
     fn shows_optional(&self) -> bool {

@@ -8,6 +8,7 @@ use super::{Badge, Bar, Button, Html};
 use crate::context::Context;
 use crate::limits::PAGE_ROWS;
 use crate::text;
+use crate::tone::Tone;
 
 #[derive(Default, Template)]
 #[template(path = "widgets/table.html")]
@@ -110,6 +111,10 @@ impl Cell {
 
     pub fn badge(badge: &Badge) -> Self {
         Self::widget("", badge)
+    }
+
+    pub fn state(tone: Tone, label: impl Into<String>) -> Self {
+        Self::badge(&Badge::new(tone, label))
     }
 
     pub fn bar(bar: &Bar) -> Self {

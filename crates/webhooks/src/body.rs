@@ -5,6 +5,7 @@ use tidegate_controller::status::Status;
 use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{Digest, Timestamp};
 use tidegate_platform::escape;
+use tidegate_proto::admin::v1::RecordedEvent;
 use tidegate_proto::device::v1::InstallEvent;
 
 use crate::event::RolloutEvent;
@@ -70,15 +71,21 @@ impl Message {
         Self { id, kind: event.as_str(), subject: release.id.to_string(), at, body }
     }
 
-    /// The message for the install events at positions `first` to `last`, each a JSON object.
+    /// The message for the install events at positions `first` to `last`.
     #[must_use]
-    pub fn of_devices(webhook: &Webhook, source: &Source, (first, last): (u64, u64), at: Timestamp, events: &[String]) -> Self {
+    pub fn of_devices(
+        webhook: &Webhook,
+        source: &Source,
+        (first, last): (u64, u64),
+        at: Timestamp,
+        events: &[RecordedEvent],
+    ) -> Self {
         let id = format!("{}-events-{first}-{last}", source.epoch);
         let body = match webhook.format {
             Format::Text => text(&format!("devices sent {} reports", events.len())),
             Format::CloudEvent => cloud_event(source, &id, DEVICE_EVENTS, "devices", at, |out| {
                 json::open(out, "events");
-                json::list(out, events, |out, event| out.push_str(event));
+                json::list(out, events, tidegate_events::write_event_json);
             }),
         };
         Self { id, kind: DEVICE_EVENTS, subject: "devices".to_owned(), at, body }

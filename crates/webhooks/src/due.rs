@@ -1,13 +1,12 @@
 //! Finds a receiver's pending messages, in the catalog's changes and the event archive.
 
 use tidegate_controller::status::Statuses;
+use tidegate_events::Page;
 use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
-use tidegate_events::{Page, write_event_json};
 use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp};
-use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
+use tidegate_proto::admin::v1::EventFilter;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
-use tidegate_proto::types::v1::change;
 use tidegate_replica::journal::is_omitted;
 use tidegate_replica::limits::HISTORY_SCAN_MAX;
 use tidegate_replica::{RequestError, Result};
@@ -32,16 +31,6 @@ struct Version {
 }
 
 impl Dispatcher {
-    /// The initial position of a new receiver.
-    pub(super) fn initial_state(&self, id: &str, config_version: u64) -> Result<WebhookState> {
-        Ok(WebhookState {
-            id: id.to_owned(),
-            config_version,
-            event_position: self.events.newest_position()?,
-            ..WebhookState::default()
-        })
-    }
-
     /// The next messages. The position also advances past what the receiver has not subscribed to.
     pub(super) async fn pending(&self, webhook: &Webhook, state: &WebhookState) -> Result<Due> {
         let (config_version, event_position) = (state.config_version, state.event_position);
@@ -111,12 +100,8 @@ impl Dispatcher {
             if former.is_none() && is_omitted {
                 return Ok(None);
             }
-            let former = match former.and_then(|row| row.change).and_then(|change| change.kind) {
-                Some(change::Kind::Put(object)) => Object::try_from(object).ok(),
-                Some(change::Kind::Remove(_)) | None => None,
-            };
-            let former = match former {
-                Some(Object::Release(stored)) => Some(stored.body.clone()),
+            let former = match former.and_then(|row| CatalogChange::try_from(row.change?).ok()) {
+                Some(CatalogChange::Put(Object::Release(stored))) => Some(stored.body.clone()),
                 _ => None, // Deleted earlier, or created at this version.
             };
             Ok(Some(Version { at, former }))
@@ -166,15 +151,8 @@ impl Dispatcher {
         due.event_position = next;
         if let (Some(first), Some(last)) = (events.first(), events.last()) {
             let (positions, at) = ((first.position, last.position), Timestamp::from_millis(last.taken_in_at_ms));
-            let events: Vec<String> = events.iter().map(event_to_json).collect();
             due.messages.push(Message::of_devices(webhook, source, positions, at, &events));
         }
         Ok(())
     }
-}
-
-fn event_to_json(event: &RecordedEvent) -> String {
-    let mut json = String::new();
-    write_event_json(&mut json, event);
-    json
 }

@@ -3,57 +3,29 @@
 use tidegate_controller::status::{Cause, Status};
 use tidegate_model::RolloutState;
 
-/// An event that receivers can subscribe to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RolloutEvent {
-    Published,
-    /// The next stage opened.
-    Advanced,
-    ApprovalWanted,
-    /// Too little is known for the stage to pass: the gate is inconclusive, or the rollout is held for a new cause.
-    Held,
-    /// It is no longer held, and no other event says so.
-    Continued,
-    /// The gate failed and paused the rollout.
-    Failed,
-    /// An operator paused it.
-    Paused,
-    Resumed,
-    Completed,
-    Withdrawn,
+tidegate_model::named_enum! {
+    /// An event that receivers can subscribe to, with its name in webhook files and messages.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum RolloutEvent {
+        Published = "rollout.published",
+        /// The next stage opened.
+        Advanced = "rollout.advanced",
+        ApprovalWanted = "rollout.approval_wanted",
+        /// Too little is known for the stage to pass: the gate is inconclusive, or the rollout is held for a new cause.
+        Held = "rollout.held",
+        /// It is no longer held, and no other event says so.
+        Continued = "rollout.continued",
+        /// The gate failed and paused the rollout.
+        Failed = "rollout.failed",
+        /// An operator paused it.
+        Paused = "rollout.paused",
+        Resumed = "rollout.resumed",
+        Completed = "rollout.completed",
+        Withdrawn = "rollout.withdrawn",
+    }
 }
 
 impl RolloutEvent {
-    pub const ALL: [Self; 10] = [
-        Self::Published,
-        Self::Advanced,
-        Self::ApprovalWanted,
-        Self::Held,
-        Self::Continued,
-        Self::Failed,
-        Self::Paused,
-        Self::Resumed,
-        Self::Completed,
-        Self::Withdrawn,
-    ];
-
-    /// The name in webhook files and messages.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Published => "rollout.published",
-            Self::Advanced => "rollout.advanced",
-            Self::ApprovalWanted => "rollout.approval_wanted",
-            Self::Held => "rollout.held",
-            Self::Continued => "rollout.continued",
-            Self::Failed => "rollout.failed",
-            Self::Paused => "rollout.paused",
-            Self::Resumed => "rollout.resumed",
-            Self::Completed => "rollout.completed",
-            Self::Withdrawn => "rollout.withdrawn",
-        }
-    }
-
     /// The text that follows the release's name.
     pub(crate) const fn summary(self) -> &'static str {
         match self {

@@ -128,28 +128,25 @@ fn webhook(raw: RawWebhook) -> Result<Webhook, String> {
     let origin = endpoint.origin().parse().map_err(|_| invalid)?;
     let secret = Secret::parse(&secret)
         .ok_or("secret: must be whsec_ and 24 to 64 bytes in base64, as in: echo whsec_$(openssl rand -base64 32)")?;
-    let has_audit_head = events.iter().flatten().any(|name| name == AUDIT_HEAD);
-    let (events, has_device_events) = subscriptions(events.as_deref())?;
+    let has = |wanted: &str| events.iter().flatten().any(|name| name == wanted);
+    let (has_audit_head, has_device_events) = (has(AUDIT_HEAD), has(DEVICE_EVENTS));
+    let events = subscriptions(events.as_deref())?;
     Ok(Webhook { id, origin, endpoint, events, has_audit_head, has_device_events, product, format, secret })
 }
 
 /// The subscribed events; by default all rollout events.
-fn subscriptions(names: Option<&[String]>) -> Result<(Vec<RolloutEvent>, bool), String> {
-    let Some(names) = names else { return Ok((RolloutEvent::ALL.into(), false)) };
-    let (mut events, mut has_device_events) = (Vec::new(), false);
+fn subscriptions(names: Option<&[String]>) -> Result<Vec<RolloutEvent>, String> {
+    let Some(names) = names else { return Ok(RolloutEvent::ALL.into()) };
+    let mut events = Vec::new();
     for name in names {
         match name.as_str() {
             "rollout.*" => events.extend(RolloutEvent::ALL),
-            AUDIT_HEAD => {}
-            DEVICE_EVENTS => has_device_events = true,
-            name => match RolloutEvent::ALL.into_iter().find(|event| event.as_str() == name) {
+            AUDIT_HEAD | DEVICE_EVENTS => {}
+            name => match RolloutEvent::parse(name) {
                 Some(found) => events.push(found),
                 None => {
-                    let known: Vec<&str> = RolloutEvent::ALL.into_iter().map(RolloutEvent::as_str).collect();
-                    return Err(format!(
-                        "events: {name:?} must be one of rollout.*, {}, {DEVICE_EVENTS}, {AUDIT_HEAD}",
-                        known.join(", ")
-                    ));
+                    let known = RolloutEvent::ALL.map(RolloutEvent::as_str).join(", ");
+                    return Err(format!("events: {name:?} must be one of rollout.*, {known}, {DEVICE_EVENTS}, {AUDIT_HEAD}"));
                 }
             },
         }
@@ -157,7 +154,7 @@ fn subscriptions(names: Option<&[String]>) -> Result<(Vec<RolloutEvent>, bool), 
     if names.is_empty() {
         return Err("events: must name at least one".to_owned());
     }
-    Ok((events, has_device_events))
+    Ok(events)
 }
 
 #[cfg(test)]

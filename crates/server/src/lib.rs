@@ -9,6 +9,7 @@ pub mod config;
 mod event_group;
 mod failure;
 mod fleet_metrics;
+mod gauges;
 mod launcher;
 pub mod limits;
 mod metrics;

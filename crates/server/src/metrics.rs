@@ -16,8 +16,8 @@ use tidegate_machine::State;
 use tidegate_payloads::{FileMetrics, Payloads};
 use tidegate_replica::Replica;
 
-use crate::fleet_metrics::FleetMetrics;
-use crate::rollout_metrics::RolloutMetrics;
+use crate::gauges::Gauges;
+use crate::{fleet_metrics, rollout_metrics};
 
 /// Name, help text and value.
 type Definition = (&'static str, &'static str, fn(&Sample<'_>) -> u64);
@@ -103,8 +103,7 @@ pub(crate) struct Metrics {
     /// In the order of [`COUNTERS`], then [`GAUGES`].
     values: Vec<Gauge>,
     staleness: Gauge<f64, AtomicU64>,
-    rollouts: RolloutMetrics,
-    fleet: FleetMetrics,
+    gauges: Gauges,
     expiries: Family<[(&'static str, String); 2], Gauge>,
     files: FileMetrics,
 }
@@ -119,9 +118,9 @@ impl Metrics {
         for (&(name, help, _), value) in GAUGES.iter().zip(&values[COUNTERS.len()..]) {
             registry.register(name, help, value.clone());
         }
-        let (rollouts, fleet, staleness) = (RolloutMetrics::default(), FleetMetrics::default(), Gauge::default());
-        registry.register_collector(Box::new(rollouts.clone()));
-        registry.register_collector(Box::new(fleet.clone()));
+        let (gauges, staleness) = (Gauges::default(), Gauge::default());
+        gauges.set(rollout_metrics::gauges(&[], 0).into_iter().chain(fleet_metrics::sample(Vec::new())));
+        registry.register_collector(Box::new(gauges.clone()));
         registry.register("tidegate_staleness_seconds", "Proven age of the snapshot; -1 if unknown", staleness.clone());
         let expiries = Family::default();
         registry.register(
@@ -129,14 +128,15 @@ impl Metrics {
             "Unix time at which a product's TUF metadata expires, by role",
             expiries.clone(),
         );
-        Self { expiries, values, staleness, rollouts, fleet, files: FileMetrics::register(registry) }
+        Self { expiries, values, staleness, gauges, files: FileMetrics::register(registry) }
     }
 
     /// Samples all values. Called about once per second.
     pub(crate) fn refresh(&self, replica: &Replica, events: &Events, payloads: &Payloads, backups: &Backups) {
         let state = &replica.snapshots.load().state;
-        self.rollouts.refresh(state.catalog(), &events.statuses(state, replica.now()));
-        self.fleet.refresh(events.fleet_usage());
+        let releases = state.catalog().releases().values().map(|stored| &stored.body);
+        let rollouts = rollout_metrics::sample(releases, &events.statuses(state, replica.now()));
+        self.gauges.set(rollouts.into_iter().chain(fleet_metrics::sample(events.fleet_usage())));
         self.files.refresh(payloads);
         self.expiries.clear();
         for (product, trust) in &state.trust().products {

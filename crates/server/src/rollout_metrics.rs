@@ -1,34 +1,27 @@
 //! Metrics of rollouts in progress. Product, cohort and release ids are safe as labels: only operators create them, and the
 //! number of rollouts with their own series is bounded. The totals cover all rollouts.
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
-
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::MetricType;
 use tidegate_controller::status::{Cause, State, Status, Statuses};
-use tidegate_model::{Catalog, HeldCause, Outcomes, Release, RolloutState};
+use tidegate_model::{HeldCause, Outcomes, Release, RolloutState};
 
+use crate::gauges::{Sampled, Series};
 use crate::limits::ROLLOUTS_MEASURED_MAX;
 
 const STATES: [RolloutState; 2] = [RolloutState::Active, RolloutState::Paused];
 
-/// Why a rollout needs an operator, most urgent first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Attention {
-    GateFailed,
-    Held,
-    /// It is inconclusive, or awaits approval.
-    Waiting,
-    None,
+tidegate_model::named_enum! {
+    /// Why a rollout needs an operator, most urgent first.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    enum Attention {
+        GateFailed = "gate_failed",
+        Held = "held",
+        /// It is inconclusive, or awaits approval.
+        Waiting = "waiting",
+        None = "none",
+    }
 }
 
 impl Attention {
-    const LABELS: [(Self, &str); 4] =
-        [(Self::GateFailed, "gate_failed"), (Self::Held, "held"), (Self::Waiting, "waiting"), (Self::None, "none")];
-
     fn of(status: &Status<'_>) -> Self {
         if status.has(Cause::GateFailed) {
             Self::GateFailed
@@ -42,169 +35,89 @@ impl Attention {
     }
 }
 
-/// The result of one refresh.
-#[derive(Debug, Default)]
-struct Samples {
-    listed: Vec<Sample>,
-    unlisted: BTreeMap<Attention, u64>,
-    by_state: BTreeMap<&'static str, u64>,
-    by_status: BTreeMap<State, u64>,
-    held: BTreeMap<HeldCause, u64>,
-    gate_failed: u64,
-    failing: u64,
+/// Samples the rollouts in progress.
+pub(crate) fn sample<'a>(releases: impl Iterator<Item = &'a Release>, statuses: &Statuses) -> Vec<Sampled> {
+    let mut failing = 0;
+    let releases = releases.inspect(|release| failing += u64::from(statuses.is_failing(release)));
+    let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state) || release.rollout.held().is_some());
+    let mut ranked: Vec<_> = in_progress.map(|release| statuses.of(release, None)).collect();
+    ranked.sort_by_cached_key(|status| (Attention::of(status), status.is_offered()));
+    gauges(&ranked, failing)
 }
 
-/// The latest sample of one rollout.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Sample {
-    labels: [(&'static str, String); 3],
-    stage: u64,
-    has_gate_failed: bool,
-    held: Option<HeldCause>,
-    status: &'static str,
-    state: State,
-    cause: Cause,
-    is_offered: bool,
-    outcomes: Outcomes,
+/// The gauges of these rollouts, of which the first have series of their own, and of so many `failing` releases.
+pub(crate) fn gauges(ranked: &[Status<'_>], failing: u64) -> Vec<Sampled> {
+    let (listed, unlisted) = ranked.split_at(ranked.len().min(ROLLOUTS_MEASURED_MAX));
+    let gate_failed = ranked.iter().filter(|status| status.has(Cause::GateFailed)).count() as u64;
+    let by_state = totals("state", &STATES.map(RolloutState::as_str), ranked, |it| Some(it.release.rollout.state.as_str()));
+    let states = [State::Scheduled, State::Running, State::Waiting, State::Held, State::Blocked, State::Paused];
+    let by_status = totals("state", &states.map(State::as_str), ranked, |it| Some(it.state().as_str()));
+    let held = totals("cause", &HeldCause::ALL.map(HeldCause::as_str), ranked, held_cause);
+    let unlisted = totals("attention", &Attention::ALL.map(Attention::as_str), unlisted, |it| Some(Attention::of(it).as_str()));
+    let mut gauges = vec![
+        ("tidegate_rollouts_gate_failed", "Rollouts that are paused because their gate failed", vec![(vec![], gate_failed)]),
+        (
+            "tidegate_releases_failing",
+            "Completed releases on which devices fail, and that no gate can stop",
+            vec![(vec![], failing)],
+        ),
+        ("tidegate_rollouts", "Rollouts in progress", by_state),
+        ("tidegate_rollouts_by_status", "Rollouts in progress, by the state of their status", by_status),
+        ("tidegate_rollouts_held", "Rollouts that cannot progress", held),
+        ("tidegate_rollouts_unlisted", "Rollouts in progress that have no series of their own", unlisted),
+    ];
+    gauges.extend(PER_ROLLOUT.map(|(name, help, read)| (name, help, listed.iter().flat_map(read).collect())));
+    gauges
 }
 
-impl Sample {
-    fn labels_with(&self, name: &'static str, value: &str) -> Vec<(&'static str, String)> {
-        self.labels.iter().cloned().chain([(name, value.to_owned())]).collect()
-    }
+/// Name, help text and the series of one rollout.
+type Definition = (&'static str, &'static str, fn(&Status<'_>) -> Vec<Series>);
+
+const PER_ROLLOUT: [Definition; 7] = [
+    ("tidegate_rollout_stage", "Stage of a rollout in progress, counted from 1", |it| {
+        vec![series(it, &[], u64::from(it.release.rollout.stage_index) + 1)]
+    }),
+    ("tidegate_rollout_gate_failed", "1 while a rollout is paused because its gate failed", |it| {
+        vec![series(it, &[], it.has(Cause::GateFailed).into())]
+    }),
+    ("tidegate_rollout_offered", "1 while the devices that a rollout admits are offered it", |it| {
+        vec![series(it, &[], it.is_offered().into())]
+    }),
+    ("tidegate_rollout_state", "1 for the state of a rollout in progress, with its cause", |it| {
+        vec![series(it, &[("state", it.state().as_str()), ("cause", it.cause().as_str())], 1)]
+    }),
+    ("tidegate_rollout_status", "1 for the current status of a rollout in progress", |it| {
+        vec![series(it, &[("status", it.sub_status().map_or(it.release.rollout.state.as_str(), |phase| phase.as_str()))], 1)]
+    }),
+    ("tidegate_rollout_held", "1 while a rollout cannot progress, with the cause", |it| {
+        Vec::from_iter(held_cause(it).map(|cause| series(it, &[("cause", cause)], 1)))
+    }),
+    ("tidegate_rollout_devices", "Devices that tried the release of a rollout in progress, by latest outcome", |it| {
+        let Outcomes { succeeded, failed, rolled_back, running, .. } = it.counts.total.unwrap_or_default();
+        let counts =
+            [("failed", failed - rolled_back), ("rolled_back", rolled_back), ("succeeded", succeeded), ("under_way", running)];
+        counts.map(|(outcome, count)| series(it, &[("outcome", outcome)], count)).into()
+    }),
+];
+
+/// Counts rollouts by the value of a label. Every series is always present, so that queries need no default.
+fn totals(
+    label: &'static str,
+    values: &[&str],
+    rollouts: &[Status<'_>],
+    of: fn(&Status<'_>) -> Option<&'static str>,
+) -> Vec<Series> {
+    let count = |value| rollouts.iter().filter(|status| of(status) == Some(value)).count() as u64;
+    values.iter().map(|&value| (vec![(label, value.to_owned())], count(value))).collect()
 }
 
-/// Collects the latest samples. Clones share them.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RolloutMetrics(Arc<Mutex<Arc<Samples>>>);
-
-impl RolloutMetrics {
-    /// Samples the rollouts in progress.
-    pub(crate) fn refresh(&self, catalog: &Catalog, statuses: &Statuses) {
-        let samples = Samples::of(catalog.releases().values().map(|stored| &stored.body), statuses);
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(samples);
-    }
+fn series(Status { release, .. }: &Status<'_>, labels: &[(&'static str, &str)], value: u64) -> Series {
+    let own = [("product", release.product.as_str()), ("cohort", release.cohort.as_str()), ("release", release.id.as_str())];
+    (own.iter().chain(labels).map(|&(name, text)| (name, text.to_owned())).collect(), value)
 }
 
-impl Samples {
-    fn of<'a>(releases: impl Iterator<Item = &'a Release>, statuses: &Statuses) -> Self {
-        let mut failing = 0;
-        let releases = releases.inspect(|release| failing += u64::from(statuses.is_failing(release)));
-        let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state) || release.rollout.held().is_some());
-        let mut ranked: Vec<_> =
-            in_progress.map(|release| statuses.of(release, None)).map(|status| (Attention::of(&status), status)).collect();
-        ranked.sort_by_key(|(attention, status)| (*attention, status.is_offered()));
-        let mut samples = Self { failing, ..Self::default() };
-        for (attention, status) in ranked {
-            *samples.by_status.entry(status.state()).or_default() += 1;
-            *samples.by_state.entry(status.release.rollout.state.as_str()).or_default() += 1;
-            samples.gate_failed += u64::from(status.has(Cause::GateFailed));
-            if let Some(held) = &status.held {
-                *samples.held.entry(held.cause).or_default() += 1;
-            }
-            if samples.listed.len() < ROLLOUTS_MEASURED_MAX {
-                samples.listed.push(sample(&status));
-            } else {
-                *samples.unlisted.entry(attention).or_default() += 1;
-            }
-        }
-        samples
-    }
-
-    /// Every series is always present, so that queries need no default.
-    fn encode_totals(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Rollouts that are paused because their gate failed";
-        encoder
-            .encode_descriptor("tidegate_rollouts_gate_failed", help, None, MetricType::Gauge)?
-            .encode_gauge(&self.gate_failed)?;
-        let help = "Completed releases on which devices fail, and that no gate can stop";
-        encoder.encode_descriptor("tidegate_releases_failing", help, None, MetricType::Gauge)?.encode_gauge(&self.failing)?;
-        let mut family = |name: &str, help: &str, label: &str, counts: &[(&str, Option<&u64>)]| {
-            let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-            counts
-                .iter()
-                .try_for_each(|(value, count)| metric.encode_family(&[(label, *value)])?.encode_gauge(count.unwrap_or(&0)))
-        };
-        let by_state = STATES.map(|state| (state.as_str(), self.by_state.get(state.as_str())));
-        family("tidegate_rollouts", "Rollouts in progress", "state", &by_state)?;
-        let states = [State::Scheduled, State::Running, State::Waiting, State::Held, State::Blocked, State::Paused];
-        let by_status = states.map(|state| (state.as_str(), self.by_status.get(&state)));
-        family("tidegate_rollouts_by_status", "Rollouts in progress, by the state of their status", "state", &by_status)?;
-        let held = HeldCause::ALL.map(|cause| (cause.as_str(), self.held.get(&cause)));
-        family("tidegate_rollouts_held", "Rollouts that cannot progress", "cause", &held)?;
-        let unlisted = Attention::LABELS.map(|(attention, label)| (label, self.unlisted.get(&attention)));
-        family("tidegate_rollouts_unlisted", "Rollouts in progress that have no series of their own", "attention", &unlisted)
-    }
-}
-
-fn sample(status: &Status<'_>) -> Sample {
-    let release = status.release;
-    Sample {
-        labels: [
-            ("product", release.product.to_string()),
-            ("cohort", release.cohort.to_string()),
-            ("release", release.id.to_string()),
-        ],
-        stage: u64::from(release.rollout.stage_index) + 1,
-        has_gate_failed: status.has(Cause::GateFailed),
-        held: status.held.as_ref().map(|held| held.cause),
-        status: status.sub_status().map_or(release.rollout.state.as_str(), |phase| phase.as_str()),
-        state: status.state(),
-        cause: status.cause(),
-        is_offered: status.is_offered(),
-        outcomes: status.counts.total.unwrap_or_default(),
-    }
-}
-
-impl Collector for RolloutMetrics {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let latest = Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner));
-        latest.encode_totals(&mut encoder)?;
-        let samples = &latest.listed;
-        let mut gauge = |name: &str, help: &str, of: &dyn Fn(&Sample) -> u64| {
-            let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-            samples.iter().try_for_each(|sample| metric.encode_family(&sample.labels)?.encode_gauge(&of(sample)))
-        };
-        gauge("tidegate_rollout_stage", "Stage of a rollout in progress, counted from 1", &|sample| sample.stage)?;
-        gauge("tidegate_rollout_gate_failed", "1 while a rollout is paused because its gate failed", &|sample| {
-            u64::from(sample.has_gate_failed)
-        })?;
-        gauge("tidegate_rollout_offered", "1 while the devices that a rollout admits are offered it", &|sample| {
-            u64::from(sample.is_offered)
-        })?;
-        let help = "1 for the state of a rollout in progress, with its cause";
-        let mut state = encoder.encode_descriptor("tidegate_rollout_state", help, None, MetricType::Gauge)?;
-        for sample in samples {
-            let mut labels = sample.labels_with("state", sample.state.as_str());
-            labels.push(("cause", sample.cause.as_str().to_owned()));
-            state.encode_family(&labels)?.encode_gauge(&1_u64)?;
-        }
-        let help = "1 for the current status of a rollout in progress";
-        let mut status = encoder.encode_descriptor("tidegate_rollout_status", help, None, MetricType::Gauge)?;
-        for sample in samples {
-            status.encode_family(&sample.labels_with("status", sample.status))?.encode_gauge(&1_u64)?;
-        }
-        let help = "1 while a rollout cannot progress, with the cause";
-        let mut held = encoder.encode_descriptor("tidegate_rollout_held", help, None, MetricType::Gauge)?;
-        for (sample, cause) in samples.iter().filter_map(|sample| Some((sample, sample.held?))) {
-            held.encode_family(&sample.labels_with("cause", cause.as_str()))?.encode_gauge(&1_u64)?;
-        }
-        let help = "Devices that tried the release of a rollout in progress, by latest outcome";
-        let mut devices = encoder.encode_descriptor("tidegate_rollout_devices", help, None, MetricType::Gauge)?;
-        for sample in samples {
-            let Outcomes { succeeded, failed, rolled_back, running, .. } = sample.outcomes;
-            let counts = [
-                ("failed", failed - rolled_back),
-                ("rolled_back", rolled_back),
-                ("succeeded", succeeded),
-                ("under_way", running),
-            ];
-            for (outcome, count) in counts {
-                devices.encode_family(&sample.labels_with("outcome", outcome))?.encode_gauge(&count)?;
-            }
-        }
-        Ok(())
-    }
+fn held_cause(status: &Status<'_>) -> Option<&'static str> {
+    status.held.as_ref().map(|held| held.cause.as_str())
 }
 
 #[cfg(test)]
@@ -214,7 +127,7 @@ mod tests {
 
     use prometheus_client::registry::Registry;
     use tidegate_model::{
-        BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, Timestamp, Urgency,
+        BundleId, Catalog, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, Timestamp, Urgency,
     };
 
     use super::*;
@@ -251,9 +164,10 @@ mod tests {
         rollouts.push(Rollout { state: RolloutState::Paused, gate_failed: true, ..Rollout::draft() });
         let releases: Vec<Release> = rollouts.into_iter().enumerate().map(|(number, rollout)| release(number, rollout)).collect();
         let statuses = Statuses::of_catalog(Catalog::default(), Default::default(), Timestamp::from_secs(1));
-        let samples = Samples::of(releases.iter(), &statuses);
+        let gauges = crate::gauges::Gauges::default();
+        gauges.set(sample(releases.iter(), &statuses));
         let (mut registry, mut page) = (Registry::default(), String::new());
-        registry.register_collector(Box::new(RolloutMetrics(Arc::new(Mutex::new(Arc::new(samples))))));
+        registry.register_collector(Box::new(gauges));
         prometheus_client::encoding::text::encode(&mut page, &registry).unwrap();
         page
     }

@@ -11,9 +11,7 @@ use crate::config::{Config, Fragment, Problem, Tls, TlsFiles};
 
 /// The settings of the listeners that have TLS.
 pub(crate) fn tls_listeners(tls: &Tls) -> Vec<ListenerTls> {
-    let all =
-        [("device", &tls.device), ("admin", &tls.admin), ("peer", &tls.peer), ("status", &tls.status), ("console", &tls.console)];
-    all.into_iter().filter_map(|(name, files)| Some(listener_tls(name, files.as_ref()?, tls))).collect()
+    tls.all().into_iter().filter_map(|(name, files)| Some(listener_tls(name, files.as_ref()?, tls))).collect()
 }
 
 /// The CAs of device certificates, if the node accepts any.

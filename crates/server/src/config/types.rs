@@ -120,11 +120,30 @@ pub struct Tls {
     pub device_proxy_ca: Option<PathBuf>,
 }
 
+impl Listen {
+    /// Each listener's name and address.
+    pub(crate) fn all(&self) -> [(&'static str, Option<SocketAddr>); 5] {
+        let Self { device, admin, peer, status, console } = *self;
+        [("device", Some(device)), ("admin", Some(admin)), ("peer", Some(peer)), ("status", status), ("console", console)]
+    }
+}
+
 impl Tls {
     /// With `tls.auto`: the node's certificate chain and key, in its data directory.
     pub const AUTO_CERTIFICATE: &str = "tls/node.pem";
     /// Likewise the CAs of its peers.
     pub const AUTO_PEER_CAS: &str = "tls/peer-ca.pem";
+
+    /// Each listener's name and files, in the order of [`Listen::all`].
+    pub(crate) fn all(&self) -> [(&'static str, &Option<TlsFiles>); 5] {
+        [
+            ("device", &self.device),
+            ("admin", &self.admin),
+            ("peer", &self.peer),
+            ("status", &self.status),
+            ("console", &self.console),
+        ]
+    }
 }
 
 /// PEM files of one listener.

@@ -74,8 +74,20 @@ impl Validator<'_> {
         self.get(key, |raw| value::path(raw, home))
     }
 
-    fn limit(&mut self, key: &str, max: u64) -> Option<usize> {
-        self.require(key, |raw| value::number(raw, 1, max)).map(|n| usize::try_from(n).expect("bounds fit usize"))
+    /// Reads a group of settings. Returns `None` if one of them has a problem.
+    fn group<T>(&mut self, read: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        let before = self.problems.len();
+        Some(read(self)).filter(|_| self.problems.len() == before)
+    }
+
+    /// For a [`group`](Self::group): an invalid value reads as zero.
+    fn duration(&mut self, key: &str) -> Duration {
+        self.require(key, value::duration).unwrap_or_default()
+    }
+
+    /// Likewise.
+    fn number<T: TryFrom<u64> + Default>(&mut self, key: &str, min: u64, max: u64) -> T {
+        self.require(key, |raw| value::number(raw, min, max)).and_then(|number| number.try_into().ok()).unwrap_or_default()
     }
 
     fn config(&mut self) -> Option<Config> {
@@ -92,9 +104,9 @@ impl Validator<'_> {
         let is_auth_required = self.require("auth.required", value::switch);
         let tls = self.tls(data_dir.as_deref());
         let listen = self.listen(node);
-        let limits = self.limits();
-        let timing = self.timing();
-        let retention = self.retention();
+        let limits = self.group(Self::limits);
+        let timing = self.group(Self::timing);
+        let retention = self.group(Self::retention);
         let event_archive = self.event_archive();
         let erasure_delay = self.require("storage.erasure_delay", |raw| value::duration_within(raw, CONFIG_ERASURE_DELAY_MAX));
         let fleet_cache_bytes = self.require("storage.fleet_cache_bytes", |raw| value::number(raw, 64 << 10, 1 << 40));
@@ -163,20 +175,14 @@ impl Validator<'_> {
         let status = self.get("listen.status", value::socket_address);
         let console = self.get("listen.console", value::socket_address);
         let listen = Listen { device: device?, admin: admin?, peer: peer?, status, console };
-        let mut taken = vec![("listen.device", listen.device)];
-        let others = [
-            ("listen.admin", Some(listen.admin)),
-            ("listen.peer", Some(listen.peer)),
-            ("listen.status", status),
-            ("listen.console", console),
-        ];
-        for (key, address) in others.into_iter().filter_map(|(key, address)| Some((key, address?))) {
+        let mut taken = Vec::new();
+        for (name, address) in listen.all().into_iter().filter_map(|(name, address)| Some((name, address?))) {
             for (other, others) in &taken {
                 if address == *others && address.port() != 0 {
-                    self.problem(key, format!("{address} must differ from {other} {others}"));
+                    self.problem(&format!("listen.{name}"), format!("{address} must differ from listen.{other} {others}"));
                 }
             }
-            taken.push((key, address));
+            taken.push((name, address));
         }
         Some(listen)
     }
@@ -273,31 +279,23 @@ impl Validator<'_> {
         Some(TlsFiles { cert, key, ca: ca_path, is_client_required })
     }
 
-    fn timing(&mut self) -> Option<Timing> {
-        let heartbeat = self.require("raft.heartbeat", value::duration);
-        let election_min = self.require("raft.election_min", value::duration);
-        let election_max = self.require("raft.election_max", value::duration);
-        let quorum_loss_probe = self.require("raft.quorum_loss_probe", value::duration);
-        let probe = self.require("freshness.probe", value::duration);
-        Some(Timing {
-            heartbeat: heartbeat?,
-            election_min: election_min?,
-            election_max: election_max?,
-            quorum_loss_probe: quorum_loss_probe?,
-            probe: probe?,
-        })
+    fn timing(&mut self) -> Timing {
+        Timing {
+            heartbeat: self.duration("raft.heartbeat"),
+            election_min: self.duration("raft.election_min"),
+            election_max: self.duration("raft.election_max"),
+            quorum_loss_probe: self.duration("raft.quorum_loss_probe"),
+            probe: self.duration("freshness.probe"),
+        }
     }
 
-    fn retention(&mut self) -> Option<Retention> {
-        let snapshot_entries = self.require("storage.snapshot_entries", |raw| value::number(raw, 1, u64::MAX));
-        let log_entries_kept = self.require("storage.log_entries_kept", |raw| value::number(raw, 0, u64::MAX));
-        let segment_bytes = self.require("storage.segment_bytes", |raw| value::number(raw, 1 << 20, 1 << 30));
-        Some(Retention {
-            snapshot_entries: snapshot_entries?,
-            log_entries_kept: log_entries_kept?,
-            segment_bytes: segment_bytes?,
+    fn retention(&mut self) -> Retention {
+        Retention {
+            snapshot_entries: self.number("storage.snapshot_entries", 1, u64::MAX),
+            log_entries_kept: self.number("storage.log_entries_kept", 0, u64::MAX),
+            segment_bytes: self.number("storage.segment_bytes", 1 << 20, 1 << 30),
             ..Retention::production()
-        })
+        }
     }
 
     fn payload_gc_grace(&mut self) -> Option<Duration> {
@@ -314,23 +312,16 @@ impl Validator<'_> {
         Some(ArchiveBounds { bytes_max: bytes_max?, age_max: age_max? })
     }
 
-    fn limits(&mut self) -> Option<Limits> {
-        let device_in_flight = self.limit("limits.device_in_flight", 1_000_000);
-        let device_connections = self.limit("limits.device_connections", 1_000_000);
-        let admin_in_flight = self.limit("limits.admin_in_flight", 100_000);
-        let admin_connections = self.limit("limits.admin_connections", 100_000);
-        let write_timeout = self.require("limits.write_timeout", value::duration);
-        let read_timeout = self.require("limits.read_timeout", value::duration);
-        let drain = self.require("limits.drain", value::duration);
-        Some(Limits {
-            device_in_flight: device_in_flight?,
-            device_connections: device_connections?,
-            admin_in_flight: admin_in_flight?,
-            admin_connections: admin_connections?,
-            write_timeout: write_timeout?,
-            read_timeout: read_timeout?,
-            drain: drain?,
-        })
+    fn limits(&mut self) -> Limits {
+        Limits {
+            device_in_flight: self.number("limits.device_in_flight", 1, 1_000_000),
+            device_connections: self.number("limits.device_connections", 1, 1_000_000),
+            admin_in_flight: self.number("limits.admin_in_flight", 1, 100_000),
+            admin_connections: self.number("limits.admin_connections", 1, 100_000),
+            write_timeout: self.duration("limits.write_timeout"),
+            read_timeout: self.duration("limits.read_timeout"),
+            drain: self.duration("limits.drain"),
+        }
     }
 
     /// Non-loopback listeners need TLS unless `insecure` is set.
@@ -341,16 +332,9 @@ impl Validator<'_> {
         if config.insecure {
             return;
         }
-        let Listen { device, admin, peer, status, console } = config.listen;
-        for (key, address, is_plain) in [
-            ("listen.device", Some(device), config.tls.device.is_none()),
-            ("listen.admin", Some(admin), config.tls.admin.is_none()),
-            ("listen.peer", Some(peer), config.tls.peer.is_none()),
-            ("listen.status", status, config.tls.status.is_none()),
-            ("listen.console", console, config.tls.console.is_none()),
-        ] {
-            if let Some(address) = address.filter(|address| is_plain && !address.ip().is_loopback()) {
-                self.problem(key, format!("{address} is not loopback: it needs TLS, or `insecure = true`"));
+        for ((name, address), (_, files)) in config.listen.all().into_iter().zip(config.tls.all()) {
+            if let Some(address) = address.filter(|address| files.is_none() && !address.ip().is_loopback()) {
+                self.problem(&format!("listen.{name}"), format!("{address} is not loopback: it needs TLS, or `insecure = true`"));
             }
         }
     }

@@ -124,11 +124,8 @@ pub fn snapshots(
     command: Command,
     now: Timestamp,
 ) -> Result<(Snapshot, Snapshot), Error> {
-    let mut catalog = Catalog::default();
+    let catalog = catalog_of(objects.iter().cloned());
     let changes: Vec<CatalogChange> = objects.iter().cloned().map(CatalogChange::Put).collect();
-    for change in &changes {
-        catalog.apply(change);
-    }
     let stamp = |applied_index| Stamp { config_version: applied_index, epoch: 1, applied_index };
     let before = compile(&Snapshot::empty(), &catalog, &changes, stamp(config_version));
 
@@ -153,6 +150,15 @@ pub fn snapshots(
     applied.result.map_err(|rejection| Error::Rejected(rejection.into()))?;
     let after = compile(&before, state.catalog(), &applied.changes, stamp(config_version + 1));
     Ok((before, after))
+}
+
+/// A catalog of these objects.
+pub fn catalog_of(objects: impl IntoIterator<Item = Object>) -> Catalog {
+    let mut catalog = Catalog::default();
+    for object in objects {
+        catalog.apply(&CatalogChange::Put(object));
+    }
+    catalog
 }
 
 fn decision(snapshot: &Snapshot, request: &Request<'_>, now: Timestamp) -> Decision {

@@ -1,8 +1,8 @@
 //! Changes the stages of a rollout that have not opened. The others are immutable.
 
-use tidegate_model::{Basis, Exposure, Gate, Invalid, Policy, Ppm, RolloutState, Span, Stage};
+use tidegate_model::{Exposure, Gate, Invalid, Policy, Ppm, RolloutState, Span, Stage};
 
-use crate::RolloutView;
+use crate::{RolloutView, staging};
 
 /// The number of stages that have opened.
 pub fn opened(view: &RolloutView<'_>) -> usize {
@@ -41,13 +41,9 @@ pub fn with_shares(view: &RolloutView<'_>, shares: &[(String, Ppm)], bake: Optio
     let gate = policy.stages.get(opened(view)).and_then(|stage| stage.gate.clone());
     let gate = gate
         .map(|gate| Gate { bake: bake.unwrap_or(gate.bake), ..gate })
-        .or_else(|| crate::staging::built_in(bake?).stages.remove(0).gate);
-    let stage = |(name, share): &(String, Ppm)| {
-        let exposure =
-            if *share == Ppm::EVERYBODY { Exposure::All } else { Exposure::Percent { share: *share, basis: Basis::Hash } };
-        Stage { name: name.clone(), exposure, gate: gate.clone(), ..Stage::everybody() }
-    };
-    let edited = replace(view, &Vec::from_iter(shares.iter().map(stage))).map_err(|rule| Invalid::new("stages", "", rule))?;
+        .or_else(|| staging::built_in(bake?).stages.remove(0).gate);
+    let stages = staging::shares(shares).into_iter().map(|stage| Stage { gate: gate.clone(), ..stage });
+    let edited = replace(view, &Vec::from_iter(stages)).map_err(|rule| Invalid::new("stages", "", rule))?;
     shares.first().map_or(Ok(()), |(name, share)| require_growth(view, name, *share))?;
     Ok(edited)
 }
@@ -70,10 +66,5 @@ fn require_growth(view: &RolloutView<'_>, name: &str, share: Ppm) -> Result<(), 
 
 /// The stages that have not opened, as `pilot=10,all=100`; `None` unless all are percentages.
 pub fn shares(view: &RolloutView<'_>) -> Option<String> {
-    let text = |stage: &Stage| match stage.exposure {
-        Exposure::Percent { share, .. } => Some(format!("{}={share}", stage.name)),
-        Exposure::All => Some(format!("{}=100", stage.name)),
-        _ => None, // Rosters, tags and ramps have no fixed share.
-    };
-    Some(view.policy().stages.iter().skip(opened(view)).map(text).collect::<Option<Vec<_>>>()?.join(","))
+    staging::print_stages(view.policy().stages.get(opened(view)..).unwrap_or_default())
 }

@@ -2,8 +2,8 @@
 
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
-    Catalog, CohortId, Exposure, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, StageState,
-    Verb, board, environment, withdrawal,
+    Catalog, CohortId, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, StageState, Verb, board,
+    environment, withdrawal,
 };
 
 use crate::deployment::NewRelease;
@@ -54,13 +54,8 @@ fn keep_precautions(stages: &[Stage], wanted: &mut NewRelease) {
         (wanted.bake, wanted.max_failure_share) = (Some(gate.bake).filter(|bake| *bake > Span::ZERO), gate.max_failure_share);
         (wanted.max_unavailable, wanted.metrics) = (gate.max_unavailable, gate.metrics.clone());
         (wanted.auto_rollback, wanted.trust_anonymous_reports) = (gate.auto_rollback, gate.trust_anonymous_reports);
-        let share = |stage: &Stage| match stage.exposure {
-            Exposure::Percent { share, .. } => Some(format!("{}={share}", stage.name)),
-            Exposure::All => Some(format!("{}=100", stage.name)),
-            _ => None, // The built-in stages take their place.
-        };
-        let shares = last.iter().map(share).collect::<Option<Vec<_>>>().filter(|shares| shares.len() > 1);
-        wanted.stages = shares.map(|shares| shares.join(",")).filter(|text| staging::parse_stages(text).is_ok());
+        // Without fixed shares, the built-in stages take their place.
+        wanted.stages = staging::print_stages(last).filter(|text| last.len() > 1 && staging::parse_stages(text).is_ok());
     }
 }
 

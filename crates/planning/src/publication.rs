@@ -115,25 +115,8 @@ impl Publications {
         for part in command.parts() {
             match part {
                 Command::Apply(documents) => subjects.extend(documents.iter().filter_map(|document| subject(&document.spec))),
-                Command::Transition(step) if matches!(step.verb, Verb::Publish { .. }) => {
-                    subjects.insert(Subject::Published(step.release.clone()));
-                }
-                Command::Transition(step) if matches!(step.verb, Verb::Withdraw { revert_to: Some(_), .. }) => {
-                    subjects.insert(Subject::Reverted(step.release.clone()));
-                }
-                Command::Transition(step) if matches!(step.verb, Verb::Advance { domain: None }) => {
-                    subjects.insert(Subject::Advanced(step.release.clone()));
-                    subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
-                    subjects.extend(skipped_gate(before, &step.release));
-                    subjects.extend(skipped_last_gate(before, &step.release).map(Subject::SkippedLast));
-                }
-                Command::Transition(step) if step.verb == Verb::Complete => {
-                    subjects.extend(skipped_gates(before, &step.release).map(Subject::Warned));
-                    subjects.extend(overridden_hold(before, &step.release).map(Subject::Warned));
-                    subjects.extend(skipped_gate(before, &step.release));
-                }
-                Command::Transition(step) if matches!(step.verb, Verb::Resume { .. }) => {
-                    subjects.extend(unpaced_resume(before, &step.release).map(Subject::Warned));
+                Command::Transition(step) => {
+                    subjects.extend(of_transition(before, &step.release, &step.verb).into_iter().flatten())
                 }
                 _ => {} // Likewise.
             }
@@ -280,6 +263,24 @@ fn of_recalled(catalog: &Catalog, release: &Release) -> Option<Warning> {
     Some(Warning::StepRecalled(release.id.clone(), stranded_version(catalog, release)?.to_string()))
 }
 
+fn of_transition(before: &Catalog, id: &ReleaseId, verb: &Verb) -> Vec<Option<Subject>> {
+    let (hold, left) = (|| overridden_hold(before, id).map(Subject::Warned), || stages_to_judge(before, id).unwrap_or(0));
+    match verb {
+        Verb::Publish { .. } => vec![Some(Subject::Published(id.clone()))],
+        Verb::Withdraw { revert_to: Some(_), .. } => vec![Some(Subject::Reverted(id.clone()))],
+        Verb::Advance { domain: None } => {
+            let last = (left() == 1).then(|| Subject::SkippedLast(id.clone()));
+            vec![Some(Subject::Advanced(id.clone())), hold(), skipped_gate(before, id), last]
+        }
+        Verb::Complete => {
+            let remaining = (left() > 0).then(|| Subject::Warned(Warning::GatesSkipped(id.clone())));
+            vec![hold(), skipped_gate(before, id), remaining]
+        }
+        Verb::Resume { .. } => vec![unpaced_resume(before, id).map(Subject::Warned)],
+        _ => Vec::new(), // No other verb admits or strands devices.
+    }
+}
+
 fn gains_stages(before: &Catalog, policy: &Policy) -> bool {
     before.releases().get(&policy.release).is_some_and(|stored| stored.body.linked)
         && before.policies().get(&policy.release).is_some_and(|stored| stored.body.stages.len() < policy.stages.len())
@@ -303,14 +304,6 @@ fn stages_to_judge(before: &Catalog, release: &ReleaseId) -> Option<usize> {
     let (rollout, stages) = (&before.releases().get(release)?.body.rollout, &before.policies().get(release)?.body.stages);
     stages.last()?.automatic_gate().filter(|gate| gate.adaptive)?;
     stages.len().checked_sub(rollout.passed.len())
-}
-
-fn skipped_last_gate(before: &Catalog, release: &ReleaseId) -> Option<ReleaseId> {
-    (stages_to_judge(before, release)? == 1).then(|| release.clone())
-}
-
-fn skipped_gates(before: &Catalog, release: &ReleaseId) -> Option<Warning> {
-    (stages_to_judge(before, release)? > 0).then(|| Warning::GatesSkipped(release.clone()))
 }
 
 /// It omits the stored message, whose counts are from the start of the hold.

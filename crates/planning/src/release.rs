@@ -157,7 +157,8 @@ pub fn plan(
 
 /// The product and its cohort, if they do not exist yet.
 pub fn containers(target: &Target) -> Vec<Spec> {
-    if target.is_new { vec![Spec::Product(new_product(target)), Spec::Cohort(new_cohort(target))] } else { Vec::new() }
+    let cohort = Cohort::new(target.cohort.clone(), target.product.clone());
+    if target.is_new { vec![Spec::Product(new_product(target)), Spec::Cohort(cohort)] } else { Vec::new() }
 }
 
 /// Builds the bundle of version `number`. Its ID defaults to `PRODUCT-VERSION`.
@@ -198,10 +199,6 @@ pub fn new_product(target: &Target) -> Product {
     let mut product = Product { allow_unregistered: true, default_cohort, ..Product::new(id) };
     product.set_scheme(target.scheme);
     product
-}
-
-fn new_cohort(target: &Target) -> Cohort {
-    Cohort::new(target.cohort.clone(), target.product.clone())
 }
 
 #[cfg(test)]

@@ -167,6 +167,16 @@ pub fn parse_stages(text: &str) -> Result<Vec<(String, Ppm)>, Invalid> {
     Ok(stages)
 }
 
+/// The stages in the syntax of [`parse_stages`]; `None` unless all are percentages.
+pub(crate) fn print_stages(stages: &[Stage]) -> Option<String> {
+    let text = |stage: &Stage| match stage.exposure {
+        Exposure::Percent { share, .. } => Some(format!("{}={share}", stage.name)),
+        Exposure::All => Some(format!("{}=100", stage.name)),
+        _ => None, // Rosters, tags and ramps have no fixed share.
+    };
+    Some(stages.iter().map(text).collect::<Option<Vec<_>>>()?.join(","))
+}
+
 /// Parses [pairs](pairs::parse). Values of the same key are alternatives.
 pub fn parse_selector(texts: &[String]) -> Result<Selector, Invalid> {
     let mut selector = Selector::default();
@@ -202,7 +212,8 @@ pub fn template(stages: Vec<Stage>, auto_complete: bool) -> DefaultPolicy {
     }
 }
 
-fn shares(stages: &[(String, Ppm)]) -> Vec<Stage> {
+/// Percentage stages without gates.
+pub(crate) fn shares(stages: &[(String, Ppm)]) -> Vec<Stage> {
     let stage = |(name, share)| {
         let exposure = if share == Ppm::EVERYBODY { Exposure::All } else { Exposure::Percent { share, basis: Basis::Hash } };
         Stage { name, exposure, ..Stage::everybody() }

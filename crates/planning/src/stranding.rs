@@ -28,10 +28,10 @@ pub(crate) fn stranded_version(catalog: &Catalog, recalled: &Release) -> Option<
     };
     let of_releases = cohort().filter_map(|it| {
         let text = graph::version_of(catalog, it)?;
-        Some((text.clone(), paths.parse(text.as_str())?, &catalog.releases().get(it.next.as_ref()?)?.body))
+        Some((text.clone(), scheme.version(text.as_str())?, &catalog.releases().get(it.next.as_ref()?)?.body))
     });
     let lowest = LOWEST_VERSIONS.into_iter().find_map(|text| {
-        let version = paths.parse(text)?;
+        let version = scheme.version(text)?;
         let entries = cohort().filter(|it| it.version_requirement.is_some() && paths.accepts(it, &version));
         let entries = entries.filter_map(|it| Some((paths.version_of(it)?, it)));
         let (_, entry) = entries.reduce(|lowest, other| if other.0.is_below(&lowest.0) { other } else { lowest })?;
@@ -75,11 +75,7 @@ impl Paths<'_> {
     }
 
     fn version_of(&self, release: &Release) -> Option<Version> {
-        self.parse(graph::version_of(self.catalog, release)?.as_str())
-    }
-
-    fn parse(&self, text: &str) -> Option<Version> {
-        self.scheme.version(text)
+        self.scheme.version(graph::version_of(self.catalog, release)?.as_str())
     }
 }
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_client::{Client, Options, Token};
-use tidegate_manifest::text;
 use tidegate_model::RequestId;
 use tidegate_platform::tls::{ConnectTls, KeyPair, TlsNetwork};
 use tidegate_platform::{Network, Platform, TcpNetwork};
@@ -33,8 +32,7 @@ pub fn client_with(global: &Global, token: Option<Token>) -> Outcome<Client> {
 /// Reads `--token-file`.
 pub fn token(global: &Global) -> Outcome<Option<Token>> {
     let Some(path) = &global.token_file else { return Ok(None) };
-    let name = path.display().to_string();
-    let text = text::read(&files::bytes(path, TOKEN_FILE_BYTES_MAX)?).map_err(|error| files::not_text(&name, &error))?;
+    let (name, text) = (path.display(), files::text(path, TOKEN_FILE_BYTES_MAX)?);
     if text.trim().is_empty() {
         return Err(Failure::usage(format!("{name}: the token file is empty; see `tidegate explain UNAUTHENTICATED`")));
     }

@@ -1,9 +1,8 @@
 //! Reads text files: manifests and tests, directories of them, and standard input.
 
-use std::io::Read as _;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
 use tidegate_manifest::limits::MANIFEST_BYTES_MAX;
 use tidegate_manifest::text::{self, NotText};
 use tidegate_manifest::{Source, tree};
@@ -17,42 +16,33 @@ const SKIPPED_NAMES_MAX: usize = 5;
 const DEPTH_MAX: usize = 16;
 
 /// Reads files, standard input (`-`), and the YAML and JSON files directly inside directories. Warns about other entries.
-pub fn sources(paths: &[impl AsRef<Path>]) -> Outcome<Vec<Source>> {
-    let mut sources = Vec::new();
-    for path in paths {
-        let path = path.as_ref();
-        if !path.is_dir() {
-            sources.push(read(path)?);
-            continue;
-        }
+pub fn sources(paths: &[PathBuf]) -> Outcome<Vec<Source>> {
+    read_all(paths, |directory| {
         let (files, others): (Vec<_>, Vec<_>) =
-            entries(path)?.into_iter().partition(|entry| entry.is_file() && is_yaml_or_json(entry));
+            entries(directory)?.into_iter().partition(|entry| entry.is_file() && is_yaml_or_json(entry));
         if files.is_empty() {
-            return Err(no_files_error(path, &others));
+            return Err(no_files_error(directory, &others));
         }
-        warn_skipped(path, &others);
-        for file in files {
-            sources.push(read(&file)?);
-        }
-    }
-    Ok(sources)
+        warn_skipped(directory, &others);
+        files.iter().map(|file| read(file)).collect()
+    })
 }
 
 /// As [`sources`], with subdirectories. Skips hidden files and rollout tests in directories.
 pub fn sources_recursively(paths: &[PathBuf]) -> Outcome<Vec<Source>> {
+    read_all(paths, |directory| {
+        let files = walk(directory, &|entry| !is_hidden(entry))?;
+        if files.is_empty() {
+            return Err(no_files_error(directory, &entries(directory)?));
+        }
+        files.iter().map(|file| read(file)).filter(|source| !source.as_ref().is_ok_and(is_test)).collect()
+    })
+}
+
+fn read_all(paths: &[PathBuf], read_directory: fn(&Path) -> Outcome<Vec<Source>>) -> Outcome<Vec<Source>> {
     let mut sources = Vec::new();
     for path in paths {
-        if !path.is_dir() {
-            sources.push(read(path)?);
-            continue;
-        }
-        let files = walk(path, &|entry| !is_hidden(entry))?;
-        if files.is_empty() {
-            return Err(no_files_error(path, &entries(path)?));
-        }
-        for file in files {
-            sources.extend(Some(read(&file)?).filter(|source| !is_test(source)));
-        }
+        sources.extend(if path.is_dir() { read_directory(path)? } else { vec![read(path)?] });
     }
     Ok(sources)
 }
@@ -105,33 +95,42 @@ fn is_hidden(path: &Path) -> bool {
 
 /// One text file, or standard input for `-`.
 pub fn read(path: &Path) -> Outcome<Source> {
-    let name = path.display().to_string();
-    let bytes = bytes(path, MANIFEST_BYTES_MAX)?;
-    let text = text::read(&bytes).map_err(|error| not_text(&name, &error))?;
-    Ok(Source { name, text })
+    Ok(Source { name: path.display().to_string(), text: text(path, MANIFEST_BYTES_MAX)? })
+}
+
+/// As [`bytes`], decoded.
+pub fn text(path: &Path, max: usize) -> Outcome<String> {
+    text::read(&bytes(path, max)?).map_err(|error| not_text(&path.display().to_string(), &error))
 }
 
 /// Reads up to `max` bytes of a file or standard input (`-`); more is an error.
 pub fn bytes(path: &Path, max: usize) -> Outcome<Vec<u8>> {
-    let name = path.display();
-    let limit = u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1);
+    let (name, limit) = (path.display(), u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1));
     let mut bytes = Vec::new();
-    let result = if path.as_os_str() == "-" {
-        std::io::stdin().lock().take(limit).read_to_end(&mut bytes)
-    } else {
-        std::fs::File::open(path).and_then(|file| file.take(limit).read_to_end(&mut bytes))
-    };
-    result.with_context(|| format!("cannot read {name}")).map_err(|error| Failure::Usage(format!("{error:#}")))?;
+    open(path)?.take(limit).read_to_end(&mut bytes).map_err(|error| unreadable(&name, &error))?;
     if bytes.len() > max {
         return Err(Failure::usage(format!("{name}: file must be at most {max} bytes")));
     }
     Ok(bytes)
 }
 
+/// Opens a file, or standard input for `-`.
+pub fn open(path: &Path) -> Outcome<Box<dyn Read>> {
+    if path.as_os_str() == "-" {
+        return Ok(Box::new(std::io::stdin().lock()));
+    }
+    Ok(Box::new(std::fs::File::open(path).map_err(|error| unreadable(path.display(), &error))?))
+}
+
+/// The error for an input that cannot be read.
+pub fn unreadable(name: impl std::fmt::Display, error: &std::io::Error) -> Failure {
+    Failure::usage(format!("cannot read {name}: {error}"))
+}
+
 /// Reads a key, a JWT or TUF metadata as text.
 pub fn secret_text(path: &Path) -> Outcome<String> {
     const BYTES_MAX: usize = 4 * 1024 * 1024;
-    tidegate_manifest::text::read(&bytes(path, BYTES_MAX)?).map_err(|error| not_text(&path.display().to_string(), &error))
+    text(path, BYTES_MAX)
 }
 
 /// Creates or replaces a private file atomically.
@@ -149,9 +148,7 @@ pub fn not_text(name: &str, error: &NotText) -> Failure {
 /// The sorted entries of a directory.
 pub fn entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
     let entries = std::fs::read_dir(directory).and_then(Iterator::collect::<std::io::Result<Vec<_>>>);
-    let entries = entries
-        .with_context(|| format!("cannot read {}", directory.display()))
-        .map_err(|error| Failure::Usage(format!("{error:#}")))?;
+    let entries = entries.map_err(|error| unreadable(directory.display(), &error))?;
     let mut paths: Vec<_> = entries.into_iter().map(|entry| entry.path()).collect();
     paths.sort();
     Ok(paths)

@@ -1,27 +1,16 @@
 //! Errors that name flags instead of API fields. The server does not know that its caller is the CLI.
 
+use std::collections::BTreeSet;
+
 use tidegate_client::{Error, FieldViolation};
-use tidegate_model::{Invalid, Ppm};
+use tidegate_model::{Invalid, Ppm, ProductId};
 use tidegate_planning::release::Error as PlanError;
 
 use crate::exit::{Failure, Outcome};
 
-/// Transition fields and their `tidegate rollout` flags.
-const FLAGS: [(&str, &str); 13] = [
-    ("release", "RELEASE"),
-    ("expected_version", "--expected-version"),
-    ("request_id", "--request-id"),
-    ("reason", "--reason"),
-    ("insert_unphased", "--insert-unphased"),
-    ("revert_to", "--revert-to"),
-    ("revert_percent", "--revert-percent"),
-    ("domain", "--domain"),
-    ("by", "--by"),
-    ("device", "--device"),
-    ("to", "--to"),
-    ("as", "--as"),
-    ("keep_version", "--keep-version"),
-];
+/// Transition fields that have a `tidegate rollout` flag or argument.
+const FIELDS: &str =
+    "release expected_version request_id reason insert_unphased revert_to revert_percent domain by device to as keep_version";
 /// Fields of a new release, each with its nested fields, and their flags.
 const RELEASE_FLAGS: [(&str, &str); 12] = [
     ("replaces", "--replaces"),
@@ -46,6 +35,16 @@ const PHRASES: [(&str, &str); 5] = [
     ("give a reason", "give --reason"),
     ("with insert_unphased", "with --insert-unphased"),
 ];
+
+/// Parses the value of a flag, if it is set.
+pub fn optional<T>(flag: &str, text: Option<&str>, parse: fn(&str) -> Result<T, Invalid>) -> Outcome<Option<T>> {
+    text.map(parse).transpose().map_err(Failure::flag(flag))
+}
+
+/// Parses a list of products.
+pub fn products(flag: &str, names: &[String]) -> Outcome<BTreeSet<ProductId>> {
+    names.iter().map(|name| ProductId::new(name.trim()).map_err(Failure::flag(flag))).collect()
+}
 
 /// Parses a percentage from a flag.
 pub fn percent(flag: &str, text: &str) -> Outcome<Ppm> {
@@ -83,12 +82,12 @@ pub fn with_flag_names(error: Error) -> Error {
 fn rewrite(message: &str, fields: &mut Vec<FieldViolation>) -> String {
     let mut message = message.to_owned();
     for field in &mut *fields {
-        let Some((name, flag)) = FLAGS.iter().find(|(name, _)| *name == field.field) else { continue };
+        let Some((name, flag)) = flags().find(|(name, _)| *name == field.field) else { continue };
         let value = format!("{:?}", field.value);
         // The user never typed the `false` of an absent switch.
-        let phrase = if field.value == "false" { (*flag).to_owned() } else { format!("{flag}: {value}") };
+        let phrase = if field.value == "false" { flag.clone() } else { format!("{flag}: {value}") };
         message = message.replace(&format!("{name}: {value}"), &phrase);
-        (field.field, field.rule) = ((*flag).to_owned(), replace_phrases(&field.rule));
+        (field.field, field.rule) = (flag, replace_phrases(&field.rule));
     }
     let message = replace_phrases(&message);
     if fields.len() == 1 && message.ends_with(&fields[0].rule) {
@@ -100,8 +99,13 @@ fn rewrite(message: &str, fields: &mut Vec<FieldViolation>) -> String {
 fn replace_phrases(text: &str) -> String {
     let text = PHRASES.iter().fold(text.to_owned(), |text, (phrase, replacement)| text.replace(phrase, replacement));
     // Names with an underscore cannot be mistaken for ordinary words.
-    let names = FLAGS.iter().filter(|(name, _)| name.contains('_'));
-    names.fold(text, |text, (name, flag)| text.replace(name, flag))
+    flags().filter(|(name, _)| name.contains('_')).fold(text, |text, (name, flag)| text.replace(name, &flag))
+}
+
+/// Each of [`FIELDS`] with its flag.
+fn flags() -> impl Iterator<Item = (&'static str, String)> {
+    let flag = |name: &str| if name == "release" { "RELEASE".to_owned() } else { format!("--{}", name.replace('_', "-")) };
+    FIELDS.split(' ').map(move |name| (name, flag(name)))
 }
 
 #[cfg(test)]

@@ -4,13 +4,19 @@ use std::sync::Arc;
 
 use tidegate_client::admin::v1::VersionCount;
 use tidegate_client::{Client, Consistency, Error};
-use tidegate_model::{Catalog, CatalogChange, Object, ObjectKind, ObjectRef, ProductId, Stored, StoredBody};
+use tidegate_model::{Catalog, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, Stored, StoredBody};
+use tidegate_planning::comparison::catalog_of;
 
 use crate::exit::Outcome;
 
 /// Reads an object that must exist.
 pub async fn get<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outcome<T> {
     Ok(downcast::<T>(&client.get(reference, Consistency::Linearizable).await?.value)?.body.clone())
+}
+
+/// Reads a release that must exist.
+pub async fn release(client: &Client, id: &ReleaseId) -> Outcome<Release> {
+    get(client, &ObjectRef::Release(id.clone())).await
 }
 
 /// Reads an object and its revision, if it exists.
@@ -36,15 +42,9 @@ pub async fn catalog(client: &Client, product: &ProductId) -> Outcome<(Catalog, 
     use ObjectKind::{Bundle, Cohort, Hold, Override, Policy, Release};
     let lists =
         [Cohort, Bundle, Release, Policy, Hold, Override].map(|kind| client.list(kind, Some(product), Consistency::Linearizable));
-    let (mut catalog, mut config_version) = (Catalog::default(), 0);
-    for list in futures_util::future::join_all(lists).await {
-        let Some(list) = optional(list)? else { continue };
-        config_version = config_version.max(list.config_version);
-        for object in list.value {
-            catalog.apply(&CatalogChange::Put(object));
-        }
-    }
-    Ok((catalog, config_version))
+    let lists = futures_util::future::join_all(lists).await.into_iter().map(optional).collect::<Outcome<Vec<_>>>()?;
+    let config_version = lists.iter().flatten().map(|list| list.config_version).max().unwrap_or(0);
+    Ok((catalog_of(lists.into_iter().flatten().flat_map(|list| list.value)), config_version))
 }
 
 /// Device counts per installed release; empty if the product does not exist.

@@ -139,17 +139,9 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Doctor { config } => commands::doctor::doctor(&cli.global, &client()?, config.as_ref()).await,
         Command::Explain(arguments) => commands::explain::explain(output, arguments.topic.as_deref()),
         Command::Version => {
-            match output {
-                cli::Output::Table => output::print_text(&Cli::command().render_version()),
-                cli::Output::Json | cli::Output::Yaml => output::print(
-                    output,
-                    &output::map([
-                        ("version", output::text(env!("CARGO_PKG_VERSION"))),
-                        ("build", output::text(env!("TIDEGATE_BUILD"))),
-                    ]),
-                    &[],
-                ),
-            }
+            let (version, build) = (output::text(env!("CARGO_PKG_VERSION")), output::text(env!("TIDEGATE_BUILD")));
+            let value = output::map([("version", version), ("build", build)]);
+            output::print_summary(output, &value, Cli::command().render_version().trim_end());
             Ok(())
         }
         Command::Completions { shell } => {

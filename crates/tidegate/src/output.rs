@@ -18,6 +18,11 @@ pub fn print(output: Output, value: &Value, columns: &[(&str, &str)]) {
     }
 }
 
+/// Prints a value, for which one line stands in table output.
+pub fn print_summary(output: Output, value: &Value, line: impl std::fmt::Display) {
+    if output == Output::Table { print_line(line) } else { print(output, value, &[]) }
+}
+
 /// Prints a list of documents: JSON as one list, YAML as one document each.
 pub fn print_documents(output: Output, values: Vec<Value>, columns: &[(&str, &str)]) {
     if output == Output::Yaml {

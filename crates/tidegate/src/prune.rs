@@ -4,20 +4,16 @@ use std::collections::BTreeSet;
 
 use tidegate_client::{Client, Consistency};
 use tidegate_machine::settings::CONTROLLER;
-use tidegate_model::{Delete, Object, ObjectRef, ProductId};
+use tidegate_model::{Delete, Object, ObjectRef};
 use tidegate_planning::prune;
 
 use crate::exit::{Failure, Outcome};
-use crate::lookup;
 use crate::output::note;
+use crate::{flags, lookup};
 
 /// The deletions for these products. What another principal wrote last is kept: it may be an emergency stop.
 pub async fn deletions(client: &Client, products: &[String], named: &BTreeSet<ObjectRef>) -> Outcome<Vec<Delete>> {
-    let products = products
-        .iter()
-        .map(|id| ProductId::new(id.trim()))
-        .collect::<Result<BTreeSet<_>, _>>()
-        .map_err(Failure::flag("--prune"))?;
+    let products = flags::products("--prune", products)?;
     let mut deletions = Vec::new();
     for product in products {
         let caller = client.cluster_status().await?.principal;

@@ -128,9 +128,7 @@ impl Signer {
         for path in
             files::entries(&self.directory)?.iter().filter(|path| path.extension().is_some_and(|extension| extension == "key"))
         {
-            match files::secret_text(path).and_then(|text| {
-                SigningKey::from_pem(&text).map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
-            }) {
+            match read_key(path) {
                 Ok(key) => drop(draft.add_signature(&key.sign(&draft.message))),
                 Err(failure) => note(format!("warning: skipped {failure}")),
             }
@@ -226,6 +224,11 @@ impl Signer {
         }
         Ok(())
     }
+}
+
+/// Reads a private key.
+pub fn read_key(path: &Path) -> Outcome<SigningKey> {
+    SigningKey::from_pem(&files::secret_text(path)?).map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
 }
 
 fn file_name(role: &str, key: &Key) -> String {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::release::{Deltas, InsertUnphased, Targets};
+use super::release::{Deltas, Targets};
 use super::trust::{Keys, Sign, SignBundle};
 use super::{RequestId, Yes};
 
@@ -111,8 +111,6 @@ pub struct Deploy {
     #[arg(required = true)]
     pub file: Vec<PathBuf>,
     #[command(flatten)]
-    pub protocols: super::release::Protocols,
-    #[command(flatten)]
     pub offer: super::release::Offer,
     /// Product ID; created if it does not exist
     #[arg(long, value_name = "PRODUCT")]
@@ -146,11 +144,7 @@ pub struct Deploy {
     #[arg(long)]
     pub supersede: bool,
     #[command(flatten)]
-    pub rollback: super::rollback::RollbackTerms,
-    #[command(flatten)]
-    pub limits: super::release::Limits,
-    #[command(flatten)]
-    pub insert: InsertUnphased,
+    pub terms: super::release::Terms,
     /// Exit with 5 if the rollout has not finished after this time, e.g. 2h; by default there is no timeout
     #[arg(long = "for", value_name = "DURATION", conflicts_with = "no_wait")]
     pub max_wait: Option<String>,

@@ -72,22 +72,17 @@ pub struct Deltas {
     pub count: usize,
 }
 
-/// The updaters that a release is for.
-#[derive(Clone, Debug, Args)]
-pub struct Protocols {
-    /// Also enable the protocol of another updater on the product (repeatable); ddi is that of hawkBit
-    #[arg(long = "protocol", value_name = "NAME", value_delimiter = ',', value_parser = protocol())]
-    pub enable: Vec<Updater>,
-}
-
 fn protocol() -> impl clap::builder::TypedValueParser<Value = Updater> {
     let names = PossibleValuesParser::new(Updater::ALL.map(Updater::as_str));
     names.map(|name| Updater::parse(&name).expect("clap has checked the name"))
 }
 
-/// What a release tells devices and their users.
+/// The updaters that a release is for, and what it tells devices and their users.
 #[derive(Clone, Debug, Args)]
 pub struct Offer {
+    /// Also enable the protocol of another updater on the product (repeatable); ddi is that of hawkBit
+    #[arg(long = "protocol", value_name = "NAME", value_delimiter = ',', value_parser = protocol())]
+    pub protocols: Vec<Updater>,
     /// Release notes for users, or @FILE to read them
     #[arg(long, value_name = "TEXT")]
     pub notes: Option<String>,
@@ -114,14 +109,6 @@ pub struct Targets {
     pub to_file: Option<PathBuf>,
 }
 
-/// For a hotfix of an older version.
-#[derive(Clone, Copy, Debug, Args)]
-pub struct InsertUnphased {
-    /// Allow a version below the latest one: devices that cannot get a higher version are offered it at once, without stages
-    #[arg(long, conflicts_with_all = ["to", "to_file", "stages", "bake", "supersede", "max_failure_percent", "min_sample"])]
-    pub insert_unphased: bool,
-}
-
 #[derive(Debug, Args)]
 pub struct ReleaseCreate {
     /// Version of the release, e.g. 1.3.0
@@ -140,8 +127,6 @@ pub struct ReleaseCreate {
     /// (repeatable); uploaded to the cluster unless --url is set
     #[arg(long, value_name = "PATH", required_unless_present = "sha256", conflicts_with_all = ["sha256", "size"])]
     pub file: Vec<PathBuf>,
-    #[command(flatten)]
-    pub protocols: Protocols,
     #[command(flatten)]
     pub offer: Offer,
     /// External download URL, or that of the directory of several files; --file then only supplies the size and digests
@@ -185,11 +170,7 @@ pub struct ReleaseCreate {
     #[arg(long, requires = "publish")]
     pub supersede: bool,
     #[command(flatten)]
-    pub rollback: super::rollback::RollbackTerms,
-    #[command(flatten)]
-    pub limits: Limits,
-    #[command(flatten)]
-    pub insert: InsertUnphased,
+    pub terms: Terms,
     #[command(flatten)]
     pub yes: Yes,
     /// Print the equivalent manifest without uploading or changing anything
@@ -199,13 +180,25 @@ pub struct ReleaseCreate {
     pub request: RequestId,
 }
 
-/// The limits of a new release that outlast its stages.
+/// The terms of a new release besides its stages: its rollback, its limits, and whether it is a hotfix of an older version.
 #[derive(Clone, Debug, Args)]
-pub struct Limits {
+pub struct Terms {
+    /// Roll back automatically if a gate fails; needs device identity for reports, or --trust-anonymous-reports
+    #[arg(long)]
+    pub auto_rollback: bool,
+    /// Let reports without a device credential cause that rollback
+    #[arg(long, requires = "auto_rollback")]
+    pub trust_anonymous_reports: bool,
+    /// Permanently mark the version as having no way back, such as after a data migration; `rollback` then only pauses it
+    #[arg(long, value_name = "REASON", conflicts_with = "auto_rollback")]
+    pub no_rollback: Option<String>,
     /// Update at most this many devices at a time, such as 2 or 25%; also after completion, and in a rollback
     #[arg(long, value_name = "N")]
     pub max_unavailable: Option<String>,
     /// Stop if a device metric changes by more, such as latency_ms=+20%, uptime=-10% or cpu_percent=ignore; repeatable
     #[arg(long, value_name = "NAME=LIMIT")]
     pub metric: Vec<String>,
+    /// Allow a version below the latest one: devices that cannot get a higher version are offered it at once, without stages
+    #[arg(long, conflicts_with_all = ["to", "to_file", "stages", "bake", "supersede", "max_failure_percent", "min_sample"])]
+    pub insert_unphased: bool,
 }

@@ -77,20 +77,6 @@ pub struct Rollback {
     pub yes: bool,
 }
 
-/// What a new release says about its rollback.
-#[derive(Clone, Debug, Args)]
-pub struct RollbackTerms {
-    /// Roll back automatically if a gate fails; needs device identity for reports, or --trust-anonymous-reports
-    #[arg(long)]
-    pub auto_rollback: bool,
-    /// Let reports without a device credential cause that rollback
-    #[arg(long, requires = "auto_rollback")]
-    pub trust_anonymous_reports: bool,
-    /// Permanently mark the version as having no way back, such as after a data migration; `rollback` then only pauses it
-    #[arg(long, value_name = "REASON", conflicts_with = "auto_rollback")]
-    pub no_rollback: Option<String>,
-}
-
 #[derive(Debug, Args)]
 pub struct Settings {
     /// Product

@@ -27,26 +27,23 @@ pub async fn audit(client: impl Fn() -> Outcome<Client>, output: Output, command
 async fn tail(client: &Client, output: Output, lines: u32) -> Outcome {
     let mut rows = client.audit(None, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
     rows.reverse();
-    let values = rows
-        .into_iter()
-        .map(|row| {
-            let objects = row.objects.into_iter().filter_map(|object| ObjectRef::try_from(object).ok());
-            let objects: Vec<String> = objects.map(|object| object.to_string()).collect();
-            let action = if output == Output::Table { with_objects(row.action, &objects) } else { row.action };
-            map([
-                ("index", number(row.index)),
-                ("at", instant(row.at_ms)),
-                ("by", text(row.principal)),
-                ("action", text(action)),
-                ("reason", text(row.reason.unwrap_or_default())),
-                ("result", text(verdict(row.result))),
-                ("request_id", text(row.request_id)),
-                ("replayed", Value::Bool(row.replayed)),
-                ("objects", Value::List(objects.iter().map(text).collect())),
-            ])
-        })
-        .collect();
-    print_documents(output, values, &columns("index, at, by, action, reason, result"));
+    let values = rows.into_iter().map(|row| {
+        let objects = row.objects.into_iter().filter_map(|object| ObjectRef::try_from(object).ok());
+        let objects: Vec<String> = objects.map(|object| object.to_string()).collect();
+        let action = if output == Output::Table { with_objects(row.action, &objects) } else { row.action };
+        map([
+            ("index", number(row.index)),
+            ("at", instant(row.at_ms)),
+            ("by", text(row.principal)),
+            ("action", text(action)),
+            ("reason", text(row.reason.unwrap_or_default())),
+            ("result", text(verdict(row.result))),
+            ("request_id", text(row.request_id)),
+            ("replayed", Value::Bool(row.replayed)),
+            ("objects", Value::List(objects.iter().map(text).collect())),
+        ])
+    });
+    print_documents(output, values.collect(), &columns("index, at, by, action, reason, result"));
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use tidegate_model::{
 };
 
 use super::hosted::{Check, fetch, full_files, nodes};
-use super::release::{NewProduct, target};
+use super::release::{require_product, target};
 use super::{apply, bundle_lock, deltas, upload};
 use crate::cli::bundle::{Bundle, Push};
 use crate::cli::{Output, RequestId};
@@ -20,9 +20,7 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
 use crate::output::{columns, map, note, number, print, text};
-use crate::{lookup, names};
-
-const COLUMNS: &str = "bundle, version, state, file, size, nodes";
+use crate::{flags, lookup, names};
 
 /// Runs a bundle command.
 pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcome {
@@ -31,19 +29,10 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
         Bundle::Sign(arguments) => super::sign::sign_bundle(client, arguments).await,
         Bundle::Unsign { numbers, keys } => super::sign::unsign(client, keys, numbers).await,
         Bundle::List { product } => {
-            let product = product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
-            let mut rows = Vec::new();
-            for bundle in lookup::list(client, ObjectKind::Bundle, product.as_ref()).await? {
-                rows.extend(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?);
-            }
-            print(output, &Value::List(rows), &columns(COLUMNS));
-            Ok(())
+            let product = flags::optional("--product", product.as_deref(), ProductId::new)?;
+            show(client, output, &lookup::list(client, ObjectKind::Bundle, product.as_ref()).await?).await
         }
-        Bundle::Get { bundle } => {
-            let bundle = read(client, bundle).await?;
-            print(output, &Value::List(super::bucket::diagnosing(client, rows_of(client, &bundle)).await?), &columns(COLUMNS));
-            Ok(())
-        }
+        Bundle::Get { bundle } => show(client, output, &[read(client, bundle).await?]).await,
         Bundle::Pull { bundle, artifact, to } => {
             pull(client, &read(client, bundle).await?, artifact.as_deref(), to.as_deref()).await
         }
@@ -61,15 +50,25 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
     }
 }
 
+async fn show(client: &Client, output: Output, bundles: &[Stored]) -> Outcome {
+    let mut rows = Vec::new();
+    for bundle in bundles {
+        rows.extend(super::bucket::diagnosing(client, rows_of(client, bundle)).await?);
+    }
+    print(output, &Value::List(rows), &columns("bundle, version, state, file, size, nodes"));
+    Ok(())
+}
+
 async fn read(client: &Client, id: &str) -> Outcome<Stored> {
     let reference = names::resolve(client, ObjectKind::Bundle, id, None, Consistency::Linearizable).await?;
     lookup::get(client, &reference).await
 }
 
 async fn push(client: &Client, output: Output, arguments: &Push) -> Outcome {
-    let target = target(client, arguments.product.as_deref(), None, NewProduct::Never).await?;
+    let target = target(client, arguments.product.as_deref(), None).await?;
+    require_product(client, &target).await?;
     let file = LocalFile::read(&arguments.file, &target.protocols).map_err(|error| Failure::usage(format!("FILE: {error:#}")))?;
-    let id = arguments.id.as_deref().map(BundleId::new).transpose().map_err(Failure::flag("--id"))?;
+    let id = flags::optional("--id", arguments.id.as_deref(), BundleId::new)?;
     let mut bundle = tidegate_planning::release::bundle(&target, &arguments.number, vec![file.artifact(None)], id)?;
     ensure_same_content(client, &bundle).await?;
     upload::upload(client, &file).await?;

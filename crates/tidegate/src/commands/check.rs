@@ -4,7 +4,7 @@ use tidegate_client::{Client, Consistency};
 use tidegate_controller::HoldOrigin;
 use tidegate_eligibility::Reason;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Product, ProductId, Release, ReleaseId, Timestamp};
+use tidegate_model::{Cohort, CohortId, DeviceKey, Hold, HoldId, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
 use tidegate_planning::comparison;
 use tidegate_proto::device::v1 as device;
 
@@ -108,7 +108,7 @@ async fn fill_last_report(client: &Client, product: &ProductId, request: &mut de
         return false;
     }
     let release = match ReleaseId::new(&known.runs) {
-        Ok(id) => lookup::get::<Release>(client, &ObjectRef::Release(id)).await.ok(),
+        Ok(id) => lookup::release(client, &id).await.ok(),
         Err(_) => None,
     };
     let last = comparison::last_check(product.as_str(), known.clone(), release.as_ref());

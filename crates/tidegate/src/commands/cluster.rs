@@ -11,7 +11,7 @@ use tidegate_planning::diagnosis::{alarms, away_since, diverged_fleet_pair, dive
 use tidegate_proto::storage::v1::ParkedMessage;
 use tokio::time::Instant;
 
-use super::{backup, new_epoch, token};
+use super::{backup, token};
 use crate::cli::{Cluster, Output};
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, print, print_documents, signed, text};
@@ -49,12 +49,12 @@ pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outc
         Cluster::Webhooks => webhooks(client, output).await?,
         Cluster::Verify => verify(client, output).await?,
         Cluster::RotateKeys => super::rotate_keys::rotate_keys(client).await?,
-        Cluster::GrantAdmin(_) => unreachable!("it needs no client, so `main` runs it"),
+        Cluster::GrantAdmin(_) | Cluster::Restore(_) | Cluster::Recover(_) => {
+            unreachable!("they need no client, so `main` runs them")
+        }
         Cluster::Token(command) => token::token(client, output, command).await?,
         Cluster::Backup(arguments) => backup::backup(client, output, arguments).await?,
         Cluster::RestoreFiles { from } => backup::transfer::restore_files(client, from).await?,
-        Cluster::Restore(arguments) => new_epoch::restore(output, arguments)?,
-        Cluster::Recover(arguments) => new_epoch::recover(output, arguments)?,
     }
     Ok(())
 }
@@ -239,22 +239,18 @@ async fn verify(client: &Client, output: Output) -> Outcome {
         throttle.note(|| format!("waiting: {}", not_compared(&response.nodes)));
         tokio::time::sleep(VERIFY_RETRY_DELAY).await;
     };
-    let nodes = response
-        .nodes
-        .iter()
-        .map(|node| {
-            map([
-                ("node", number(node.node)),
-                ("config_version", number(node.config_version)),
-                ("digest", text(&node.digest)),
-                ("error", text(&node.error)),
-                ("fleet_index", number((!node.fleet_digest.is_empty()).then_some(node.fleet_index))),
-                ("fleet_digest", text(&node.fleet_digest)),
-                ("fleet_state", text(fleet_state(node))),
-            ])
-        })
-        .collect();
-    print_documents(output, nodes, &columns("node, config_version, digest, fleet_state, error"));
+    let nodes = response.nodes.iter().map(|node| {
+        map([
+            ("node", number(node.node)),
+            ("config_version", number(node.config_version)),
+            ("digest", text(&node.digest)),
+            ("error", text(&node.error)),
+            ("fleet_index", number((!node.fleet_digest.is_empty()).then_some(node.fleet_index))),
+            ("fleet_digest", text(&node.fleet_digest)),
+            ("fleet_state", text(fleet_state(node))),
+        ])
+    });
+    print_documents(output, nodes.collect(), &columns("node, config_version, digest, fleet_state, error"));
     if response.agree { Ok(()) } else { Err(disagreement(&response.nodes)) }
 }
 

@@ -48,12 +48,9 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
             note(format!("{} devices", comparison.devices));
         }
     };
-    let products = before.catalog().products().values().chain(after.catalog().products().values());
-    let mut products: Vec<&str> = products.map(|product| product.body.id.as_str()).collect();
-    products.sort_unstable();
-    products.dedup();
-    let product = fleet.product.clone().or_else(|| devices::default_product(products));
     let names = Names::of(before.catalog().objects().chain(after.catalog().objects()));
+    let only_product = names.products.keys().next().filter(|_| names.products.len() == 1);
+    let product = fleet.product.as_ref().or(only_product).cloned();
     let defaults = Defaults { product, release: fleet.on.clone(), names };
     match fleet.devices.as_ref().and_then(Option::as_ref) {
         Some(path) => devices::read(path, fleet.encoding.as_deref(), &defaults, &mut each)?,

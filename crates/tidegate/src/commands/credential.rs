@@ -19,7 +19,7 @@ use crate::cli::credential::{Batch, Credential, DeviceKeys};
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
 use crate::output::{map, note, print_item, text};
-use crate::{files, lookup, progress, time};
+use crate::{files, lookup, progress, signer, time};
 
 /// Of the keys in `--device`, this many are looked up.
 const LOOKUPS_MAX: usize = 20;
@@ -153,7 +153,7 @@ async fn warn_of_unknown_devices(client: &Client, products: &[ProductId], flags:
 }
 
 fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flags: &DeviceKeys) -> Outcome {
-    let issuer = issuer_key(key_file)?;
+    let issuer = signer::read_key(key_file)?;
     let (batch, keys, issued_at) = (batch_id(batch)?, device_keys(flags, &product_id(product)?)?, time::now());
     let (is_list, mut report) = (flags.from_file.is_some() || keys.len() > 1, progress::Throttle::new());
     if is_list && output == Output::Table {
@@ -171,10 +171,6 @@ fn issue(output: Output, key_file: &Path, Batch { product, batch }: &Batch, flag
         report.note(|| format!("{done} of {} devices", keys.len()));
     }
     Ok(())
-}
-
-pub(super) fn issuer_key(path: &Path) -> Outcome<SigningKey> {
-    SigningKey::from_pem(&files::secret_text(path)?).map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
 }
 
 /// Without quotes where that is safe, so that `cut` can read the list.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Run};
 use tidegate_model::{
-    Cohort, CohortId, Command, Document, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Selector, Span, Spec,
-    Transition, Trigger, Verb,
+    Cohort, CohortId, Command, Document, ProductId, Release, ReleaseId, RolloutState, Selector, Span, Spec, Transition, Trigger,
+    Verb,
 };
 use tidegate_planning::release::{Target, plan};
 use tidegate_planning::staging::{Staging, parse_stages};
@@ -90,7 +90,7 @@ impl Fleet {
     }
 
     async fn report(&mut self, client: &Client) {
-        let Ok(Release { id, rollout, .. }) = lookup::get(client, &ObjectRef::Release(self.release.clone())).await else {
+        let Ok(Release { id, rollout, .. }) = lookup::release(client, &self.release).await else {
             return;
         };
         let cause = if rollout.gate_failed { ": its gate failed" } else { "" };

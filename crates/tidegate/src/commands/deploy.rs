@@ -30,7 +30,6 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         new_product: false,
         cohort: arguments.cohort.clone(),
         file: arguments.file.clone(),
-        protocols: arguments.protocols.clone(),
         url: None,
         sha256: None,
         size: None,
@@ -45,9 +44,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         signing: arguments.signing.clone(),
         publish: true,
         supersede: arguments.supersede,
-        rollback: arguments.rollback.clone(),
-        limits: arguments.limits.clone(),
-        insert: arguments.insert,
+        terms: arguments.terms.clone(),
         yes: arguments.yes.clone(),
         dry_run: arguments.dry_run,
         request: arguments.request.clone(),
@@ -83,7 +80,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
             return Err(Failure::TimedOut(format!("interrupted, but the rollout of {release} continues; {next}")));
         }
     };
-    let summary = result::summarize(client, &reached, &selector, arguments.insert.insert_unphased).await;
+    let summary = result::summarize(client, &reached, &selector, arguments.terms.insert_unphased).await;
     if reached.are_devices_offline {
         note(format!(
             "warning: most devices that installed {release} have stopped checking, and the gate cannot tell whether it is the cause. \

@@ -15,7 +15,7 @@ use crate::drawing::{bar, sparkline};
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
 use crate::time::instant;
-use crate::{lookup, names, time};
+use crate::{flags, lookup, names, time};
 
 const DEVICES_MAX: usize = 1_000_000;
 /// Width of charts, in characters.
@@ -49,7 +49,7 @@ fn filter(condition: &Condition) -> Outcome<Option<DeviceFilter>> {
     if attributes.is_empty() && tags.is_empty() && runs.is_none() && !known {
         return Ok(None);
     }
-    let runs = runs.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--runs"))?;
+    let runs = flags::optional("--runs", runs.as_deref(), ReleaseId::new)?;
     Ok(Some(DeviceFilter { attributes: pairs(attributes)?, tags: tags.clone(), runs }))
 }
 

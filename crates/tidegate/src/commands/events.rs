@@ -22,26 +22,15 @@ pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outc
         Events::Export(arguments) => return export_events::export(client, arguments, parse_filter(&arguments.filter)?).await,
     };
     let filter = parse_filter(filter)?;
-    let mut at = match after {
-        Some(after) => *after,
+    let at = match after {
+        Some(after) if *follow => *after,
+        Some(after) => return read_all(client, Some(*after), &filter).await.map(|events| show(output, false, events)),
         None => {
             let newest = client.newest_events(&filter, usize::try_from(*lines).unwrap_or(usize::MAX)).await?;
             show(output, *follow, newest.events);
             newest.next
         }
     };
-    if after.is_some() && !follow {
-        let mut events = Vec::new();
-        loop {
-            let page = client.events(Some(at), &filter, 0, Consistency::Linearizable).await?;
-            events.extend(page.events);
-            if page.next == at {
-                break;
-            }
-            at = page.next;
-        }
-        show(output, false, events);
-    }
     if !follow {
         return Ok(());
     }
@@ -52,6 +41,18 @@ pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outc
             () = stdio::closed() => return Ok(()),
         };
         show(output, true, events);
+    }
+}
+
+/// All events after a position, or from the oldest retained one.
+pub async fn read_all(client: &Client, mut after: Option<u64>, filter: &EventFilter) -> Outcome<Vec<RecordedEvent>> {
+    let mut events = Vec::new();
+    loop {
+        let page = client.events(after, filter, 0, Consistency::Linearizable).await?;
+        events.extend(page.events);
+        if after.replace(page.next) == Some(page.next) {
+            return Ok(events);
+        }
     }
 }
 

@@ -11,10 +11,10 @@ use tidegate_planning::diagnosis::{of_quota, used_percent};
 
 use crate::cli::Output;
 use crate::cli::fleet::{FleetCommand, Limits};
-use crate::confirm;
 use crate::drawing::stacked;
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, print_documents, text};
+use crate::{confirm, flags};
 
 /// Width of a usage bar, in characters.
 const WIDTH: usize = 20;
@@ -128,7 +128,7 @@ async fn limits(client: &Client, output: Output, arguments: &Limits) -> Outcome 
 
 /// Reads, edits and writes the overrides with compare-and-set, so that a concurrent change of another limit is not lost.
 async fn change(client: &Client, arguments: &Limits) -> Outcome {
-    let product = arguments.product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+    let product = flags::optional("--product", arguments.product.as_deref(), ProductId::new)?;
     let (mut attempts, mut is_confirmed) = (0, arguments.yes);
     loop {
         attempts += 1;

@@ -17,7 +17,7 @@ use crate::cli::device::Forget;
 use crate::exit::{Failure, Outcome};
 use crate::fleet::keys;
 use crate::output::{columns, map, note, number, print, print_documents, text};
-use crate::{confirm, names, progress};
+use crate::{confirm, lookup, names, progress};
 
 /// Rows of table output. The rest are only counted.
 const ROWS_MAX: usize = 10;
@@ -77,10 +77,9 @@ async fn count_known(client: &Client, output: Output, product: &ProductId, keys:
     let mut lookups = pin!(lookups.buffer_unordered(LOOKUPS_IN_FLIGHT_MAX));
     let (mut known, mut unknown, mut throttle) = (0_u64, 0_u64, progress::Throttle::new());
     while let Some(found) = lookups.next().await {
-        match found {
-            Ok(_) => known += 1,
-            Err(error) if error.code() == "NOT_FOUND" => unknown += 1,
-            Err(error) => return Err(error.into()),
+        match lookup::optional(found)? {
+            Some(_) => known += 1,
+            None => unknown += 1,
         }
         throttle.note(|| format!("looking up: {} of {}", known + unknown, plural(keys.len(), "key")));
     }

@@ -11,7 +11,7 @@ use crate::cli::everyday::{Freeze, Scope};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
-use crate::{lookup, time};
+use crate::{flags, lookup, time};
 
 pub async fn freeze(client: &Client, output: Output, Freeze { scope, until, reason }: &Freeze) -> Outcome {
     let ((product, cohort), now) = (resolve(client, scope).await?, time::now());
@@ -55,5 +55,5 @@ async fn resolve(client: &Client, scope: &Scope) -> Outcome<(ProductId, Option<C
     let product = ProductId::new(scope.name.as_deref().or(scope.product.as_deref()).unwrap_or_default())
         .map_err(Failure::flag("PRODUCT"))?;
     lookup::get::<Product>(client, &ObjectRef::Product(product.clone())).await?;
-    Ok((product, scope.cohort.as_deref().map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?))
+    Ok((product, flags::optional("--cohort", scope.cohort.as_deref(), CohortId::new)?))
 }

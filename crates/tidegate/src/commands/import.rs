@@ -18,8 +18,8 @@ use self::updaters::Options;
 use crate::cli::Output;
 use crate::cli::import::Import;
 use crate::exit::{Failure, Outcome};
-use crate::files;
 use crate::output::note;
+use crate::{files, flags};
 
 /// Runs an import.
 pub async fn import(client: &Client, output: Output, command: &Import) -> Outcome {
@@ -43,20 +43,12 @@ async fn run(client: &Client, output: Output, command: &Import) -> Outcome {
         Import::Electron(files) => (files, Options::new(Updater::Electron)),
         Import::Tauri(files) => (files, Options::new(Updater::Tauri)),
         Import::Hawkbit { files, installed_version } => {
-            let version = installed_version.as_deref().map(VersionText::new).transpose();
-            (
-                files,
-                Options {
-                    installed_version: version.map_err(Failure::flag("--installed-version"))?,
-                    ..Options::new(Updater::Hawkbit)
-                },
-            )
+            let installed_version = flags::optional("--installed-version", installed_version.as_deref(), VersionText::new)?;
+            (files, Options { installed_version, ..Options::new(Updater::Hawkbit) })
         }
         Import::Nebraska { files, channel } => {
             let cohorts = channels::of_nebraska(channel, files.cohort.as_deref())?;
-            crate::output::note(
-                "Nebraska groups are not imported: machines whose group has no cohort get the default cohort's releases",
-            );
+            note("Nebraska groups are not imported: machines whose group has no cohort get the default cohort's releases");
             let updater = Updater::Nebraska { channels: cohorts.iter().map(|(channel, _)| channel.clone()).collect() };
             (files, Options { cohorts, ..Options::new(updater) })
         }

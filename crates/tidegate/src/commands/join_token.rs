@@ -14,7 +14,7 @@ use super::trust::status;
 use crate::cli::Output;
 use crate::cli::setup::JoinToken as Command;
 use crate::exit::{Failure, Outcome};
-use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
+use crate::output::{columns, map, note, number, print_documents, print_summary, text};
 use crate::time;
 
 /// A new token, before the cluster has it.
@@ -73,16 +73,8 @@ pub async fn join_token(client: &Client, output: Output, command: &Command) -> O
                 Err(_) => return result,
             }
             let Invitation { id, token, command } = invitation;
-            match output {
-                Output::Table => print_line(command),
-                Output::Json | Output::Yaml => {
-                    print(
-                        output,
-                        &map([("id", text(id.as_str())), ("token", text(token.to_string())), ("command", text(command))]),
-                        &[],
-                    );
-                }
-            }
+            let value = map([("id", text(id.as_str())), ("token", text(token.to_string())), ("command", text(&command))]);
+            print_summary(output, &value, command);
             result
         }
         Command::List => {

@@ -7,11 +7,11 @@ use tidegate_manifest::print::Value;
 use tidegate_model::{LoginRule, Span, TrustChange};
 
 use super::change::commit;
-use super::token::{parse_role, principal, products};
+use super::token::{parse_role, principal};
 use crate::cli::{Output, callers};
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, print_documents, text};
-use crate::time;
+use crate::{flags, time};
 
 const PERSON_LIFETIME: Span = Span::from_secs(8 * 3_600);
 const MACHINE_LIFETIME: Span = Span::from_secs(15 * 60);
@@ -60,7 +60,7 @@ fn rule(flags: &callers::SetLoginRule) -> Outcome<LoginRule> {
         audience: flags.audience.clone(),
         claims,
         role,
-        products: products(&flags.products)?,
+        products: flags::products("--product", &flags.products)?,
         is_person,
         lifetime: lifetime.unwrap_or(if is_person { PERSON_LIFETIME } else { MACHINE_LIFETIME }),
     };

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::appcast;
 use tidegate_manifest::print::{self as manifest_print, Value, view};
-use tidegate_model::{
-    CascadeDelete, Catalog, CatalogChange, CohortId, Command, Object, ObjectKind, ObjectRef, ProductId, environment,
-};
+use tidegate_model::{CascadeDelete, CohortId, Command, Object, ObjectKind, ObjectRef, ProductId, environment};
+use tidegate_planning::comparison::catalog_of;
 use tidegate_proto::types::v1 as types;
 
 use super::apply::{report, warn};
@@ -17,7 +16,7 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, print, print_documents, print_text, text};
 use crate::time::instant;
-use crate::{confirm, names, time};
+use crate::{confirm, flags, names, time};
 
 /// Covers every revision that the cluster can retain.
 const HISTORY_ROWS_MAX: usize = 1_000;
@@ -40,7 +39,7 @@ pub async fn get(client: &Client, output: Output, arguments: &Get) -> Outcome {
             }
         }
         None => {
-            let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+            let product = flags::optional("--product", product, ProductId::new)?;
             let objects = client.list(kind, product.as_ref(), consistency).await?.value;
             show(output, kind, objects.iter().map(view).collect(), false);
         }
@@ -91,27 +90,24 @@ pub async fn history(client: &Client, output: Output, arguments: &ObjectName) ->
         other => other?,
     };
     let rows = client.history(&reference, HISTORY_ROWS_MAX).await?;
-    let values = rows
-        .into_iter()
-        .map(|row| {
-            let change = row.change.and_then(|change| change.kind);
-            let is_deleted = matches!(change, Some(types::change::Kind::Remove(_)));
-            let content = match change {
-                // This build may be unable to decode an object from a newer one.
-                Some(types::change::Kind::Put(object)) => Object::try_from(object).map(|object| view(&object)).ok(),
-                Some(types::change::Kind::Remove(_)) | None => None,
-            };
-            map([
-                ("version", number(row.version)),
-                ("config_version", number(row.config_version)),
-                ("at", instant(row.at_ms)),
-                ("by", text(row.principal)),
-                ("deleted", Value::Bool(is_deleted)),
-                ("object", content.unwrap_or(Value::Null)),
-            ])
-        })
-        .collect();
-    print_documents(output, values, &columns("version, config_version, at, by, deleted"));
+    let values = rows.into_iter().map(|row| {
+        let change = row.change.and_then(|change| change.kind);
+        let is_deleted = matches!(change, Some(types::change::Kind::Remove(_)));
+        let content = match change {
+            // This build may be unable to decode an object from a newer one.
+            Some(types::change::Kind::Put(object)) => Object::try_from(object).map(|object| view(&object)).ok(),
+            Some(types::change::Kind::Remove(_)) | None => None,
+        };
+        map([
+            ("version", number(row.version)),
+            ("config_version", number(row.config_version)),
+            ("at", instant(row.at_ms)),
+            ("by", text(row.principal)),
+            ("deleted", Value::Bool(is_deleted)),
+            ("object", content.unwrap_or(Value::Null)),
+        ])
+    });
+    print_documents(output, values.collect(), &columns("version, config_version, at, by, deleted"));
     Ok(())
 }
 
@@ -160,7 +156,7 @@ async fn deleted(client: &Client, kind: ObjectKind, id: &str, product: Option<&s
 
 /// Prints manifests that recreate everything in an empty cluster, or a cohort as a feed.
 pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outcome {
-    let product = arguments.product.as_deref().map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+    let product = flags::optional("--product", arguments.product.as_deref(), ProductId::new)?;
     let objects = client.export(product.as_ref().filter(|_| !arguments.appcast), Consistency::Linearizable).await?.value;
     if let Some(product) = product.as_ref().filter(|_| !arguments.appcast) {
         // Fails if it does not exist.
@@ -183,10 +179,7 @@ pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outc
 
 /// A manifest cannot say that a cohort was split off another.
 fn warn_about_environments(objects: Vec<Object>) {
-    let mut catalog = Catalog::default();
-    for object in objects.into_iter().filter(|object| !matches!(object, Object::Device(_))) {
-        catalog.apply(&CatalogChange::Put(object));
-    }
+    let catalog = catalog_of(objects.into_iter().filter(|object| !matches!(object, Object::Device(_))));
     for (product, cohort) in catalog.cohorts().keys() {
         if let Some(parent) = environment::parent(&catalog, product, cohort) {
             note(format!("warning: in another cluster, holds on cohort {parent} of {product} will not apply to cohort {cohort}"));

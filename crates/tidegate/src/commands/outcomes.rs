@@ -16,9 +16,8 @@ use crate::output::{columns, map, note, number, print, print_documents, print_li
 pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: Option<&str>) -> Outcome {
     let CountOutcomesResponse { outcomes, codes } = client.outcomes(release, by, Consistency::Linearizable).await?;
     if output != Output::Table {
-        let list = |rows: Vec<Value>| Value::List(rows);
-        let codes = codes.iter().map(code).collect();
-        print(output, &map([("outcomes", list(outcomes.iter().map(row).collect())), ("codes", list(codes))]), &[]);
+        let (outcomes, codes) = (Value::List(outcomes.iter().map(row).collect()), Value::List(codes.iter().map(code).collect()));
+        print(output, &map([("outcomes", outcomes), ("codes", codes)]), &[]);
         return Ok(());
     }
     if outcomes.is_empty() {

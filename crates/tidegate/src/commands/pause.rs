@@ -1,9 +1,9 @@
 //! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
 
-use tidegate_client::{Client, Consistency, Run};
+use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, RolloutState, Transition, Verb};
+use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb};
 use tidegate_planning::rollback::{boards, cohorts};
 use tidegate_planning::{graph, plural};
 
@@ -14,7 +14,6 @@ use crate::cli::rollback::{Resume, Which};
 use crate::cli::rollout::IfNeeded;
 use crate::cli::{Output, Rollout, TransitionArgs};
 use crate::exit::{Failure, Outcome};
-use crate::lookup;
 use crate::output::note;
 
 pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
@@ -22,8 +21,8 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         [] => return pause_cohorts(client, output, which).await,
         [one] => which::only(which, one),
         several => {
-            let live = boards::to_pause(several).into_iter();
-            return transition_all(client, output, which, live, (|_: &Release| vec![Verb::Pause], "paused")).await;
+            let steps = |_: &Release| vec![Verb::Pause];
+            return transition_all(client, output, which, &boards::to_pause(several), (steps, "paused")).await;
         }
     };
     pause_one(client, output, which).await
@@ -57,9 +56,19 @@ async fn ambiguous(client: &Client, which: &Which) -> Outcome<(Catalog, Vec<Rele
 }
 
 async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
-    let (on, warnings) = resolve(client, which).await?;
-    rollout(client, output, &Rollout::Pause { on, repeat: IfNeeded { if_needed: true } }).await?;
-    warnings.iter().for_each(|warning| note(format!("warning: {warning}")));
+    let (catalog, release) = resolve(client, which).await?;
+    let (on, repeat) = (transition_args(which, &release), IfNeeded { if_needed: true });
+    rollout(client, output, &Rollout::Pause { on, repeat }).await?;
+    let others =
+        catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
+    let is_behind =
+        |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &graph::policy(&catalog, &it.id));
+    for Release { id, product, .. } in others.filter(is_behind) {
+        note(format!("warning: {id} is still rolling out; to stop it too: tidegate pause {product} --version {id}"));
+    }
+    if let Some(returning) = cohorts::returning_to(&catalog, &release) {
+        note(format!("warning: the rollback of {} waits until you resume {}", returning.id, release.id));
+    }
     Ok(())
 }
 
@@ -86,20 +95,13 @@ pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge
                     abridged(&ids)
                 ));
             }
-            return transition_all(
-                client,
-                output,
-                which,
-                others.into_iter(),
-                (|_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }], "resumed"),
-            )
-            .await;
+            let steps = |_: &Release| vec![Verb::Resume { acknowledge: *acknowledge }];
+            return transition_all(client, output, which, &others, (steps, "resumed")).await;
         }
     };
-    let (on, repeat) = (resolve(client, which).await?.0, IfNeeded { if_needed: true });
-    let name = ObjectRef::Release(ReleaseId::new(&on.release).map_err(Failure::usage)?);
-    let stored = client.get(&name, Consistency::Linearizable).await?.value;
-    if lookup::downcast::<tidegate_model::Release>(&stored)?.body.rollout.state == RolloutState::RolledBack {
+    let (_, release) = resolve(client, which).await?;
+    let (on, repeat) = (transition_args(which, &release), IfNeeded { if_needed: true });
+    if release.rollout.state == RolloutState::RolledBack {
         let (release, product) = (&on.release, which.product());
         return Err(Failure::Refused(format!(
             "ILLEGAL_TRANSITION: {release} is withdrawn, which is permanent. Deploy a new version, resume another with --version, \
@@ -114,10 +116,9 @@ pub async fn transition_all(
     client: &Client,
     output: Output,
     which: &Which,
-    releases: impl Iterator<Item = &Release>,
+    releases: &[&Release],
     (steps, done): (impl Fn(&Release) -> Vec<Verb>, &str),
 ) -> Outcome {
-    let releases = Vec::from_iter(releases);
     let commands = Vec::from_iter(releases.iter().flat_map(|it| {
         let step =
             |verb| Command::Transition(Transition { reason: which.reason.clone(), ..Transition::new(it.id.clone(), verb) });
@@ -130,21 +131,15 @@ pub async fn transition_all(
     Ok(())
 }
 
-/// The release, and what an operator who pauses it should know.
-pub async fn resolve(client: &Client, which: &Which) -> Outcome<(TransitionArgs, Vec<String>)> {
+/// The product's objects, and the release.
+async fn resolve(client: &Client, which: &Which) -> Outcome<(Catalog, Release)> {
     let selection = which::selection(which)?;
     let catalog = which::catalog(client, &selection.product).await?;
-    let release = selection.resolve(&catalog).map_err(Failure::usage)?;
-    let others =
-        catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
-    let behind =
-        others.filter(|it| it.rollout.state == RolloutState::Active && is_overtaken(it, &graph::policy(&catalog, &it.id)));
-    let behind = behind.map(|Release { id, product, .. }| {
-        format!("{id} is still rolling out; to stop it too: tidegate pause {product} --version {id}")
-    });
-    let returning = cohorts::returning_to(&catalog, release)
-        .map(|it| format!("the rollback of {} waits until you resume {}", it.id, release.id));
-    let warnings = behind.chain(returning).collect();
-    let (release, reason, request) = (release.id.to_string(), which.reason.clone(), which.request.clone());
-    Ok((TransitionArgs { release, expected_version: None, reason, request }, warnings))
+    let release = selection.resolve(&catalog).map_err(Failure::usage)?.clone();
+    Ok((catalog, release))
+}
+
+/// The same flags for a command of `rollout`.
+pub fn transition_args(Which { reason, request, .. }: &Which, release: &Release) -> TransitionArgs {
+    TransitionArgs { release: release.id.to_string(), expected_version: None, reason: reason.clone(), request: request.clone() }
 }

@@ -40,16 +40,15 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
     let planned = releases.iter().map(|it| Ok((&it.id, promotion::to_all(&catalog, it, which.env.as_deref())?)));
     let planned = planned.collect::<Result<BTreeMap<_, _>, Invalid>>().map_err(Failure::usage)?;
     let steps = |release: &Release| planned[&release.id].clone();
-    if let [one] = releases[..] {
-        if steps(one) == [Verb::Complete] {
-            let (on, repeat) = (pause::resolve(client, &which::only(which, one)).await?.0, IfNeeded { if_needed: true });
-            return rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await;
-        }
-        require_promotable(one)?;
+    if let [one] = releases[..]
+        && steps(one) == [Verb::Complete]
+    {
+        let (on, repeat) = (pause::transition_args(which, one), IfNeeded { if_needed: true });
+        return rollout(client, output, &Rollout::Complete { on, yes: yes.clone(), repeat }).await;
     }
-    let (live, stopped): (Vec<_>, Vec<_>) = releases.iter().copied().partition(|it| promotion::is_promotable(it));
-    stopped.iter().for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
-    let active = Vec::from_iter(live.into_iter().filter(|it| it.rollout.state == RolloutState::Active && !steps(it).is_empty()));
+    check_stopped(&releases)?;
+    let live = releases.iter().copied().filter(|it| promotion::is_promotable(it));
+    let active = Vec::from_iter(live.filter(|it| it.rollout.state == RolloutState::Active && !steps(it).is_empty()));
     let devices = which.env.iter().fold("all devices".to_owned(), |all, name| format!("{all} with env={name}"));
     if active.is_empty() {
         let names = Vec::from_iter(releases.iter().map(|it| &it.id));
@@ -59,12 +58,20 @@ async fn complete(client: &Client, output: Output, Promote { which, yes, .. }: &
         confirm::ask(&format!("Skip the remaining stages of {}, and offer it to {devices}?", plural(active.len(), "rollout")))?;
     }
     let done = if active.iter().all(|it| steps(it) == [Verb::Complete]) { "completed" } else { "opened the last stage of" };
-    pause::transition_all(client, output, which, active.into_iter(), (steps, done)).await
+    pause::transition_all(client, output, which, &active, (steps, done)).await
 }
 
-fn require_promotable(release: &Release) -> Outcome {
-    let message = format!("ILLEGAL_TRANSITION: {} is stopped; resume it, or choose another with --version", release.id);
-    if promotion::is_promotable(release) { Ok(()) } else { Err(Failure::Refused(message)) }
+/// Fails if the only release is stopped, and warns of those among several.
+fn check_stopped(releases: &[&Release]) -> Outcome {
+    for Release { id, .. } in releases.iter().filter(|it| !promotion::is_promotable(it)) {
+        if releases.len() == 1 {
+            return Err(Failure::Refused(format!(
+                "ILLEGAL_TRANSITION: {id} is stopped; resume it, or choose another with --version"
+            )));
+        }
+        note(format!("warning: {id} is stopped, and is not promoted"));
+    }
+    Ok(())
 }
 
 async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promote) -> Outcome {
@@ -74,13 +81,7 @@ async fn publish_in(client: &Client, output: Output, to: &str, arguments: &Promo
     let sources = without_target(&catalog, promotion::target(&catalog, &selection.product, to));
     let of_boards = selection.resolve_boards(&sources, which.board.as_deref(), None).map_err(Failure::usage)?;
     let releases = of_boards.map_or_else(|| source(&selection, &sources, to).map(|one| vec![one]), Ok).map_err(Failure::usage)?;
-    if let [one] = releases[..] {
-        require_promotable(one)?;
-    }
-    releases
-        .iter()
-        .filter(|it| !promotion::is_promotable(it))
-        .for_each(|it| note(format!("warning: {} is stopped, and is not promoted", it.id)));
+    check_stopped(&releases)?;
     if let Some(unproven) = releases.iter().find(|it| promotion::is_unproven(&catalog, it)) {
         note(format!("warning: {} has not passed its gates yet", unproven.id));
     }

@@ -83,10 +83,11 @@ pub async fn create(
     (arguments, inputs): (&ReleaseCreate, &[Input]),
     caller: Caller,
 ) -> Outcome<Created> {
-    let new_product =
-        if caller != Caller::ReleaseCreate || arguments.new_product { NewProduct::IfMissing } else { NewProduct::Never };
-    let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
-    target.protocols.extend(arguments.protocols.enable.iter().filter_map(|updater| updater.protocol()));
+    let mut target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref()).await?;
+    if caller == Caller::ReleaseCreate && !arguments.new_product {
+        require_product(client, &target).await?;
+    }
+    target.protocols.extend(arguments.offer.protocols.iter().filter_map(|updater| updater.protocol()));
     if target.is_new
         && !arguments.new_product
         && let Some(near) = similar_product(client, &target.product).await
@@ -102,7 +103,7 @@ pub async fn create(
         return Err(Failure::usage("--signer: needs --sign DIR, for the product's root.json"));
     }
     let mut wanted = wanted(arguments, caller, &target, &contents)?;
-    wanted.protocols = protocols::to_enable(client, &target, &arguments.protocols.enable, inputs).await?;
+    wanted.protocols = protocols::to_enable(client, &target, &arguments.offer.protocols, inputs).await?;
     if wanted.cohort.is_none() {
         wanted.cohort = protocols::cohort_of_channel(client, &target, inputs).await?;
     }
@@ -278,7 +279,7 @@ impl Created {
 /// The request that the flags stand for.
 fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: &Contents) -> Outcome<NewRelease> {
     let percent = |text: &str| flags::percent("--max-failure-percent", text.trim_end_matches(['%', ' ']));
-    let max_unavailable = arguments.limits.max_unavailable.as_deref().map(MaxUnavailable::parse).transpose();
+    let max_unavailable = arguments.terms.max_unavailable.as_deref();
     Ok(NewRelease {
         cohort: arguments.cohort.is_some().then(|| target.cohort.clone()),
         selector: targets::selector(&arguments.targets, &target.product)?,
@@ -288,16 +289,16 @@ fn wanted(arguments: &ReleaseCreate, caller: Caller, target: &Target, contents: 
         min_sample: arguments.min_sample,
         time_based: arguments.time_based,
         supersede: arguments.supersede,
-        insert_unphased: arguments.insert.insert_unphased,
+        insert_unphased: arguments.terms.insert_unphased,
         draft: !arguments.publish,
-        id: arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?,
+        id: flags::optional("--id", arguments.id.as_deref(), ReleaseId::new)?,
         new_product: arguments.new_product,
         manual: caller == Caller::ReleaseCreate,
-        auto_rollback: arguments.rollback.auto_rollback,
-        trust_anonymous_reports: arguments.rollback.trust_anonymous_reports,
-        no_rollback: arguments.rollback.no_rollback.clone(),
-        max_unavailable: max_unavailable.map_err(Failure::flag("--max-unavailable"))?,
-        metrics: MetricLimit::parse_all(&arguments.limits.metric).map_err(Failure::flag("--metric"))?,
+        auto_rollback: arguments.terms.auto_rollback,
+        trust_anonymous_reports: arguments.terms.trust_anonymous_reports,
+        no_rollback: arguments.terms.no_rollback.clone(),
+        max_unavailable: flags::optional("--max-unavailable", max_unavailable, MaxUnavailable::parse)?,
+        metrics: MetricLimit::parse_all(&arguments.terms.metric).map_err(Failure::flag("--metric"))?,
         notes: arguments.offer.notes.as_deref().map(notes).transpose()?.unwrap_or_default(),
         ask: arguments.offer.ask,
         deadline: arguments.offer.deadline.as_deref().map(|text| time::parse_instant("deadline", text)).transpose()?,
@@ -343,23 +344,13 @@ async fn print_next_step(client: &Client, created: &Created, action: DeployActio
     }
 }
 
-/// Whether the product may be new.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NewProduct {
-    /// It must exist.
-    Never,
-    /// It is created if necessary.
-    IfMissing,
-}
-
-/// Resolves `--product` and `--cohort`.
-pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>, new_product: NewProduct) -> Outcome<Target> {
-    let cohort = cohort.map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?;
+/// Resolves `--product` and `--cohort`. The product may be new.
+pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>) -> Outcome<Target> {
+    let cohort = flags::optional("--cohort", cohort, CohortId::new)?;
     let id = names::product(client, product).await?;
-    let mut target = match (lookup::find(client, &ObjectRef::Product(id.clone())).await?, new_product) {
-        (None, NewProduct::Never) => return Err(no_product(client, &id).await),
-        (None, _) => Target::new_product(id, cohort),
-        (Some(product), _) => Target::existing(&product.body, cohort)
+    let mut target = match lookup::find(client, &ObjectRef::Product(id.clone())).await? {
+        None => Target::new_product(id, cohort),
+        Some(product) => Target::existing(&product.body, cohort)
             .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };
     // A product that lists no protocols may be served over any of them.
@@ -375,7 +366,11 @@ async fn similar_product(client: &Client, id: &ProductId) -> Option<String> {
     suggestion(id.as_str(), &ids).map(|near| near.to_string())
 }
 
-async fn no_product(client: &Client, id: &ProductId) -> Failure {
-    let nearest = similar_product(client, id).await.map(|near| format!("did you mean {near}? ")).unwrap_or_default();
-    Failure::Refused(format!("NOT_FOUND: --product: product {id} does not exist; {nearest}--new-product creates it"))
+/// Fails if the product is new.
+pub async fn require_product(client: &Client, Target { product, is_new, .. }: &Target) -> Outcome {
+    if !is_new {
+        return Ok(());
+    }
+    let nearest = similar_product(client, product).await.map(|near| format!("did you mean {near}? ")).unwrap_or_default();
+    Err(Failure::Refused(format!("NOT_FOUND: --product: product {product} does not exist; {nearest}--new-product creates it")))
 }

@@ -6,10 +6,10 @@ pub mod review;
 use std::time::{Duration, Instant};
 
 use tidegate_client::admin::v1::{RollbackRequest, RollbackResponse};
-use tidegate_client::{Client, Consistency, Error, Written};
+use tidegate_client::{Client, Error, Written};
 use tidegate_manifest::print::Value;
 use tidegate_model::continuous::successors;
-use tidegate_model::{ObjectRef, Release, ReleaseId, RolloutState, Span};
+use tidegate_model::{Release, ReleaseId, RolloutState, Span};
 use tidegate_planning::plural;
 
 use self::progress::Progress;
@@ -172,8 +172,7 @@ async fn one(client: &Client, output: Output, arguments: &Rollback) -> Outcome {
 /// Fails if the gate of a release between the two has failed. An operator who names no version probably means that one.
 async fn require_no_failing(client: &Client, release: &str, target: &str) -> Outcome {
     let Ok(target) = ReleaseId::new(target) else { return Ok(()) };
-    let read = client.get(&ObjectRef::Release(target), Consistency::Linearizable).await?;
-    let target = &lookup::downcast::<Release>(&read.value)?.body;
+    let target = &lookup::release(client, &target).await?;
     let (catalog, _) = lookup::catalog(client, &target.product).await?;
     let mut between = successors(&catalog, target).take_while(|it| it.id.as_str() != release);
     match between.find(|it| it.rollout.gate_failed && it.rollout.state == RolloutState::Paused) {

@@ -38,22 +38,52 @@ const REACH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs a rollout command.
 pub async fn rollout(client: &Client, output: Output, command: &Rollout) -> Outcome {
-    match command {
-        Rollout::Status { release } => status(client, output, &id(release)?).await,
-        Rollout::Watch { release } => watch(client, output, &id(release)?).await,
-        Rollout::Outcomes { release, by } => outcomes(client, output, &id(release)?, by.as_deref()).await,
-        Rollout::List { product, all } => list(client, output, product.as_deref(), *all).await,
-        Rollout::Wait { release, until, max_wait } => wait(client, output, &id(release)?, until, max_wait.as_deref()).await,
-        Rollout::Ramp { release, bake, request } => ramp::ramp(client, output, &id(release)?, bake, request).await,
-        Rollout::Undo { on, revert } => undo(client, output, on, *revert).await,
-        Rollout::Replay { release, policy } => replay(client, output, &id(release)?, policy.as_deref()).await,
-        _ => change(client, output, command).await,
-    }
+    let (on, verb) = match command {
+        Rollout::Status { release } => return status(client, output, &id(release)?).await,
+        Rollout::Watch { release } => return watch(client, output, &id(release)?).await,
+        Rollout::Outcomes { release, by } => return outcomes(client, output, &id(release)?, by.as_deref()).await,
+        Rollout::List { product, all } => return list(client, output, product.as_deref(), *all).await,
+        Rollout::Wait { release, until, max_wait } => {
+            return wait(client, output, &id(release)?, until, max_wait.as_deref()).await;
+        }
+        Rollout::Ramp { release, bake, request } => return ramp::ramp(client, output, &id(release)?, bake, request).await,
+        Rollout::Undo { on, revert } => return undo(client, output, on, *revert).await,
+        Rollout::Replay { release, policy } => return replay(client, output, &id(release)?, policy.as_deref()).await,
+        Rollout::Publish { on, supersede, insert_unphased, .. } => {
+            (on, Verb::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
+        }
+        Rollout::Pause { on, .. } => (on, Verb::Pause),
+        Rollout::Resume { on, acknowledge, .. } => (on, Verb::Resume { acknowledge: *acknowledge }),
+        Rollout::Withdraw { on, revert_to, revert_percent, open_barrier } => {
+            let revert_to = flags::optional("--revert-to", revert_to.as_deref(), ReleaseId::new)?;
+            let revert_share = flags::percent("--revert-percent", revert_percent)?;
+            (on, Verb::Withdraw { revert_to, revert_share, open_barrier: *open_barrier })
+        }
+        Rollout::Complete { on, .. } => (on, Verb::Complete),
+        Rollout::Advance { on, domain, .. } => (on, Verb::Advance { domain: domain.clone() }),
+        Rollout::Approve { on, by, device } => {
+            let by = flags::optional("--by", by.as_deref(), Principal::new)?;
+            let device = flags::optional("--device", device.as_deref(), DeviceKey::new)?;
+            (on, Verb::Approve { by, device })
+        }
+        Rollout::Disable(on) => (on, Verb::Disable),
+        Rollout::Enable(on) => (on, Verb::Enable),
+        Rollout::Discard(on) => (on, Verb::Discard),
+        Rollout::Clear { on, device } => {
+            let device = DeviceKey::new(device).map_err(Failure::flag("--device"))?;
+            (on, Verb::Clear { device })
+        }
+        Rollout::Promote { on, to, new_id, keep_version } => {
+            let to = CohortId::new(to).map_err(Failure::flag("--to"))?;
+            let new_id = flags::optional("--as", new_id.as_deref(), ReleaseId::new)?;
+            (on, Verb::Promote { to, new_id, keep_version: *keep_version })
+        }
+    };
+    change(client, output, command, on, verb).await
 }
 
 /// Executes a transition, after confirmation if it admits all devices at once.
-async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
-    let (on, verb) = verb(command)?;
+async fn change(client: &Client, output: Output, command: &Rollout, on: &TransitionArgs, verb: Verb) -> Outcome {
     let (release, reason) = (id(&on.release)?, on.reason.clone());
     let transition = Transition { release, expected_version: on.expected_version, reason, verb };
     if !is_confirmed(command) && confirm::is_interactive() {
@@ -70,7 +100,7 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
             report_unchanged(client, output, &release, &moved).await;
         }
         Err(error) if matches!(command, Rollout::Pause { .. }) && error.code() == "ILLEGAL_TRANSITION" => {
-            let is_completed = current(client, &transition.release).await?.0.rollout.state == RolloutState::Completed;
+            let is_completed = lookup::release(client, &transition.release).await?.rollout.state == RolloutState::Completed;
             let hint = format!("\n  to stop offering it: tidegate rollout disable {}", transition.release);
             return Err(if is_completed { Failure::Refused(format!("{}{hint}", Failure::from(error))) } else { error.into() });
         }
@@ -84,7 +114,7 @@ async fn change(client: &Client, output: Output, command: &Rollout) -> Outcome {
 
 /// What to do if the ID or version of a promoted copy is taken.
 async fn promotion_hint(client: &Client, source: &ReleaseId, to: &CohortId) -> Outcome<String> {
-    let (source, _) = current(client, source).await?;
+    let source = lookup::release(client, source).await?;
     let (catalog, _) = lookup::catalog(client, &source.product).await?;
     let copy = catalog.releases().values().map(|it| &it.body).find(|it| it.cohort == *to && it.bundle == source.bundle);
     Ok(match copy {
@@ -138,7 +168,7 @@ async fn describe_revert(client: &Client, release: &ReleaseId) {
 async fn submit(client: &Client, transition: &Transition, request: &cli::RequestId) -> Outcome<Result<Moved, Error>> {
     let state = match transition.verb {
         Verb::Publish { .. } => RolloutState::Active,
-        Verb::Promote { .. } => current(client, &transition.release).await?.0.rollout.state,
+        Verb::Promote { .. } => lookup::release(client, &transition.release).await?.rollout.state,
         _ => return Ok(client.transition(transition, &request_id(client, request)?).await.map_err(flags::with_flag_names)),
     };
     let planned = operation::commit(client, &Intent::Transition(transition.clone()), request).await?;
@@ -157,7 +187,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
     match &transition.verb {
         Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { revert_to: None, .. } => {
-            let target = async { revert_target(client, &current(client, &transition.release).await?.0).await };
+            let target = async { revert_target(client, &lookup::release(client, &transition.release).await?).await };
             note(match target.await {
                 Ok(None) => "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned(),
                 Ok(Some(_)) | Err(_) => {
@@ -298,53 +328,7 @@ fn view(status: &RolloutStatus) -> Outcome<RolloutView<'_>> {
 }
 
 fn id(text: &str) -> Outcome<ReleaseId> {
-    release_at("RELEASE", text)
-}
-
-fn release_at(flag: &str, text: &str) -> Outcome<ReleaseId> {
-    ReleaseId::new(text).map_err(Failure::flag(flag))
-}
-
-fn verb(command: &Rollout) -> Outcome<(&TransitionArgs, Verb)> {
-    let parsed = match command {
-        Rollout::Publish { on, supersede, insert_unphased, .. } => {
-            (on, Verb::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
-        }
-        Rollout::Pause { on, .. } => (on, Verb::Pause),
-        Rollout::Resume { on, acknowledge, .. } => (on, Verb::Resume { acknowledge: *acknowledge }),
-        Rollout::Withdraw { on, revert_to, revert_percent, open_barrier } => {
-            let revert_to = revert_to.as_deref().map(|id| release_at("--revert-to", id)).transpose()?;
-            (
-                on,
-                Verb::Withdraw {
-                    revert_to,
-                    revert_share: flags::percent("--revert-percent", revert_percent)?,
-                    open_barrier: *open_barrier,
-                },
-            )
-        }
-        Rollout::Complete { on, .. } => (on, Verb::Complete),
-        Rollout::Advance { on, domain, .. } => (on, Verb::Advance { domain: domain.clone() }),
-        Rollout::Approve { on, by, device } => {
-            let by = by.as_deref().map(Principal::new).transpose().map_err(Failure::flag("--by"))?;
-            let device = device.as_deref().map(DeviceKey::new).transpose().map_err(Failure::flag("--device"))?;
-            (on, Verb::Approve { by, device })
-        }
-        Rollout::Disable(on) => (on, Verb::Disable),
-        Rollout::Enable(on) => (on, Verb::Enable),
-        Rollout::Discard(on) => (on, Verb::Discard),
-        Rollout::Clear { on, device } => {
-            let device = DeviceKey::new(device).map_err(Failure::flag("--device"))?;
-            (on, Verb::Clear { device })
-        }
-        Rollout::Promote { on, to, new_id, keep_version } => {
-            let to = CohortId::new(to).map_err(Failure::flag("--to"))?;
-            let new_id = new_id.as_deref().map(|id| release_at("--as", id)).transpose()?;
-            (on, Verb::Promote { to, new_id, keep_version: *keep_version })
-        }
-        _ => unreachable!("`rollout` handles the commands that are not transitions"),
-    };
-    Ok(parsed)
+    ReleaseId::new(text).map_err(Failure::flag("RELEASE"))
 }
 
 /// Prints the result of a transition. `reach` is `Some` if it admits devices, and `Some(None)` if the reach is then unknown.

@@ -33,9 +33,6 @@ fn read(arguments: &Simulate) -> Outcome<Run> {
         Some(path) => policy_of(path, arguments.release.as_deref())?,
         None => {
             let bake = optional_duration("--bake", arguments.bake.as_deref())?.unwrap_or(DEFAULT_BAKE);
-            if bake == Span::ZERO {
-                return Err(Failure::usage("--bake: must be longer than 0s"));
-            }
             built_in(bake).of(ReleaseId::new("simulated").expect("a plain word is an id"))
         }
     };

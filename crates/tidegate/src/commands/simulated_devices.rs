@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Digest, Object, ObjectRef, Ppm, ReleaseId, RolloutState, Salt};
+use tidegate_model::{Digest, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Salt};
 use tidegate_simulator::{Group, Mix};
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -13,10 +13,10 @@ use super::simulate::{Failing, tags, values};
 use crate::cli::device::SimulatedDevices;
 use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, text};
+use crate::output::{map, note, number, print_summary, text};
 use crate::simulated_fleet::{Behaviour, Device, Fault, TICK, listeners, tick};
 use crate::time::duration;
-use crate::{confirm, lookup, names, stdio};
+use crate::{confirm, flags, lookup, names, signer, stdio};
 
 /// At most this many registered devices are simulated.
 const DEVICES_MAX: usize = 100_000;
@@ -27,8 +27,7 @@ const CODE: &str = "SIMULATED";
 /// Simulates devices until the `--until` rollout stops or `--for` expires.
 pub async fn simulate(global: &Global, client: &Client, output: Output, arguments: &SimulatedDevices) -> Outcome {
     let product = names::product(client, arguments.product.as_deref()).await?;
-    let until = arguments.until.as_deref().map(ReleaseId::new).transpose();
-    let until = until.map_err(Failure::flag("--until"))?;
+    let until = flags::optional("--until", arguments.until.as_deref(), ReleaseId::new)?;
     let time = |flag: &str, input: &str| duration(flag, input).map(|span| Duration::from_millis(span.as_millis()));
     let behaviour = Behaviour {
         product,
@@ -47,7 +46,7 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
             }
         }
     }
-    if let Some(issuer) = arguments.issuer_key.as_deref().map(super::credential::issuer_key).transpose()? {
+    if let Some(issuer) = arguments.issuer_key.as_deref().map(signer::read_key).transpose()? {
         devices.iter_mut().for_each(|device| device.issue_credential(&behaviour.product, &issuer));
     }
     let listeners = listeners(global, client, arguments.device_endpoint.clone()).await?;
@@ -83,16 +82,14 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
 
 async fn rollout_state(client: &Client, release: &ReleaseId) -> Outcome<RolloutState> {
     let release = client.get(&ObjectRef::Release(release.clone()), Consistency::Local).await?.value;
-    match release {
-        Object::Release(stored) => Ok(stored.body.rollout.state),
-        _ => Err(Failure::Local(anyhow::anyhow!("the server returned an unexpected kind of object"))),
-    }
+    Ok(lookup::downcast::<Release>(&release)?.body.rollout.state)
 }
 
 /// Generates `--devices` devices, or else loads the registered ones.
 async fn devices(client: &Client, behaviour: &Behaviour, arguments: &SimulatedDevices) -> Outcome<Vec<Device>> {
     let failing: Vec<Failing> = arguments.failing.iter().map(|input| Failing::read(input)).collect::<Outcome<_>>()?;
-    let salt = Salt(first_half(Digest::of("simulated devices", &arguments.seed.to_be_bytes())));
+    let salt =
+        Salt(*Digest::of("simulated devices", &arguments.seed.to_be_bytes()).0.first_chunk().expect("a digest has 32 bytes"));
     let device = |key: String, known: &Group, reported: Group| {
         let share = failing.iter().filter(|failing| failing.matches(known)).map(|failing| failing.share).max();
         let (is_failing, phase) = draw(salt, &key, share.unwrap_or(Ppm::NOBODY));
@@ -129,10 +126,6 @@ fn draw(salt: Salt, key: &str, failing: Ppm) -> (bool, f64) {
     (failing.admits(salt.position(key)), f64::from(phase) / 1_000.0)
 }
 
-fn first_half(digest: Digest) -> [u8; 16] {
-    *digest.0.first_chunk().expect("a digest has 32 bytes")
-}
-
 fn summary(devices: &[Device], release: Option<&ReleaseId>) -> String {
     let failed = devices.iter().filter(|device| device.has_failed).count();
     let all = devices.len();
@@ -148,10 +141,6 @@ fn summary(devices: &[Device], release: Option<&ReleaseId>) -> String {
 fn show(output: Output, devices: &[Device], release: Option<&ReleaseId>, state: Option<RolloutState>) {
     let mut runs: BTreeMap<&str, u64> = BTreeMap::new();
     devices.iter().for_each(|device| *runs.entry(device.runs.as_deref().unwrap_or_default()).or_default() += 1);
-    if output == Output::Table {
-        let rollout = release.zip(state).map(|(release, state)| format!("{release} is {}: ", state.as_str())).unwrap_or_default();
-        return crate::output::print_line(format!("{rollout}{}", summary(devices, release)));
-    }
     let runs = runs.into_iter().map(|(release, count)| map([("release", text(release)), ("devices", number(count))]));
     let failed = devices.iter().filter(|device| device.has_failed).count() as u64;
     let value = map([
@@ -161,7 +150,8 @@ fn show(output: Output, devices: &[Device], release: Option<&ReleaseId>, state: 
         ("failed", number(failed)),
         ("runs", Value::List(runs.collect())),
     ]);
-    print(output, &value, &[]);
+    let rollout = release.zip(state).map(|(release, state)| format!("{release} is {}: ", state.as_str())).unwrap_or_default();
+    print_summary(output, &value, format!("{rollout}{}", summary(devices, release)));
 }
 
 #[cfg(test)]

@@ -18,9 +18,9 @@ use super::rollout::{fetch, render};
 use super::which;
 use crate::cli::Output;
 use crate::cli::everyday::Status;
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
 use crate::output::{columns, map, note, number, print, print_documents, print_line, text};
-use crate::{drawing, lookup, time};
+use crate::{drawing, flags, lookup, time};
 
 const PRODUCTS_IN_FLIGHT_MAX: usize = 8;
 /// Lines about what needs attention in a table. JSON has all.
@@ -35,13 +35,7 @@ struct Report {
 }
 
 pub async fn status(client: &Client, output: Output, arguments: &Status) -> Outcome {
-    let named = arguments
-        .name
-        .as_deref()
-        .or(arguments.product.as_deref())
-        .map(ProductId::new)
-        .transpose()
-        .map_err(Failure::flag("PRODUCT"))?;
+    let named = flags::optional("PRODUCT", arguments.name.as_deref().or(arguments.product.as_deref()), ProductId::new)?;
     let products = match &named {
         Some(one) => vec![one.clone()],
         None => lookup::list::<Product>(client, ObjectKind::Product, None).await?.into_iter().map(|product| product.id).collect(),

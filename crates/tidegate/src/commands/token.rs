@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::Context as _;
-use sha2::{Digest as _, Sha256};
 use tidegate_client::admin::v1 as admin;
 use tidegate_client::{Client, Error};
 use tidegate_manifest::print::Value;
 use tidegate_manifest::suggestion;
-use tidegate_model::{Digest, Owner, Principal, ProductId, Role, TokenGrant, TokenTerms, TrustChange, identity};
+use tidegate_model::{Digest, Owner, Principal, Role, TokenGrant, TokenTerms, TrustChange, identity};
 use tidegate_planning::diagnosis::{Severity, of_reviewers};
 use tidegate_platform::{OpenMode, OsRandom, Platform, Random as _};
+use tidegate_signing::secret_hash;
 
 use super::change::commit;
 use super::trust::warn_if_unknown;
@@ -19,7 +19,7 @@ use crate::cli::callers::{CreateToken, Terms};
 use crate::cli::{Output, Token};
 use crate::exit::{Failure, Outcome};
 use crate::output::{columns, map, note, number, print_documents, text};
-use crate::{confirm, time};
+use crate::{confirm, flags, time};
 
 /// Runs a token command.
 pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome {
@@ -133,10 +133,6 @@ pub(super) fn parse_role(role: &str) -> Outcome<(Role, bool)> {
     })
 }
 
-pub(super) fn products(names: &[String]) -> Outcome<BTreeSet<ProductId>> {
-    names.iter().map(|name| ProductId::new(name.trim()).map_err(Failure::flag("--product"))).collect()
-}
-
 fn role_of(token: &admin::TokenInfo) -> String {
     if token.terms.as_ref().is_some_and(|terms| terms.is_edge) {
         "edge".to_owned()
@@ -156,7 +152,11 @@ fn grant(name: &str, role: &str, flags: &Terms, stored: Option<&admin::TokenInfo
         .or(flags.machine.as_ref())
         .map(|name| Owner { name: name.trim().to_owned(), is_person: flags.person.is_some() });
     let terms = TokenTerms {
-        products: if flags.products.is_empty() && !flags.all_products { stored.products } else { products(&flags.products)? },
+        products: if flags.products.is_empty() && !flags.all_products {
+            stored.products
+        } else {
+            flags::products("--product", &flags.products)?
+        },
         owner: owner.or(stored.owner),
         expires_at: flags
             .expires
@@ -197,8 +197,7 @@ async fn create(client: &Client, CreateToken { name, role, secret_file, sha256, 
             .map(drop)?)
     };
     if let Some(text) = sha256 {
-        let hash = hex::FromHex::from_hex(text.trim()).map_err(|_| Failure::usage("--sha256: must be 64 hex digits"))?;
-        return put(Digest(hash)).await.map(|()| note(format!("created token {name}")));
+        return put(parse_hash(text)?).await.map(|()| note(format!("created token {name}")));
     }
     if let Some(path) = secret_file {
         return with_secret_file(path, put)
@@ -227,6 +226,11 @@ pub(super) async fn with_secret_file(path: &Path, register: impl AsyncFnOnce(Dig
         Ok(()) | Err(_) => {}
     }
     result
+}
+
+/// Parses `--sha256`.
+pub fn parse_hash(text: &str) -> Outcome<Digest> {
+    hex::FromHex::from_hex(text.trim()).map(Digest).map_err(|_| Failure::usage("--sha256: must be 64 hex digits"))
 }
 
 /// Creates a secret for `--sha256`.
@@ -261,6 +265,6 @@ pub fn generate_secret() -> (String, Digest) {
     let mut bytes = [0; 32];
     OsRandom.fill(&mut bytes);
     let secret = format!("tidegate_{}", hex::encode(bytes));
-    let hash = Digest(Sha256::digest(secret.as_bytes()).into());
+    let hash = secret_hash(secret.as_bytes());
     (secret, hash)
 }

@@ -6,13 +6,13 @@ use tidegate_planning::rollback::Selection;
 
 use crate::cli::rollback::Which;
 use crate::exit::{Failure, Outcome};
-use crate::lookup;
+use crate::{flags, lookup};
 
 pub fn selection(which: &Which) -> Outcome<Selection> {
     Ok(Selection {
         product: ProductId::new(which.product()).map_err(Failure::flag("PRODUCT"))?,
         environment: which.env.clone(),
-        cohort: which.cohort.as_deref().map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?,
+        cohort: flags::optional("--cohort", which.cohort.as_deref(), CohortId::new)?,
         version: which.number.clone(),
     })
 }

@@ -52,27 +52,25 @@ pub async fn dev(arguments: &Dev) -> Outcome {
 }
 
 async fn supervise(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut Option<Agents>) -> Outcome {
-    let stop = tokio::signal::ctrl_c();
     let mut terminate = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate()).map_err(anyhow::Error::new)?;
-    tokio::pin!(stop);
-    tokio::select! {
-        ready = ready(arguments, ports, nodes, agents) => ready?,
-        _ = &mut stop => return Ok(()),
-        _ = terminate.recv() => return Ok(()),
-    }
-    let mut rounds = tokio::time::interval(Duration::from_millis(500));
-    while stdio::is_open() {
-        tokio::select! {
-            _ = &mut stop => return Ok(()),
-            _ = terminate.recv() => return Ok(()),
-            _ = rounds.tick() => report_exits(nodes),
+    let run = async {
+        ready(arguments, ports, nodes, agents).await?;
+        let mut rounds = tokio::time::interval(Duration::from_millis(500));
+        while stdio::is_open() {
+            rounds.tick().await;
+            report_exits(nodes);
         }
+        Ok(())
+    };
+    tokio::select! {
+        outcome = run => outcome,
+        _ = tokio::signal::ctrl_c() => Ok(()),
+        _ = terminate.recv() => Ok(()),
     }
-    Ok(())
 }
 
 async fn ready(arguments: &Dev, ports: Ports, nodes: &mut [Node], agents: &mut Option<Agents>) -> Outcome {
-    nodes::wait_for(nodes, ports, "/readyz", READY_TIMEOUT).await?;
+    nodes::wait_for(nodes, ports, READY_TIMEOUT).await?;
     for node in nodes.iter() {
         println!(
             "node {}  pid {:<7} devices http://{}  admin http://{}  peers {}",

@@ -126,8 +126,8 @@ fn write_config(path: &Path, home: &Path, id: u16, count: u16, ports: Ports) -> 
     fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Waits until `path` returns 200 on every node. Fails if a node exits, or on timeout.
-pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, max_wait: Duration) -> anyhow::Result<()> {
+/// Waits until `/readyz` returns 200 on every node. Fails if a node exits, or on timeout.
+pub async fn wait_for(nodes: &mut [Node], ports: Ports, max_wait: Duration) -> anyhow::Result<()> {
     let deadline = Instant::now() + max_wait;
     let mut rounds = tokio::time::interval(Duration::from_millis(50));
     for node in &mut *nodes {
@@ -136,14 +136,14 @@ pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, max_wait: Du
     let attempt_timeout = Duration::from_secs(1);
     let client = tidegate_http::Client::new(tidegate_http::Config::new(attempt_timeout), &tidegate_platform::Platform::system())?;
     for node in nodes {
-        let url: Url = format!("http://{}{path}", ports.device(node.id)).parse()?;
+        let url: Url = format!("http://{}/readyz", ports.device(node.id)).parse()?;
         let request = || Request::new(http::Method::GET, url.clone(), Timeouts::total(attempt_timeout));
         while !client.send(request()).await.is_ok_and(|response| response.status() == 200) {
             if let Some(status) = node.exit_status() {
                 bail!(node.exit_message(status));
             }
             if Instant::now() > deadline {
-                bail!("node {} still fails {path} after {} s; see {}", node.id, max_wait.as_secs(), node.log.display());
+                bail!("node {} still fails /readyz after {} s; see {}", node.id, max_wait.as_secs(), node.log.display());
             }
             rounds.tick().await;
         }

@@ -37,10 +37,11 @@ enum Column {
 }
 
 impl Column {
-    fn has_no_nulls(&self) -> bool {
+    /// The definition level of each row: 0 for null.
+    fn levels(&self) -> Vec<i16> {
         match self {
-            Self::Number(values) | Self::Instant(values) => values.iter().all(Option::is_some),
-            Self::Text(values) => values.iter().all(Option::is_some),
+            Self::Number(values) | Self::Instant(values) => values.iter().map(|value| value.is_some().into()).collect(),
+            Self::Text(values) => values.iter().map(|value| value.is_some().into()).collect(),
         }
     }
 
@@ -84,7 +85,7 @@ fn columns(events: &[&RecordedEvent]) -> [(&'static str, bool, Column); 13] {
 pub fn encode(events: &[&RecordedEvent], checkpoints: &Checkpoints) -> anyhow::Result<Vec<u8>> {
     let columns = &columns(events);
     let fields = columns.iter().map(|(name, is_required, column)| {
-        debug_assert!(!is_required || column.has_no_nulls(), "{name}");
+        debug_assert!(!is_required || !column.levels().contains(&0), "{name}");
         let (kind, logical_type) = column.kind();
         format!("{} {kind} {name}{logical_type};", if *is_required { "REQUIRED" } else { "OPTIONAL" })
     });
@@ -95,15 +96,13 @@ pub fn encode(events: &[&RecordedEvent], checkpoints: &Checkpoints) -> anyhow::R
     let mut rows = writer.next_row_group()?;
     for (_, is_required, column) in columns {
         let Some(mut written) = rows.next_column()? else { break };
-        let levels = |is_present: Vec<bool>| (!is_required).then(|| is_present.into_iter().map(i16::from).collect::<Vec<i16>>());
+        let levels = (!is_required).then(|| column.levels());
         match column {
             Column::Number(values) | Column::Instant(values) => {
-                let levels = levels(values.iter().map(Option::is_some).collect());
                 let values: Vec<i64> = values.iter().flatten().copied().collect();
                 written.typed::<Int64Type>().write_batch(&values, levels.as_deref(), None)?;
             }
             Column::Text(values) => {
-                let levels = levels(values.iter().map(Option::is_some).collect());
                 let values: Vec<ByteArray> = values.iter().flatten().map(|text| ByteArray::from(text.as_str())).collect();
                 written.typed::<ByteArrayType>().write_batch(&values, levels.as_deref(), None)?;
             }

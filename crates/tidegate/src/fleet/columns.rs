@@ -2,12 +2,13 @@
 //!
 //! Spreadsheets vary the delimiter and case, and add title rows. The header is the row with the most recognized names.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tidegate_manifest::read::suggestion;
 
 use super::catalog::Names;
-use super::rows::{LineError, Rows};
+use super::rows::{LineError, Row, Rows};
 
 /// Fields of a check request that a column can fill.
 const FIELDS: [&str; 9] = ["device", "product", "release", "bundle", "version", "mode", "group", "security_epoch", "tags"];
@@ -42,7 +43,7 @@ pub struct Table {
 
 /// Finds the header in the beginning of a file.
 pub fn find(head: &[u8], names: &Names) -> Result<Table, LineError> {
-    let mut best: Option<(Score, u8, usize, u64, Vec<String>)> = None;
+    let mut best: Option<(_, u8, usize, u64, Vec<String>)> = None;
     let mut broken = None;
     for separator in SEPARATORS {
         let mut rows = Rows::new(head, separator);
@@ -55,8 +56,8 @@ pub fn find(head: &[u8], names: &Names) -> Result<Table, LineError> {
                     break;
                 }
             };
-            let score = Score::of(row.cells());
-            if score.known > 0 && best.as_ref().is_none_or(|(best, ..)| score > *best) {
+            let score @ (known, _) = score(&row);
+            if known > 0 && best.as_ref().is_none_or(|(best, ..)| score > *best) {
                 best = Some((score, separator, index + 1, row.line, row.cells().map(str::to_owned).collect()));
             }
         }
@@ -77,20 +78,9 @@ pub fn is_device(cell: &str) -> bool {
 }
 
 /// Score of a header candidate: more recognized cells win, then fewer unrecognized ones.
-#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Score {
-    known: usize,
-    others: std::cmp::Reverse<usize>,
-}
-
-impl Score {
-    fn of<'a>(cells: impl Iterator<Item = &'a str>) -> Self {
-        let mut score = Self::default();
-        for cell in cells.filter(|cell| !cell.trim().is_empty()) {
-            if field(cell).is_some() || attribute(cell).is_some() { score.known += 1 } else { score.others.0 += 1 }
-        }
-        score
-    }
+fn score(row: &Row<'_>) -> (usize, Reverse<usize>) {
+    let known = row.cells().filter(|cell| field(cell).is_some() || attribute(cell).is_some()).count();
+    (known, Reverse(row.cells().filter(|cell| !cell.trim().is_empty()).count() - known))
 }
 
 /// Matches a header to a field, ignoring case, separators and an `_id` suffix.

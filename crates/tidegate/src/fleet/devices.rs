@@ -7,7 +7,6 @@ use encoding_rs::{Encoding, UTF_8};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use tidegate_check::{CheckRequest, request_from_json};
 use tidegate_manifest::text;
-use tidegate_model::limits::ID_BYTES_MAX;
 
 use super::catalog::Names;
 use super::cells::{self, ListWarnings};
@@ -15,7 +14,7 @@ use super::columns;
 use super::rows::{LineEnds, LineError, Rows};
 use super::{DEVICES_MAX, HEAD_BYTES, LINE_BYTES_MAX};
 use crate::exit::{Failure, Outcome};
-use crate::files::not_text;
+use crate::files::{self, not_text};
 use crate::output::note;
 
 /// Defaults for omitted fields, and the names to validate a list against.
@@ -42,12 +41,7 @@ impl Defaults {
 
 /// Calls `each` for every device in a file (`-`: standard input) and prints warnings. Stops at the first invalid line.
 pub fn read(path: &Path, encoding: Option<&str>, defaults: &Defaults, each: impl FnMut(CheckRequest)) -> Outcome {
-    let name = path.display().to_string();
-    let open = || -> std::io::Result<Box<dyn Read>> {
-        Ok(if name == "-" { Box::new(std::io::stdin().lock()) } else { Box::new(std::fs::File::open(path)?) })
-    };
-    let file = open().map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
-    let warnings = read_from(&name, file, encoding, defaults, each)?;
+    let warnings = read_from(&path.display().to_string(), files::open(path)?, encoding, defaults, each)?;
     warnings.iter().for_each(|warning| note(format_args!("warning: {warning}")));
     Ok(())
 }
@@ -59,7 +53,7 @@ fn read_from(
     defaults: &Defaults,
     each: impl FnMut(CheckRequest),
 ) -> Outcome<Vec<String>> {
-    let unreadable = |error: std::io::Error| Failure::usage(format!("cannot read {name}: {error}"));
+    let unreadable = |error: std::io::Error| files::unreadable(name, &error);
     let (head, rest) = split(file).map_err(unreadable)?;
     let detected = text::encoding(&head).map_err(|error| match error {
         text::NotText::Foreign(what) => {
@@ -187,15 +181,6 @@ pub(super) fn from_json(text: &str, defaults: &Defaults) -> Result<CheckRequest,
             request_from_json(text.as_bytes()).map_err(|error| error.to_string())
         }
         (own, _) => own.map_err(|error| error.to_string()),
-    }
-}
-
-/// The only product, if there is exactly one.
-pub fn default_product<'p>(products: impl IntoIterator<Item = &'p str>) -> Option<String> {
-    let mut products = products.into_iter();
-    match (products.next(), products.next()) {
-        (Some(only), None) if only.len() <= ID_BYTES_MAX => Some(only.to_owned()),
-        _ => None,
     }
 }
 

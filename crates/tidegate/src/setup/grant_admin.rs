@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidegate_keyring::AdminRequest;
 use tidegate_machine::settings::{ANONYMOUS, CONTROLLER};
-use tidegate_model::{Digest, Principal};
+use tidegate_model::Principal;
 use tidegate_signing::secret_hash;
 use tokio::time::Instant;
 
@@ -29,10 +29,7 @@ pub async fn grant_admin(GrantAdmin { name, secret_file, sha256, config }: &Gran
     let hash = match (secret_file, sha256.as_deref()) {
         (Some(path), _) if path.exists() => secret_hash(files::secret_text(path)?.trim().as_bytes()),
         (Some(path), _) => token::write_secret("--secret-file", path)?,
-        (None, text) => Digest(
-            hex::FromHex::from_hex(text.unwrap_or_default().trim())
-                .map_err(|_| Failure::usage("--sha256: must be 64 hex digits"))?,
-        ),
+        (None, text) => token::parse_hash(text.unwrap_or_default())?,
     };
     write_data_file(&dir, AdminRequest::FILE, &AdminRequest::new(name, hash, time::now()).to_json())?;
     let deadline = Instant::now() + WAIT;

@@ -13,7 +13,7 @@ use tidegate_machine::AuditHead;
 use crate::audit_file::{self, Verifier};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_line, text};
+use crate::output::{map, note, number, print_line, print_summary, text};
 use crate::progress::Throttle;
 
 const LINE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -83,7 +83,7 @@ pub fn verify(output: Output, path: &Path, heads: &[String]) -> Outcome {
     let (heads, name) = (heads.iter().map(parse).collect::<Outcome<Vec<_>>>()?, path.display());
     let (confirmed, mut verifier, mut progress) =
         (heads.iter().map(|head| head.count).max().unwrap_or(0), Verifier::new(heads), Throttle::new());
-    let file = File::open(path).map_err(|error| Failure::usage(format!("cannot read {name}: {error}")))?;
+    let file = File::open(path).map_err(|error| crate::files::unreadable(&name, &error))?;
     let mut lines = BufReader::new(DecodeReaderBytesBuilder::new().strip_bom(true).build(file));
     for number in 1_u64.. {
         let (mut line, invalid) = (String::new(), |problem: String| Failure::Refused(format!("{name}:{number}: {problem}")));
@@ -99,15 +99,10 @@ pub fn verify(output: Output, path: &Path, heads: &[String]) -> Outcome {
         progress.note(|| format!("verified {number} lines"));
     }
     let (oldest, newest) = verifier.finish().map_err(|problem| Failure::Refused(format!("{name}: {problem}")))?;
-    if output == Output::Table {
-        print_line(format!("records {} to {} form an unbroken chain with head {newest}", oldest.count + 1, newest.count));
-    } else {
-        print(
-            output,
-            &map([("previous", text(oldest.to_string())), ("head", text(newest.to_string())), ("confirmed", number(confirmed))]),
-            &[],
-        );
-    }
+    let value =
+        map([("previous", text(oldest.to_string())), ("head", text(newest.to_string())), ("confirmed", number(confirmed))]);
+    let line = format!("records {} to {} form an unbroken chain with head {newest}", oldest.count + 1, newest.count);
+    print_summary(output, &value, line);
     if oldest.count > 0 {
         note(format!("earlier records are not in this file; verify an earlier export with --head {oldest}"));
     }

@@ -9,7 +9,7 @@ use tidegate_eligibility::targets::{self as eligible, Installed};
 use tidegate_machine::rollback;
 use tidegate_model::continuous::successors;
 use tidegate_model::withdrawal::is_halted;
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, Release, Selector};
+use tidegate_model::{Catalog, Policy, Release, Selector};
 use tidegate_planning::verdict::{Absence, Outcomes, Targets, exceeds_tolerance, missing_after_success};
 use tidegate_planning::wait::was_gate_skipped;
 use tidegate_planning::{comparison, plural};
@@ -18,8 +18,8 @@ use super::absent;
 use crate::commands::release::targets::{self, COUNT_TIMEOUT, NAMES_MAX};
 use crate::commands::rollback::progress::Progress;
 use crate::commands::rollout::wait::Reached;
+use crate::commands::which;
 use crate::exit::Outcome;
-use crate::lookup;
 use crate::output::note;
 
 /// Devices whose check is simulated in one request.
@@ -49,9 +49,7 @@ async fn read(
     selector: &Selector,
     is_inserted: bool,
 ) -> Outcome<Summary> {
-    let (mut catalog, _) = lookup::catalog(client, &release.product).await?;
-    let product = client.get(&ObjectRef::Product(release.product.clone()), Consistency::Linearizable).await?;
-    catalog.apply(&CatalogChange::Put(product.value));
+    let catalog = which::catalog(client, &release.product).await?;
     let release_of = |device: &KnownDevice| catalog.releases().get(device.runs.as_str()).map(|stored| &stored.body);
     let matches = targets::matching(client, &release.product, &release.cohort, selector).await?;
     // A device does not install a bundle again that it got from another cohort.

@@ -4,6 +4,7 @@ use tidegate_model::CohortId;
 use tidegate_planning::release::FIRST_COHORT;
 
 use crate::exit::{Failure, Outcome};
+use crate::flags;
 
 /// Parses `--channel` and `--beta` into `(channel, cohort)` pairs.
 pub fn of_appcast(channels: &[String], beta: &[String]) -> Outcome<Vec<(String, CohortId)>> {
@@ -31,7 +32,7 @@ pub fn of_nebraska(flags: &[String], cohort: Option<&str>) -> Outcome<Vec<(Strin
             Some((channel, cohort)) => (channel, Some(cohort)),
             None => (flag.as_str(), (flags.len() > 1).then_some(flag.as_str())),
         };
-        Ok((channel.to_owned(), cohort.map(CohortId::new).transpose().map_err(Failure::flag("--channel"))?))
+        Ok((channel.to_owned(), flags::optional("--channel", cohort, CohortId::new)?))
     };
     flags.iter().map(parse).collect()
 }

@@ -9,13 +9,6 @@ use tidegate_model::{
 };
 use tidegate_planning::release::{self, Target};
 
-/// What to do with new files for a version that is published.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum IfPublished {
-    Keep,
-    NewRelease,
-}
-
 /// What the import does to a version.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
@@ -39,7 +32,8 @@ pub struct Planned {
 /// Plans the versions of one product.
 pub struct Planner<'c> {
     catalog: &'c Catalog,
-    if_published: IfPublished,
+    /// Whether new files for a version that is published get a new release.
+    may_add_release: bool,
     /// Stored and planned bundles, which cohorts share.
     bundles: BTreeMap<BundleId, Bundle>,
     /// The default release IDs of the planned versions.
@@ -48,9 +42,9 @@ pub struct Planner<'c> {
 }
 
 impl<'c> Planner<'c> {
-    pub fn new(catalog: &'c Catalog, if_published: IfPublished) -> Self {
+    pub fn new(catalog: &'c Catalog, may_add_release: bool) -> Self {
         let bundles = catalog.bundles().values().map(|stored| (stored.body.id.clone(), stored.body.clone())).collect();
-        Self { catalog, if_published, bundles, seen: BTreeSet::new(), warnings: Vec::new() }
+        Self { catalog, may_add_release, bundles, seen: BTreeSet::new(), warnings: Vec::new() }
     }
 
     /// # Errors
@@ -90,7 +84,7 @@ impl<'c> Planner<'c> {
         if files == old.artifacts && release == before {
             return Ok(kept(Effect::Unchanged, before, Vec::new()));
         }
-        if !is_draft && self.if_published == IfPublished::Keep {
+        if !is_draft && !self.may_add_release {
             if !found.artifacts.iter().all(|file| old.artifacts.iter().any(|known| is_same_download(known, file))) {
                 return Ok(kept(Effect::Blocked, before, Vec::new()));
             }

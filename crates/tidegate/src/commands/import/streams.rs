@@ -10,7 +10,7 @@ use super::{comparison, entries, product};
 use crate::cli::Output;
 use crate::cli::import::ImportStream;
 use crate::commands::apply::report;
-use crate::commands::release::{NewProduct, target};
+use crate::commands::release::target;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
@@ -30,7 +30,7 @@ pub async fn import(client: &Client, output: Output, arguments: &ImportStream, f
     let source = files::read(&arguments.file)?;
     let product = ProductId::new(&arguments.product).map_err(Failure::flag("product"))?;
     let cohort = CohortId::new(&arguments.cohort).map_err(Failure::flag("cohort"))?;
-    let target = target(client, Some(product.as_str()), Some(cohort.as_str()), NewProduct::IfMissing).await?;
+    let target = target(client, Some(product.as_str()), Some(cohort.as_str())).await?;
     let state = client.export(None, Consistency::Linearizable).await?;
     let (protocol, mut plan) = plan(format, &source, &target, &state.value)?;
     let scheme = enable(&mut plan, &target, protocol, &state.value);

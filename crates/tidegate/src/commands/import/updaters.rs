@@ -8,15 +8,15 @@ use tidegate_manifest::updaters::{self, Found, FoundVersion, Updater};
 use tidegate_model::{
     Catalog, Cohort, CohortId, Command, Document, ObjectRef, Product, Scheme, Spec, VersionScheme, VersionText,
 };
-use tidegate_planning::release::{Target, version};
+use tidegate_planning::release::{Target, new_product, version};
 
 use super::comparison::{self, Row};
-use super::drafts::{Effect, IfPublished, Planned, Planner};
+use super::drafts::{Effect, Planned, Planner};
 use super::{devices, entries, product};
 use crate::cli::Output;
 use crate::cli::import::ImportFiles;
 use crate::commands::apply::report;
-use crate::commands::release::{NewProduct, target};
+use crate::commands::release::target;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::output::{note, print_text};
@@ -40,7 +40,7 @@ impl Options {
 /// Runs one of these imports.
 pub async fn import(client: &Client, output: Output, arguments: &ImportFiles, options: &Options) -> Outcome {
     let found = read(arguments, options)?;
-    let mut target = target(client, Some(&arguments.product), arguments.cohort.as_deref(), NewProduct::IfMissing).await?;
+    let mut target = target(client, Some(&arguments.product), arguments.cohort.as_deref()).await?;
     let stored = lookup::find::<Product>(client, &ObjectRef::Product(target.product.clone())).await?;
     let (catalog, _) = lookup::catalog(client, &target.product).await?;
     let mut wanted = stored.as_ref().map_or_else(|| new_product(&target), |stored| stored.body.clone());
@@ -48,8 +48,7 @@ pub async fn import(client: &Client, output: Output, arguments: &ImportFiles, op
         note(format!("product {} gets dotted versions, which the input needs", target.product));
         (target.scheme, wanted.version_scheme) = (Scheme::Dotted, VersionScheme::Dotted);
     }
-    let if_published = if arguments.new_release { IfPublished::NewRelease } else { IfPublished::Keep };
-    let (releases, rows) = plan(Planner::new(&catalog, if_published), &target, &wanted, &found.versions, options);
+    let (releases, rows) = plan(Planner::new(&catalog, arguments.new_release), &target, &wanted, &found.versions, options);
     for blocked in releases.iter().filter(|planned| planned.effect == Effect::Blocked) {
         note(format!(
             "warning: {} is published, so its files cannot change; to create a new release with the merged files:",
@@ -132,10 +131,6 @@ fn needs_dotted_versions(scheme: Scheme, found: &Found) -> bool {
     let all: BTreeSet<&str> = found.versions.iter().map(|found| found.version.as_str()).chain(installed).collect();
     let accepted = |scheme| all.iter().filter(|text| version(scheme, text).is_ok()).count();
     accepted(Scheme::Dotted) > accepted(scheme)
-}
-
-fn new_product(target: &Target) -> Product {
-    Product { allow_unregistered: true, default_cohort: Some(target.cohort.clone()), ..Product::new(target.product.clone()) }
 }
 
 fn new_cohorts(catalog: &Catalog, target: &Target, releases: &[Planned]) -> Vec<Document> {

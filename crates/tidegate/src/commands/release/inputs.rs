@@ -56,7 +56,7 @@ pub fn find(values: &[PathBuf], version: Option<&str>) -> Outcome<Vec<Input>> {
         let signature = match signature {
             Some(signature) => Some(read_signature(Path::new(signature))?),
             // It may be another kind of signature, for another purpose.
-            None => Some(beside(&path, ".sig")).filter(|path| path.is_file()).and_then(|path| {
+            None => Some(path.with_added_extension("sig")).filter(|path| path.is_file()).and_then(|path| {
                 read_signature(&path).map_err(|failure| note(format!("warning: ignoring a signature: {failure}"))).ok()
             }),
         };
@@ -166,7 +166,7 @@ fn of_electron(channel: &Path, version: &str) -> Outcome<Vec<Input>> {
         // For some publishers, electron-builder lists a name without its spaces.
         let path = siblings.iter().find(|path| [" ", "-", "%20"].iter().any(|space| name_of(path).replace(' ', space) == name));
         let path = path.ok_or_else(|| invalid(channel, format!("lists {name}, which is not in its directory")))?.clone();
-        let (name, block_map) = (name.replace("%20", " "), beside(&path, ".blockmap"));
+        let (name, block_map) = (name.replace("%20", " "), path.with_added_extension("blockmap"));
         let found =
             || Input { protocol: Some(Updater::Electron), channel: own_channel.clone(), is_found: true, ..Input::default() };
         if block_map.is_file() {
@@ -183,7 +183,7 @@ fn of_tauri(paths: &[PathBuf], given: Platform<'_>, version: &str) -> Outcome<Ve
     let texts: Vec<String> = paths.iter().map(|path| path.to_string_lossy().into_owned()).collect();
     let mut inputs = Vec::new();
     for (path, text) in paths.iter().zip(&texts) {
-        let (name, signature) = (name_of(path), beside(path, ".sig"));
+        let (name, signature) = (name_of(path), path.with_added_extension("sig"));
         let own = Platform::of_file_name(&name);
         // Tauri never signs disk images, which are for the first installation.
         if !signature.is_file() && own.installer.is_none_or(|installer| installer == "dmg") {
@@ -207,12 +207,6 @@ fn of_tauri(paths: &[PathBuf], given: Platform<'_>, version: &str) -> Outcome<Ve
 
 fn read_signature(path: &Path) -> Outcome<(String, Protocol)> {
     build_output::signature(&files::bytes(path, TEXT_BYTES_MAX)?).map_err(|rule| invalid(path, rule))
-}
-
-fn beside(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
 }
 
 fn name_of(path: &Path) -> String {

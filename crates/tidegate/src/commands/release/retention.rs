@@ -10,7 +10,7 @@ use crate::cli::Output;
 use crate::cli::release::{Keep, Prune, Retention};
 use crate::confirm;
 use crate::exit::{Failure, Outcome};
-use crate::output::{columns, map, note, number, print, print_line, text};
+use crate::output::{columns, map, note, number, print, print_summary, text};
 
 const COLUMNS: &str = "release, cohort, version, files, kept because=kept";
 
@@ -67,17 +67,15 @@ pub async fn retention(client: &Client, output: Output, arguments: &Retention) -
         client.retention(product).await?
     };
     let min_age = rule.map(|rule| Span::from_millis(rule.min_age_ms)).filter(|age| *age > Span::ZERO);
-    match rule {
-        _ if output != Output::Table => {
-            let (keep, min_age_ms) = (number(rule.map(|it| u64::from(it.keep))), number(rule.map(|it| it.min_age_ms)));
-            print(output, &map([("product", text(product)), ("keep", keep), ("min_age_ms", min_age_ms)]), &[]);
-        }
+    let recent = min_age.map(|age| format!(", those of the last {age}")).unwrap_or_default();
+    let line = match rule {
         Some(RetentionRule { keep, .. }) => {
-            let recent = min_age.map(|age| format!(", those of the last {age}")).unwrap_or_default();
-            print_line(format!("{product} keeps the {keep} newest releases of each cohort{recent} and those that are needed"));
+            format!("{product} keeps the {keep} newest releases of each cohort{recent} and those that are needed")
         }
-        None => print_line(format!("{product} keeps all releases")),
-    }
+        None => format!("{product} keeps all releases"),
+    };
+    let (keep, min_age_ms) = (number(rule.map(|it| u64::from(it.keep))), number(rule.map(|it| it.min_age_ms)));
+    print_summary(output, &map([("product", text(product)), ("keep", keep), ("min_age_ms", min_age_ms)]), line);
     Ok(())
 }
 

@@ -4,6 +4,8 @@ use tidegate_client::{Client, Consistency};
 use tidegate_model::{ObjectRef, ProductId, ProposalState, Release, ReleaseId, RolloutState, StoredBody as _};
 use tidegate_planning::diagnosis::Finding;
 
+use crate::lookup;
+
 /// An open proposal that changes a withdrawn release, whose devices are not sent back yet.
 pub struct Awaited {
     pub release: ReleaseId,
@@ -38,7 +40,6 @@ pub async fn awaiting_review(client: &Client, product: Option<&ProductId>) -> Ve
 
 /// The one that changes the revert target of a release.
 pub async fn of_target(client: &Client, release: &str) -> Option<Awaited> {
-    let read = client.get(&ObjectRef::Release(ReleaseId::new(release).ok()?), Consistency::Linearizable).await.ok()?;
-    let target = Release::of(&read.value)?.body.rollout.revert_to.clone()?;
+    let target = lookup::release(client, &ReleaseId::new(release).ok()?).await.ok()?.rollout.revert_to?;
     awaiting_review(client, None).await.into_iter().find(|awaited| awaited.release == target)
 }

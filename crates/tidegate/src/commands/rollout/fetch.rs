@@ -5,7 +5,8 @@ use tidegate_client::admin::v1::{self as admin, ListRolloutsRequest, RolloutSumm
 use tidegate_client::{Client, Consistency, Error, Read, RolloutStatus};
 use tidegate_controller::status::{Counters, Statuses};
 use tidegate_machine::Trust;
-use tidegate_model::{Catalog, CatalogChange, ObjectKind, ProductId, Release, ReleaseId, StoredBody as _};
+use tidegate_model::{Catalog, ObjectKind, ProductId, Release, ReleaseId, StoredBody as _};
+use tidegate_planning::comparison::catalog_of;
 use tidegate_planning::status::summary;
 
 use crate::time;
@@ -69,11 +70,7 @@ async fn catalog(client: &Client, product: Option<&ProductId>, consistency: Cons
     use ObjectKind::{Attestation, Bundle, Cohort, Hold, Override, Policy, Product, Release};
     let lists = [Product, Cohort, Bundle, Attestation, Release, Policy, Hold, Override]
         .map(|kind| client.list(kind, product, consistency));
-    let mut catalog = Catalog::default();
-    for object in try_join_all(lists).await?.into_iter().flat_map(|list| list.value) {
-        catalog.apply(&CatalogChange::Put(object));
-    }
-    Ok(catalog)
+    Ok(catalog_of(try_join_all(lists).await?.into_iter().flat_map(|list| list.value)))
 }
 
 fn counters(status: &RolloutStatus) -> Option<Counters> {

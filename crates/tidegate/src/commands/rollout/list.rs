@@ -9,7 +9,8 @@ use tidegate_model::{ProductId, RolloutState};
 use super::{fetch, render};
 use crate::cli::Output;
 use crate::commands::rollback::review::awaiting_review;
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
+use crate::flags;
 use crate::output::{columns, map, note, number, percentage, print_documents, text};
 use crate::time::instant;
 
@@ -18,7 +19,7 @@ const NOTES_MAX: usize = 20;
 
 /// Prints the rollouts that are active or paused, or those of every state.
 pub async fn list(client: &Client, output: Output, product: Option<&str>, include_all: bool) -> Outcome {
-    let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+    let product = flags::optional("--product", product, ProductId::new)?;
     let rollouts = fetch::many(client, product.as_ref(), include_all, Consistency::Linearizable).await?;
     let columns = columns(
         "release, product, cohort, state, sub-status=sub_status, stage, share, tried, failed, next change=next_change_at",

@@ -1,6 +1,5 @@
 //! JUnit XML report: one suite, with one case per file.
 
-use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::{FileResult, Verdict};
@@ -9,22 +8,19 @@ use super::{FileResult, Verdict};
 pub(super) fn report(results: &[FileResult], elapsed: Duration) -> String {
     let failures = results.iter().filter(|result| matches!(&result.verdict, Verdict::Ran(report) if !report.passed())).count();
     let errors = results.iter().filter(|result| matches!(result.verdict, Verdict::Unreadable(_))).count();
-    let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     let counts = format!(
         "tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"0\" time=\"{:.3}\"",
         results.len(),
         elapsed.as_secs_f64()
     );
-    line(&mut out, format_args!("<testsuites name=\"tidegate test\" {counts}>"));
-    line(&mut out, format_args!("<testsuite name=\"rollout tests\" {counts}>"));
-    for result in results {
-        case(&mut out, result);
-    }
-    out.push_str("</testsuite>\n</testsuites>\n");
-    out
+    let cases: String = results.iter().map(case).collect();
+    format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"tidegate test\" {counts}>\n\
+         <testsuite name=\"rollout tests\" {counts}>\n{cases}</testsuite>\n</testsuites>\n"
+    )
 }
 
-fn case(out: &mut String, result: &FileResult) {
+fn case(result: &FileResult) -> String {
     let file = escaped(&result.source_name);
     let name = match &result.verdict {
         Verdict::Ran(report) => escaped(&report.name),
@@ -43,17 +39,11 @@ fn case(out: &mut String, result: &FileResult) {
         }
     };
     match problem {
-        None => line(out, format_args!("{head}/>")),
+        None => format!("{head}/>\n"),
         Some((kind, message, detail)) => {
-            line(out, format_args!("{head}>"));
-            line(out, format_args!("<{kind} message=\"{}\">{}</{kind}>", escaped(&message), escaped(&detail)));
-            line(out, format_args!("</testcase>"));
+            format!("{head}>\n<{kind} message=\"{}\">{}</{kind}>\n</testcase>\n", escaped(&message), escaped(&detail))
         }
     }
-}
-
-fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
-    writeln!(out, "{text}").expect("writing to a string cannot fail");
 }
 
 /// Escapes text, replacing characters that XML does not allow.

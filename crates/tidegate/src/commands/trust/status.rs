@@ -7,14 +7,15 @@ use tidegate_model::{ProductId, ProductTrust, PublicKey, Timestamp, TrustTable};
 use tidegate_tuf::{Root, Targets};
 
 use crate::cli::Output;
-use crate::exit::{Failure, Outcome};
+use crate::exit::Outcome;
+use crate::flags;
 use crate::output::{columns, map, number, print, print_line, text};
 
 const REVOKED_SHOWN_MAX: usize = 20;
 
 /// Prints the guards of all products, or the details of one.
 pub async fn status(client: &Client, output: Output, product: Option<&str>) -> Outcome {
-    let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
+    let product = flags::optional("--product", product, ProductId::new)?;
     let response = client.trust(product.as_ref(), product.is_some()).await?;
     let (table, switch) = (table(&response)?, |is_on| if is_on { "on" } else { "off" });
     let rows = table.iter().map(|(id, trust)| {

@@ -3,7 +3,7 @@
 use tidegate_client::admin::v1::DeployRequest;
 use tidegate_client::{Client, Consistency, Error, Run};
 use tidegate_machine::Impact;
-use tidegate_model::{Catalog, CatalogChange, CohortId, Command, ObjectRef, ProductId, Release, RequestId, Selector};
+use tidegate_model::{Catalog, CatalogChange, CohortId, Command, ObjectRef, ProductId, RequestId, Selector};
 use tidegate_planning::deployment::{self, Context, Count, Intent, Plan, Refusal, wire};
 
 use super::{Called, Planned};
@@ -15,7 +15,7 @@ use crate::{flags, lookup, time};
 pub async fn deploy(client: &Client, intent: &Intent, request: &DeployRequest, id: &RequestId) -> Called {
     let product = match intent {
         Intent::Release(wanted) => wanted.product.clone(),
-        Intent::Transition(wanted) => lookup::get::<Release>(client, &ObjectRef::Release(wanted.release.clone())).await?.product,
+        Intent::Transition(wanted) => lookup::release(client, &wanted.release).await?.product,
     };
     let (mut catalog, config_version) = lookup::catalog(client, &product).await?;
     if let Some(read) = lookup::optional(client.get(&ObjectRef::Product(product), Consistency::Linearizable).await)? {

@@ -45,7 +45,7 @@ pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outc
 }
 
 /// All events after a position, or from the oldest retained one.
-pub async fn read_all(client: &Client, mut after: Option<u64>, filter: &EventFilter) -> Outcome<Vec<RecordedEvent>> {
+async fn read_all(client: &Client, mut after: Option<u64>, filter: &EventFilter) -> Outcome<Vec<RecordedEvent>> {
     let mut events = Vec::new();
     loop {
         let page = client.events(after, filter, 0, Consistency::Linearizable).await?;

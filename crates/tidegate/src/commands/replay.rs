@@ -1,5 +1,6 @@
 //! `rollout replay`: evaluates a policy against recorded install events.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use tidegate_client::admin::v1::{EventFilter, KnownDevice, RecordedEvent};
@@ -44,8 +45,15 @@ pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy
 async fn events(client: &Client, product: &ProductId, release: &ReleaseId, since: Timestamp) -> Outcome<Vec<(Timestamp, Event)>> {
     let (product, release) = (Some(product.to_string()), Some(release.to_string()));
     let filter = EventFilter { product, release, ..EventFilter::default() };
-    let recorded = super::events::read_all(client, None, &filter).await?;
-    let events: Vec<_> = recorded.into_iter().filter_map(decode).filter(|(at, _)| *at >= since).collect();
+    let (mut events, mut after) = (Vec::new(), None);
+    loop {
+        let page = client.events(after, &filter, 0, Consistency::Linearizable).await?;
+        events.extend(page.events.into_iter().filter_map(decode).filter(|(at, _)| *at >= since));
+        if after == Some(page.next) {
+            break;
+        }
+        after = Some(page.next);
+    }
     if events.is_empty() {
         note("no events of this release are retained; see storage.event_archive_age");
     }
@@ -74,8 +82,9 @@ fn decode(recorded: RecordedEvent) -> Option<(Timestamp, Event)> {
 }
 
 fn sighting(product: &ProductId, device: KnownDevice) -> Option<Sighting> {
+    let attributes: BTreeMap<String, String> = device.attributes;
     let key = DeviceKey::new(&device.key).ok()?;
-    let (attributes, tags) = (device.attributes, device.tags.into_iter().collect());
+    let tags = device.tags.into_iter().collect();
     Some(Sighting { product: product.clone(), device: key, attributes, tags, runs: None, offered: None, timing: None })
 }
 

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_model::{MetadataUpdate, OnlineMetadata, ProductChange, ProductId, Repository, TrustChange};
+use tidegate_platform::Backoff;
 use tidegate_replica::{ErrorClass, Replica, RequestError, Result};
 use tidegate_tuf::{Key, Online, Root, Targets, is_renewal_due};
 
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
-const RETRY_DELAY: Duration = Duration::from_secs(60);
+/// The interval between passes, which grows while renewals fail.
+const POLL_INTERVAL: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 
 /// The online metadata after version `previous`.
 pub(crate) async fn sign(replica: &Replica, root: &Root, targets: &Targets, previous: u64) -> Result<OnlineMetadata> {
@@ -28,12 +29,13 @@ pub(crate) fn refused(cause: impl ToString) -> RequestError {
 
 /// On the leader: renews metadata that is a day old, or that a restore has brought back. Devices may have seen later versions of that.
 pub(crate) async fn renew_metadata(replica: Arc<Replica>) {
+    let mut interval = POLL_INTERVAL;
     loop {
         let (products, base) = {
             let state = &replica.snapshots.peek().state;
             (state.trust().products.clone(), state.genesis().version_base)
         };
-        let mut delay = POLL_INTERVAL;
+        let mut has_failed = false;
         for (product, trust) in products {
             let task = format!("renew the TUF timestamp of product {product}");
             let is_due =
@@ -42,11 +44,12 @@ pub(crate) async fn renew_metadata(replica: Arc<Replica>) {
                 Some(repository) => renew(&replica, &product, repository).await,
                 None => Ok(()),
             };
-            if replica.report_task(&task, result).is_none() {
-                delay = RETRY_DELAY;
-            }
+            has_failed |= replica.report_task(&task, result).is_none();
         }
-        tokio::time::sleep(delay).await;
+        if !has_failed {
+            interval.reset();
+        }
+        tokio::time::sleep(interval.next_delay()).await;
     }
 }
 

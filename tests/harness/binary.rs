@@ -61,7 +61,10 @@ pub fn own_folder() -> anyhow::Result<PathBuf> {
 
 fn cargo(folder: &Path, targets: &[&str]) -> anyhow::Result<()> {
     let mut build = Command::new(std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()));
-    build.args(["build", "--locked"]).args(targets).args(folder.ends_with("release").then_some("--release"));
+    build
+        .args(["build", "--locked"])
+        .args(targets)
+        .args(["--profile", if folder.ends_with("release") { "release" } else { "test" }]);
     build.arg("--target-dir").arg(folder.parent().context("the executable must be in target/PROFILE")?);
     // `cargo run` set these, and some build scripts rerun when they change.
     for (name, _) in std::env::vars_os() {

@@ -27,7 +27,8 @@ impl Zone {
 
     /// `2026-01-31 14:05:09`, and the abbreviation of the zone at that time.
     pub fn format(&self, at: Timestamp) -> (String, String) {
-        let at = jiff::Timestamp::from_millisecond(at.as_millis()).unwrap_or(jiff::Timestamp::MAX).to_zoned(self.0.clone());
+        let at =
+            jiff::Timestamp::from_millisecond(at.as_millis()).unwrap_or(jiff::Timestamp::MAX).to_zoned_datetime(self.0.clone());
         (at.strftime("%Y-%m-%d %H:%M:%S").to_string(), at.strftime("%Z").to_string())
     }
 

@@ -148,9 +148,7 @@ pub fn build(root: &Path, is_release: bool) -> Result<PathBuf> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);
     command.args(["build", "--locked", "-p", "tidegate-tests", "--bin", "sim", "--message-format=json-render-diagnostics"]);
-    if is_release {
-        command.arg("--release");
-    }
+    command.args(["--profile", if is_release { "release" } else { "test" }]);
     let output = command.current_dir(root).stderr(Stdio::inherit()).output().context("cannot start cargo")?;
     if !output.status.success() {
         bail!("the simulation does not build");

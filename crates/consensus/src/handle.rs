@@ -11,8 +11,9 @@ use tidegate_platform::Freshness;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::recovery::{Recovering, Recovery};
-use crate::rpc::{RpcError, Target};
+use crate::recovery::Recovering;
+use crate::rpc::{NotDelivered, RpcError, Target};
+use crate::slot;
 use crate::status::{Counters, Leadership, Member, SnapshotStatus, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.
@@ -212,10 +213,12 @@ pub enum ScrubError {
 
 /// A handle to a running node, or to a [`Slot`](crate::Slot). Cheap to clone.
 #[derive(Clone)]
-pub struct Handle {
-    pub(crate) port: Arc<dyn Port>,
-    pub(crate) freshness: Freshness,
-    pub(crate) recovery: Recovery,
+pub struct Handle(pub(crate) Backend);
+
+#[derive(Clone)]
+pub(crate) enum Backend {
+    Node(Arc<dyn Port>),
+    Slot(Arc<slot::Inner>),
 }
 
 /// Erases the runtime type of the node behind a [`Handle`].
@@ -244,15 +247,26 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn leadership(&self) -> watch::Receiver<Leadership>;
     fn set_unready(&self, unready: Option<String>);
     fn shutdown(&self) -> BoxFuture<'static, ()>;
-    /// The node that this port forwards to, if any. Its freshness and recovery replace those of the handle.
-    fn delegate(&self) -> Option<Arc<Handle>>;
+    fn freshness(&self) -> &Freshness;
+    fn recovering(&self) -> Option<Recovering>;
 }
 
 impl Handle {
+    /// Calls the node; `None` for an empty slot.
+    fn with_port<T>(&self, call: impl FnOnce(&dyn Port) -> T) -> Option<T> {
+        match &self.0 {
+            Backend::Node(port) => Some(call(&**port)),
+            Backend::Slot(slot) => slot.node.load().as_ref()?.with_port(call),
+        }
+    }
+
     /// This node's id.
     #[must_use]
     pub fn node(&self) -> u64 {
-        self.port.node()
+        match &self.0 {
+            Backend::Node(port) => port.node(),
+            Backend::Slot(slot) => slot.identity.me.id,
+        }
     }
 
     /// Proposes `payload` as one log entry and waits until it is committed, applied and published here. Works on the
@@ -261,7 +275,7 @@ impl Handle {
     /// # Errors
     /// See [`ProposeError`]; after [`ProposeError::UnknownOutcome`] only an idempotent request may be sent again.
     pub async fn propose(&self, payload: Bytes, priority: Priority, deadline: Instant) -> Result<Proposed, ProposeError> {
-        self.port.propose(payload, priority, deadline).await
+        self.with_port(|port| port.propose(payload, priority, deadline)).ok_or(ProposeError::Stopped)?.await
     }
 
     /// Confirms without a write that a proposal would succeed: this leader admits it, reaches a majority, and commits its entries.
@@ -269,7 +283,7 @@ impl Handle {
     /// # Errors
     /// What the proposal would have failed with.
     pub async fn confirm_writable(&self, priority: Priority, deadline: Instant) -> Result<(), ProposeError> {
-        self.port.confirm_writable(priority, deadline).await
+        self.with_port(|port| port.confirm_writable(priority, deadline)).ok_or(ProposeError::Stopped)?.await
     }
 
     /// Linearizable read barrier, on any node: returns once everything acknowledged before the call is published here. The leader
@@ -278,7 +292,7 @@ impl Handle {
     /// # Errors
     /// See [`ReadError`].
     pub async fn read_index(&self, deadline: Instant) -> Result<u64, ReadError> {
-        self.port.read_index(deadline).await
+        self.with_port(|port| port.read_index(deadline)).ok_or(ReadError::Stopped)?.await
     }
 
     /// Sends `request` once to the [`RpcHandler`](crate::RpcHandler) of a node.
@@ -286,7 +300,8 @@ impl Handle {
     /// # Errors
     /// [`RpcError`] distinguishes "not executed" from "unknown".
     pub async fn call(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, RpcError> {
-        self.port.call(target, request, deadline).await
+        let stopped = RpcError::NotDelivered { reason: NotDelivered::Stopped };
+        self.with_port(|port| port.call(target, request, deadline)).ok_or(stopped)?.await
     }
 
     /// Fetches the id, store and addresses of the node at `peer_addr`, for [`initialize`](Self::initialize) or
@@ -295,7 +310,13 @@ impl Handle {
     /// # Errors
     /// See [`DiscoverError`].
     pub async fn discover(&self, peer_addr: &str, deadline: Instant) -> Result<Member, DiscoverError> {
-        self.port.discover(peer_addr.to_owned(), deadline).await
+        let discover = |port: &dyn Port| port.discover(peer_addr.to_owned(), deadline);
+        match &self.0 {
+            Backend::Node(port) => discover(&**port).await,
+            Backend::Slot(slot) => {
+                self.with_port(discover).unwrap_or_else(|| slot.discover(peer_addr.to_owned(), deadline)).await
+            }
+        }
     }
 
     /// Starts the cluster with `members` as voters, this node among them. Call it once per cluster, on one node.
@@ -303,7 +324,7 @@ impl Handle {
     /// # Errors
     /// See [`ChangeError`].
     pub async fn initialize(&self, members: Vec<Member>) -> Result<(), ChangeError> {
-        self.port.initialize(members).await
+        self.with_port(|port| port.initialize(members)).ok_or(ChangeError::Stopped)?.await
     }
 
     /// Adds `member` as a learner. Works on the leader only. Adding a learner that is there already succeeds.
@@ -311,7 +332,7 @@ impl Handle {
     /// # Errors
     /// See [`ChangeError`].
     pub async fn add_learner(&self, member: Member, deadline: Instant) -> Result<(), ChangeError> {
-        self.port.add_learner(member, deadline).await
+        self.with_port(|port| port.add_learner(member, deadline)).ok_or(ChangeError::Stopped)?.await
     }
 
     /// Makes the learner `node` a voter, if it has caught up. Works on the leader only.
@@ -319,7 +340,7 @@ impl Handle {
     /// # Errors
     /// See [`ChangeError`]; [`ChangeError::NotCaughtUp`] is worth another try.
     pub async fn promote(&self, node: u64, deadline: Instant) -> Result<(), ChangeError> {
-        self.port.promote(node, deadline).await
+        self.with_port(|port| port.promote(node, deadline)).ok_or(ChangeError::Stopped)?.await
     }
 
     /// Removes the voter or learner `node`. Works on the leader only, refuses to leave less than a healthy majority.
@@ -327,7 +348,7 @@ impl Handle {
     /// # Errors
     /// See [`ChangeError`].
     pub async fn remove(&self, node: u64, deadline: Instant) -> Result<(), ChangeError> {
-        self.port.remove(node, deadline).await
+        self.with_port(|port| port.remove(node, deadline)).ok_or(ChangeError::Stopped)?.await
     }
 
     /// Transfers leadership to the voter `to`, or to the most up-to-date one; returns the new leader once it is known. Without
@@ -336,12 +357,14 @@ impl Handle {
     /// # Errors
     /// See [`ChangeError`].
     pub async fn transfer_leader(&self, to: Option<u64>, deadline: Instant) -> Result<u64, ChangeError> {
-        self.port.transfer_leader(to, deadline).await
+        self.with_port(|port| port.transfer_leader(to, deadline)).ok_or(ChangeError::Stopped)?.await
     }
 
     /// Triggers a snapshot, without waiting for it.
     pub async fn build_snapshot(&self) {
-        self.port.build_snapshot().await;
+        if let Some(triggered) = self.with_port(|port| port.build_snapshot()) {
+            triggered.await;
+        }
     }
 
     /// Erases history on this node. After `Ok`, no file of this group has an entry that was applied before the call, or a snapshot
@@ -351,48 +374,59 @@ impl Handle {
     /// # Errors
     /// See [`ScrubError`].
     pub async fn scrub(&self) -> Result<(), ScrubError> {
-        self.port.scrub().await
+        self.with_port(|port| port.scrub()).ok_or(ScrubError::Stopped)?.await
     }
 
     /// The size and use of this node's snapshot.
     #[must_use]
     pub fn snapshot_status(&self) -> SnapshotStatus {
-        self.port.snapshot_status()
+        self.with_port(|port| port.snapshot_status()).unwrap_or_default()
     }
 
     /// This node's view of itself and the cluster.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.port.status()
+        match &self.0 {
+            Backend::Node(port) => port.status(),
+            Backend::Slot(slot) => self.with_port(|port| port.status()).unwrap_or_else(|| slot.stopped_status()),
+        }
     }
 
     /// Counters since start, for metrics.
     #[must_use]
     pub fn counters(&self) -> Counters {
-        self.port.counters()
+        self.with_port(|port| port.counters()).unwrap_or_default()
     }
 
     /// Follows changes of leadership. Never hold a borrowed value across an await.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
-        self.port.leadership()
+        match &self.0 {
+            Backend::Node(port) => port.leadership(),
+            Backend::Slot(slot) => slot.leadership.subscribe(),
+        }
     }
 
     /// Sets the reason why this node serves no checks, which peers show in their status. `None` means ready.
     pub fn set_unready(&self, unready: Option<String>) {
-        self.port.set_unready(unready);
+        self.with_port(|port| port.set_unready(unready));
     }
 
     /// `Some` while this node must not serve local reads, because it may have served newer data before a restart. Linearizable
     /// reads need not check this.
     #[must_use]
     pub fn recovering(&self) -> Option<Recovering> {
-        self.port.delegate().map_or_else(|| self.recovery.pending(), |node| node.recovering())
+        self.with_port(|port| port.recovering())?
     }
 
     /// The staleness of this node's published snapshot.
     #[must_use]
     pub fn freshness(&self) -> Cow<'_, Freshness> {
-        self.port.delegate().map_or(Cow::Borrowed(&self.freshness), |node| Cow::Owned(node.freshness.clone()))
+        match &self.0 {
+            Backend::Node(port) => Cow::Borrowed(port.freshness()),
+            Backend::Slot(slot) => {
+                self.with_port(|port| port.freshness().clone()).map_or(Cow::Borrowed(&slot.freshness), Cow::Owned)
+            }
+        }
     }
 }

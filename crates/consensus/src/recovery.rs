@@ -15,10 +15,7 @@ use tidegate_platform::{BootTime, Clock, Freshness};
 use tidegate_store::LogState;
 
 /// The recovery state since startup. Cheap to clone.
-#[derive(Clone)]
-pub(crate) struct Recovery(Arc<Inner>);
-
-struct Inner {
+pub(crate) struct Recovery {
     clock: Arc<dyn Clock>,
     freshness: Freshness,
     started_at: BootTime,
@@ -67,21 +64,20 @@ impl Recovery {
         let started_at = clock.boot();
         // An empty node has never served anything.
         let is_done = AtomicBool::new(log.is_empty());
-        Self(Arc::new(Inner { clock, freshness, started_at, alone_after, log, is_done }))
+        Self { clock, freshness, started_at, alone_after, log, is_done }
     }
 
     /// `None` once the node may serve reads.
     pub(crate) fn pending(&self) -> Option<Recovering> {
-        let inner = &self.0;
-        if inner.is_done.load(Ordering::Acquire) {
+        if self.is_done.load(Ordering::Acquire) {
             return None;
         }
-        let is_alone = || inner.clock.boot().since(inner.started_at) >= inner.alone_after;
-        if inner.freshness.was_proven() || (inner.log.is_decided() && is_alone()) {
-            inner.is_done.store(true, Ordering::Release);
+        let is_alone = || self.clock.boot().since(self.started_at) >= self.alone_after;
+        if self.freshness.was_proven() || (self.log.is_decided() && is_alone()) {
+            self.is_done.store(true, Ordering::Release);
             return None;
         }
-        Some(Recovering { last_index: inner.log.last_index.unwrap_or(0) })
+        Some(Recovering { last_index: self.log.last_index.unwrap_or(0) })
     }
 }
 

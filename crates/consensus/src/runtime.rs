@@ -4,20 +4,26 @@
 //! [`Runtime::scope`]; the node enters the scope for every call that reaches consensus from outside (peer calls, handle
 //! calls), so neither transports nor callers need to know. The simulation's spawner starts every task inside the scope too.
 
+use std::fmt::Debug;
 use std::future::Future;
 
 use openraft::AsyncRuntime;
-use openraft_rt::deterministic_rng::DeterministicRng;
 use openraft_rt_tokio::TokioRuntime;
 
 /// The runtime of real processes.
-pub type Production = TokioRuntime;
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Production;
 
 /// The runtime of the simulation: the same tasks and timers, with random numbers from the scope's seed.
-pub type Simulated = DeterministicRng<TokioRuntime>;
+#[cfg(feature = "testing")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Simulated;
 
-/// A runtime that a node can run on.
-pub trait Runtime: AsyncRuntime + Send + Sync {
+/// A runtime that a node can run on. It is only a marker, with the traits that openraft requires of a type configuration.
+pub trait Runtime: Copy + Debug + Default + Ord + Send + Sync + 'static {
+    /// What openraft runs on.
+    type Async: AsyncRuntime + Send + Sync;
+
     /// Whether the log is driven by a task instead of a thread, so that a run can be repeated.
     const DRIVES_LOG_INLINE: bool;
 
@@ -28,6 +34,7 @@ pub trait Runtime: AsyncRuntime + Send + Sync {
 }
 
 impl Runtime for Production {
+    type Async = TokioRuntime;
     const DRIVES_LOG_INLINE: bool = false;
 
     fn scope<F>(_seed: impl FnOnce() -> u64, future: F) -> impl Future<Output = F::Output> + Send
@@ -38,13 +45,15 @@ impl Runtime for Production {
     }
 }
 
+#[cfg(feature = "testing")]
 impl Runtime for Simulated {
+    type Async = openraft_rt::deterministic_rng::DeterministicRng<TokioRuntime>;
     const DRIVES_LOG_INLINE: bool = true;
 
     fn scope<F>(seed: impl FnOnce() -> u64, future: F) -> impl Future<Output = F::Output> + Send
     where
         F: Future + Send,
     {
-        Self::scope(seed(), future)
+        Self::Async::scope(seed(), future)
     }
 }

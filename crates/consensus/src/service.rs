@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{Config, SnapshotPolicy};
 use tidegate_platform::{Listener, Platform, RuntimeSpawner, Spawner as _, causes};
 use tidegate_store as store;
@@ -20,7 +21,7 @@ use crate::fault::Fault;
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::freshness::probe::Probe;
 use crate::freshness::sabotage::Faults;
-use crate::handle::{Handle, Port};
+use crate::handle::{Backend, Handle, Port};
 use crate::limits;
 use crate::loading::Loading;
 use crate::node::core::{Core, Shared, Slots};
@@ -48,7 +49,7 @@ use crate::status::Member;
 
 /// A node that runs until [`shutdown`](Service::shutdown) or a [`Fault`].
 pub struct Service {
-    handle: Handle,
+    port: Arc<dyn Port>,
     local_addr: SocketAddr,
     health: Arc<Health>,
     /// The runtime that consensus runs on.
@@ -171,7 +172,7 @@ impl Service {
     /// A handle to this node.
     #[must_use]
     pub fn handle(&self) -> Handle {
-        self.handle.clone()
+        Handle(Backend::Node(Arc::clone(&self.port)))
     }
 
     /// Where the peer listener is bound.
@@ -193,14 +194,14 @@ impl Service {
     /// already. Takes at most [`SHUTDOWN_TIMEOUT`](limits::SHUTDOWN_TIMEOUT).
     pub async fn shutdown(self) {
         let deadline = Instant::now() + limits::SHUTDOWN_TIMEOUT;
-        if self.handle.leadership().borrow().is_local && !self.health.is_stopped() {
+        if self.port.leadership().borrow().is_local && !self.health.is_stopped() {
             // Without a successor this node leads until it is gone.
-            let _ = self.handle.transfer_leader(None, Instant::now() + limits::HANDOVER_TIMEOUT).await;
+            let _ = self.port.transfer_leader(None, Instant::now() + limits::HANDOVER_TIMEOUT).await;
         }
         self.health.stop();
         let mut log_ended = self.log_ended;
         // openraft's shutdown must not be canceled, or the calls in flight panic. The caller's runtime may end before this one.
-        let (shutdown, (running, stopped)) = (self.handle.port.shutdown(), oneshot::channel::<()>());
+        let (shutdown, (running, stopped)) = (self.port.shutdown(), oneshot::channel::<()>());
         self.runtime.spawn("consensus-shutdown", Box::pin(shutdown.map(|()| drop(running))));
         let end = async {
             let _ = stopped.await;
@@ -311,8 +312,8 @@ impl Startup {
         let health = Arc::new(Health::default());
         let counters = Arc::new(LiveCounters::default());
         let spawner = &self.platform.spawner;
-        let files = SnapshotFiles::new(opened.snapshots.clone(), Arc::clone(spawner), self.settings.epoch);
-        let files = files.with_loading(Arc::clone(&self.loading));
+        let mut files = SnapshotFiles::new(opened.snapshots.clone(), Arc::clone(spawner), self.settings.epoch);
+        files.loading = Arc::clone(&self.loading);
         let log_ended = self.drive_log::<Rt>(opened.writer, &health);
         let opening = Machine::open(application, files.clone(), Arc::clone(&counters)).await;
         let (machine, published) = opening.map_err(|error| self.store_error(&error))?;
@@ -324,18 +325,15 @@ impl Startup {
         let identity = self.identity(opened.store_uuid, local_addr);
         let contacts = Arc::new(Contacts::new(Arc::clone(&self.platform.clock)));
         let network = Arc::clone(&self.platform.network);
-        let peers = Peers::new(identity.clone(), network, Arc::clone(spawner), log.appended(), contacts);
+        let peers = Peers::new(identity, network, Arc::clone(spawner), log.appended(), contacts);
         let factory = Factory { peers: Arc::clone(&peers) };
         let raft = Raft::<Rt, Machine>::new(self.settings.node, Arc::new(config), factory, log.clone(), machine).await;
         let raft = raft.map_err(|fatal| self.store_error(&fatal))?;
-        let core = self.core(raft, log, files.clone(), peers, identity, published, Arc::clone(&health), counters);
+        let core = self.core(raft, log, files, peers, found, published, Arc::clone(&health), counters);
         let core = Arc::new(Core { retired, ..core });
-        self.run(&core, listener, files, pending);
-        let port: Arc<dyn Port> = Arc::new(Shared(Arc::clone(&core)));
-        let freshness = core.freshness.clone();
-        let recovery = Recovery::new(Arc::clone(&self.platform.clock), freshness.clone(), self.settings.max_staleness, found);
-        let handle = Handle { port, freshness, recovery };
-        Ok(Service { handle, local_addr, health, runtime: RuntimeSpawner::current(), log_ended, data_dir: opened.data_dir })
+        self.run(&core, listener, pending);
+        let port = Arc::new(Shared(core));
+        Ok(Service { port, local_addr, health, runtime: RuntimeSpawner::current(), log_ended, data_dir: opened.data_dir })
     }
 
     fn identity(&self, store_uuid: u128, local_addr: SocketAddr) -> Identity {
@@ -357,19 +355,15 @@ impl Startup {
         log: RaftLog,
         snapshots: SnapshotFiles,
         peers: Arc<Peers>,
-        identity: Identity,
+        found: StartupLog,
         published: watch::Receiver<Option<u64>>,
         health: Arc<Health>,
         counters: Arc<LiveCounters>,
     ) -> Core<Rt> {
-        let platform = &self.platform;
-        let cluster_members = ClusterMembers::default();
-        let members = {
-            let metrics = raft.metrics();
-            let metrics = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics);
-            Members::of(metrics.membership_config.membership())
-        };
-        cluster_members.store(Arc::new(members));
+        let (platform, identity) = (&self.platform, peers.identity.clone());
+        let members = Members::of(raft.metrics().borrow_watched().membership_config.membership());
+        let cluster_members = ClusterMembers::new(ArcSwap::from_pointee(members));
+        let freshness = self.faults.freshness(Arc::clone(&platform.clock), self.settings.max_staleness);
         let peer_clocks = Arc::new(PeerClocks::new(Arc::clone(&platform.clock), cluster_members.clone(), identity.me.id));
         let records = MemberRecords {
             raft: raft.clone(),
@@ -389,11 +383,12 @@ impl Startup {
             snapshots,
             peers,
             peer_clocks,
-            records: Arc::new(records),
-            gate: Arc::new(Gate::new(identity, cluster_members.clone())),
+            records,
+            gate: Gate::new(identity, cluster_members.clone()),
             cluster_members,
             retired: Retired::default(),
-            freshness: self.faults.freshness(Arc::clone(&platform.clock), self.settings.max_staleness),
+            recovery: Recovery::new(Arc::clone(&platform.clock), freshness.clone(), self.settings.max_staleness, found),
+            freshness,
             rpcs: Arc::clone(&self.rpcs),
             random: Arc::clone(&platform.random),
             published,
@@ -410,20 +405,13 @@ impl Startup {
     }
 
     /// Starts the node's tasks.
-    fn run<Rt: Runtime>(&self, core: &Arc<Core<Rt>>, listener: Box<dyn Listener>, files: SnapshotFiles, pending: Pending) {
+    fn run<Rt: Runtime>(&self, core: &Arc<Core<Rt>>, listener: Box<dyn Listener>, pending: Pending) {
         let spawner = &self.platform.spawner;
         let api = Arc::new(Api {
-            raft: core.raft.clone(),
-            gate: Arc::clone(&core.gate),
-            rounds: Arc::clone(&core.rounds),
-            peer_clocks: Arc::clone(&core.peer_clocks),
-            records: Arc::clone(&core.records),
-            receiver: Arc::new(Receiver::new(files, Arc::clone(spawner))),
-            rpcs: Arc::clone(&self.rpcs),
+            core: Arc::clone(core),
+            receiver: Receiver::new(core.snapshots.clone()),
             installer: Installer::new(core.raft.clone()),
             rpc_slots: Semaphore::new(limits::RPCS_IN_FLIGHT_MAX),
-            random: Arc::clone(&self.platform.random),
-            supported_version: self.settings.supported_version,
         });
         let serving = server::serve(listener, api, Arc::clone(spawner), core.health.stopping());
         let health = Arc::clone(&core.health);

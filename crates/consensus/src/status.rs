@@ -29,7 +29,7 @@ pub enum MemberKind {
 }
 
 /// What this node does at the moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
     /// Leads the current term.
     Leader,
@@ -40,6 +40,7 @@ pub enum Role {
     /// Follows without a vote, or is no member (yet).
     Learner,
     /// Is shutting down.
+    #[default]
     Stopped,
 }
 
@@ -81,7 +82,7 @@ pub struct MemberStatus {
 }
 
 /// One node's view of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Status {
     /// This node.
     pub node: u64,

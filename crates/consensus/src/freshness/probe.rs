@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use tidegate_platform::{Freshness, Random};
 use tokio::sync::watch;
 
-use super::sabotage::Faults;
+use super::sabotage::{Faults, Sabotage};
 use crate::limits::PROBE_TIMEOUT;
 use crate::node::live_counters::LiveCounters;
 
@@ -82,7 +82,7 @@ impl Probe {
 
     async fn response(&self, late: &mut Option<BoxFuture<'static, Option<ReadIndex>>>) -> Option<ReadIndex> {
         let send = || self.source.request(self.random.u64());
-        if !self.faults.reuses_start() {
+        if !self.faults.has(Sabotage::ReusedStart) {
             return tokio::time::timeout(PROBE_TIMEOUT, send()).await.ok().flatten();
         }
         let request = late.get_or_insert_with(send);

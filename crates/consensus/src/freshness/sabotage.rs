@@ -8,7 +8,7 @@ use tidegate_platform::freshness::Breakage;
 use tidegate_platform::{Clock, Freshness};
 
 /// One way to break the staleness promise.
-#[cfg(any(test, feature = "testing"))]
+#[cfg_attr(not(any(test, feature = "testing")), allow(dead_code, reason = "only tests choose one"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
     /// Takes the clock when the proof is taken, before the decision, so that a stop in between goes unnoticed.
@@ -24,34 +24,14 @@ pub enum Sabotage {
 /// The breakage chosen at start, none in every real build.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Faults {
-    #[cfg(any(test, feature = "testing"))]
     pub(crate) chosen: Option<Sabotage>,
 }
 
-macro_rules! faults {
-    ($($name:ident = $variant:ident),* $(,)?) => {
-        impl Faults {
-            $(
-                #[cfg(any(test, feature = "testing"))]
-                pub(crate) fn $name(self) -> bool {
-                    self.chosen == Some(Sabotage::$variant)
-                }
-                #[cfg(not(any(test, feature = "testing")))]
-                #[allow(clippy::unused_self, reason = "mirrors the testing build")]
-                pub(crate) const fn $name(self) -> bool {
-                    false
-                }
-            )*
-        }
-    };
-}
-
-faults! {
-    reuses_start = ReusedStart,
-    skips_quorum_round = NoQuorumRound,
-}
-
 impl Faults {
+    pub(crate) fn has(self, bug: Sabotage) -> bool {
+        cfg!(any(test, feature = "testing")) && self.chosen == Some(bug)
+    }
+
     /// The node's freshness tracker, with the chosen bug.
     pub(crate) fn freshness(self, clock: Arc<dyn Clock>, max_staleness: Duration) -> Freshness {
         let freshness = Freshness::new(clock, max_staleness);

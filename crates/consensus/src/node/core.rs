@@ -28,12 +28,13 @@ use super::types::{Payload, Raft, RaftMetrics};
 use crate::cluster_members::ClusterMembers;
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::freshness::probe::{ReadIndex, ReadIndexSource};
-use crate::handle::{ChangeError, DiscoverError, Handle, Port, Priority, ProposeError, Proposed, ReadError, ScrubError};
+use crate::handle::{ChangeError, DiscoverError, Port, Priority, ProposeError, Proposed, ReadError, ScrubError};
 use crate::limits::{PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_IN_FLIGHT_MAX, RPC_BYTES_MAX};
 use crate::peer::identify::identify;
 use crate::peer::link::{CallError, Client};
 use crate::peer::peers::Peers;
 use crate::peer::route::Gate;
+use crate::recovery::{Recovering, Recovery};
 use crate::rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 use crate::runtime::Runtime;
 use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, SnapshotStatus, Status};
@@ -45,13 +46,14 @@ pub(crate) struct Core<Rt: Runtime> {
     pub(crate) log: ArcSwapOption<RaftLog>,
     pub(crate) snapshots: SnapshotFiles,
     pub(crate) peers: Arc<Peers>,
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) gate: Gate,
     pub(crate) cluster_members: ClusterMembers,
     pub(crate) retired: Retired,
     pub(crate) rounds: Arc<Rounds<Rt>>,
     pub(crate) peer_clocks: Arc<PeerClocks>,
-    pub(crate) records: Arc<MemberRecords<Rt>>,
+    pub(crate) records: MemberRecords<Rt>,
     pub(crate) freshness: Freshness,
+    pub(crate) recovery: Recovery,
     pub(crate) rpcs: Arc<dyn RpcHandler>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) published: watch::Receiver<Option<u64>>,
@@ -508,7 +510,11 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         })
     }
 
-    fn delegate(&self) -> Option<Arc<Handle>> {
-        None
+    fn freshness(&self) -> &Freshness {
+        &self.0.freshness
+    }
+
+    fn recovering(&self) -> Option<Recovering> {
+        self.0.recovery.pending()
     }
 }

@@ -82,17 +82,13 @@ impl Pending {
     }
 }
 
-fn id_to_store(id: &LogId) -> store::LogId {
+pub(super) fn id_to_store(id: &LogId) -> store::LogId {
     // A term has one leader, so the node id adds nothing; it stays in the format for the day that changes.
     store::LogId { term: term_of(id), node: 0, index: id.index }
 }
 
-fn id_from_store(id: store::LogId) -> LogId {
+pub(super) fn id_from_store(id: store::LogId) -> LogId {
     log_id(id.term, id.index)
-}
-
-fn failed(fault: store::Fault) -> io::Error {
-    io::Error::other(fault)
 }
 
 fn start_of(range: &impl RangeBounds<u64>) -> u64 {
@@ -132,7 +128,7 @@ impl RaftLog {
         let pending = self.pending.clone();
         let done = Box::new(move |result: Result<(), store::Fault>| {
             pending.end();
-            done(result.map_err(failed));
+            done(result.map_err(io::Error::other));
         });
         self.log.submit_when_ready(op, done).await.map_err(io::Error::other)
     }
@@ -147,34 +143,19 @@ impl RaftLog {
         result.await.map_err(|_| io::Error::other("the log writer has stopped"))?
     }
 
-    /// Queues an operation without awaiting it. A fault stops the log, and the next awaited operation reports it.
-    async fn submit_unwatched(&self, op: Op) -> io::Result<()> {
-        self.submit(op, |_| {}).await
-    }
-
-    /// Queues an operation that the writer may defer, so it does not count towards a stall.
-    async fn submit_for_later(&self, op: Op) -> io::Result<()> {
-        self.log.submit_when_ready(op, Box::new(|_| {})).await.map_err(io::Error::other)
-    }
-
     /// Seals the entries so far, so that purging them removes them from all files.
     pub(crate) async fn scrub(&self) -> io::Result<()> {
         self.submit_and_wait(Op::Scrub).await
     }
 
-    fn read(&self, range: Range<u64>, bytes_max: u64) -> io::Result<Vec<Entry>> {
-        let records = self.log.get(range, bytes_max).map_err(failed)?;
+    fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let records = self.log.get(range, REPLICATION_BYTES_MAX).map_err(io::Error::other)?;
         let decode = |record: store::LogRecord| {
             let payload = payload_from_disk(&record.payload)
                 .map_err(|error| io::Error::other(format!("log entry {} cannot be decoded: {error}", record.id)))?;
             Ok(Entry { log_id: id_from_store(record.id), payload })
         };
         records.into_iter().map(decode).collect()
-    }
-
-    fn vote(&self) -> io::Result<Option<Vote>> {
-        let stored = self.log.state().vote;
-        stored.map(|vote| vote_from_disk(&vote)).transpose().map_err(io::Error::other)
     }
 }
 
@@ -184,7 +165,7 @@ fn batches(log: RaftLog, range: Range<u64>) -> impl Stream<Item = io::Result<Ent
         if range.is_empty() {
             return None;
         }
-        let batch = log.read(range.clone(), REPLICATION_BYTES_MAX);
+        let batch = log.read(range.clone());
         let next = match &batch {
             Ok(entries) => entries.last().map_or(range.end, |entry| entry.log_id.index + 1),
             Err(_) => range.end,
@@ -207,14 +188,14 @@ impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        self.vote()
+        self.log.state().vote.map(|vote| vote_from_disk(&vote)).transpose().map_err(io::Error::other)
     }
 
     /// Bounded by bytes: one message carries at most [`REPLICATION_BYTES_MAX`] of entries, and at least one.
     ///
     /// Empty if `start` is purged: a closed replication task can still read (ADR 0002), and would send later entries as if they began there.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        let entries = self.read(start..end, REPLICATION_BYTES_MAX)?;
+        let entries = self.read(start..end)?;
         let is_contiguous = entries.first().is_some_and(|first| first.log_id.index == start);
         Ok(if is_contiguous { entries } else { Vec::new() })
     }
@@ -245,7 +226,9 @@ impl<Rt: Runtime> RaftLogStorage<Types<Rt>> for RaftLog {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        self.submit_for_later(Op::SaveCommitted(committed.as_ref().map(id_to_store))).await
+        // The writer may defer this operation, so it does not count towards a stall.
+        let op = Op::SaveCommitted(committed.as_ref().map(id_to_store));
+        self.log.submit_when_ready(op, Box::new(|_| {})).await.map_err(io::Error::other)
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
@@ -274,6 +257,7 @@ impl<Rt: Runtime> RaftLogStorage<Types<Rt>> for RaftLog {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
-        self.submit_unwatched(Op::Purge { upto: id_to_store(&log_id) }).await
+        // Not awaited: a fault stops the log, and the next awaited operation reports it.
+        self.submit(Op::Purge { upto: id_to_store(&log_id) }, |_| {}).await
     }
 }

@@ -10,7 +10,7 @@ use tidegate_platform::limits::CLOCK_SKEW_MAX;
 use tokio::time::Instant;
 
 use super::core::Core;
-use super::types::{CommittedLeaderId, Record, Types};
+use super::types::{CommittedLeaderId, RaftInstant, Record, Types};
 use crate::cluster_members::Members;
 use crate::handle::ChangeError;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PROBE_TIMEOUT, PROMOTE_LAG_MAX, RETIRED_MAX};
@@ -131,7 +131,7 @@ impl<Rt: Runtime> Core<Rt> {
     async fn check_majority_without(&self, node: u64) -> Result<(), ChangeError> {
         let remaining: Vec<u64> = self.voter_ids().into_iter().filter(|id| *id != node).collect();
         let needed = remaining.len() / 2 + 1;
-        let (sent_at, deadline) = (Rt::Instant::now(), Instant::now() + self.election_max);
+        let (sent_at, deadline) = (RaftInstant::<Rt>::now(), Instant::now() + self.election_max);
         // Refused only by a node that has stopped, which the change itself reports.
         let _ = self.raft.trigger().heartbeat().await;
         loop {
@@ -148,7 +148,7 @@ impl<Rt: Runtime> Core<Rt> {
     }
 
     /// Send time of the latest heartbeat that the follower acknowledged.
-    fn last_ack(&self, node: u64) -> Option<Rt::Instant> {
+    fn last_ack(&self, node: u64) -> Option<RaftInstant<Rt>> {
         let at = self.metrics(|metrics| metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node).cloned().flatten()));
         at.map(|at| *at)
     }

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use super::live_counters::LiveCounters;
 use super::machine::Machine;
 use super::types::Raft;
-use crate::freshness::sabotage::Faults;
+use crate::freshness::sabotage::{Faults, Sabotage};
 use crate::limits::{READ_ROUND_TIMEOUT, READS_IN_FLIGHT_MAX};
 use crate::runtime::Runtime;
 
@@ -51,7 +51,7 @@ impl<Rt: Runtime> Rounds<Rt> {
 
     /// Requests a read index; the round starts after this call.
     pub(crate) async fn confirm(&self) -> Confirmation {
-        if self.faults.skips_quorum_round() {
+        if self.faults.has(Sabotage::NoQuorumRound) {
             return self.confirm_locally();
         }
         let (sender, response) = oneshot::channel();

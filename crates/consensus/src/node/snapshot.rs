@@ -9,7 +9,8 @@ use tidegate_store as store;
 use tidegate_store::{SnapshotHeader, Snapshots};
 
 use super::blocking;
-use super::types::{CommittedLeaderId, Record, SnapshotMeta, log_id, term_of};
+use super::log::{id_from_store, id_to_store};
+use super::types::{CommittedLeaderId, Record, SnapshotMeta};
 use crate::application::{Frozen, RecordSink};
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
 use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
@@ -32,23 +33,22 @@ pub(crate) enum SnapshotData {
 }
 
 impl SnapshotData {
-    /// Ids of former members, as the header names them.
-    pub(crate) fn retired(&self) -> io::Result<BTreeSet<u64>> {
+    fn stored(&self) -> io::Result<(&Snapshots, &store::SnapshotMeta)> {
         match self {
-            Self::Stored { meta, .. } => retired_from_disk(&meta.membership).map_err(io::Error::other),
+            Self::Stored { snapshots, meta } => Ok((snapshots, meta)),
             Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it is stored")),
         }
     }
 
+    /// Ids of former members, as the header names them.
+    pub(crate) fn retired(&self) -> io::Result<BTreeSet<u64>> {
+        retired_from_disk(&self.stored()?.1.membership).map_err(io::Error::other)
+    }
+
     /// The records. The last item is an error if verification fails.
     pub(crate) fn records(&self) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
-        match self {
-            Self::Stored { snapshots, meta } => {
-                let reader = snapshots.read(meta).map_err(io::Error::other)?;
-                Ok(reader.map(|record| record.map_err(io::Error::other)))
-            }
-            Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it is stored")),
-        }
+        let (snapshots, meta) = self.stored()?;
+        Ok(snapshots.read(meta).map_err(io::Error::other)?.map(|record| record.map_err(io::Error::other)))
     }
 }
 
@@ -65,10 +65,6 @@ pub(crate) struct SnapshotFiles {
 impl SnapshotFiles {
     pub(crate) fn new(snapshots: Snapshots, spawner: Arc<dyn Spawner>, epoch: u64) -> Self {
         Self { snapshots, spawner, epoch, loading: Arc::default() }
-    }
-
-    pub(crate) fn with_loading(self, loading: Arc<Loading>) -> Self {
-        Self { loading, ..self }
     }
 
     pub(crate) fn store(&self) -> &Snapshots {
@@ -181,13 +177,13 @@ fn copy(from: &Snapshots, meta: &store::SnapshotMeta, to: &Snapshots) -> Result<
 }
 
 fn header_of(meta: &SnapshotMeta, retired: &BTreeSet<u64>, epoch: u64) -> SnapshotHeader {
-    let last = meta.last_log_id.as_ref().map(|id| store::LogId { term: term_of(id), node: 0, index: id.index });
+    let last = meta.last_log_id.as_ref().map(id_to_store);
     SnapshotHeader { epoch, last, membership: stored_membership_to_disk(&meta.last_membership, retired) }
 }
 
 fn meta_from_store(meta: &store::SnapshotMeta) -> io::Result<SnapshotMeta> {
     Ok(SnapshotMeta {
-        last_log_id: meta.last.map(|id| log_id(id.term, id.index)),
+        last_log_id: meta.last.map(id_from_store),
         last_membership: stored_membership_from_disk(&meta.membership).map_err(|reason| {
             io::Error::other(format!("the membership in {} cannot be decoded: {reason}", meta.path().display()))
         })?,

@@ -14,6 +14,7 @@ use crate::runtime::Runtime;
 use crate::status::Member;
 
 /// Type configuration on the runtime `Rt`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Types<Rt>(PhantomData<fn() -> Rt>);
 
 impl<Rt: Runtime> RaftTypeConfig for Types<Rt> {
@@ -26,7 +27,7 @@ impl<Rt: Runtime> RaftTypeConfig for Types<Rt> {
     type Vote = openraft::Vote<Self::LeaderId>;
     type Payload = EntryPayload<Payload, u64, Record>;
     type Entry = openraft::Entry<<Self::LeaderId as openraft::vote::RaftLeaderId>::Committed, Self::Payload>;
-    type AsyncRuntime = Rt;
+    type AsyncRuntime = Rt::Async;
     type Responder<T>
         = openraft::impls::OneshotResponder<Self, T>
     where
@@ -75,6 +76,7 @@ pub(crate) type Entry = openraft::Entry<CommittedLeaderId, EntryPayload<Payload,
 pub(crate) type Membership = openraft::Membership<u64, Record>;
 pub(crate) type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Record>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Record>;
+pub(crate) type RaftInstant<Rt> = <<Rt as Runtime>::Async as openraft::AsyncRuntime>::Instant;
 pub(crate) type Raft<Rt, SM> = openraft::Raft<Types<Rt>, SM>;
 pub(crate) type RaftMetrics<Rt> = openraft::RaftMetrics<Types<Rt>>;
 
@@ -97,39 +99,5 @@ impl fmt::Debug for Payload {
 impl fmt::Display for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
-    }
-}
-
-// Derives would require these traits of the runtime, which is only a marker here.
-impl<Rt> Clone for Types<Rt> {
-    fn clone(&self) -> Self {
-        *self
-    }
-}
-impl<Rt> Copy for Types<Rt> {}
-impl<Rt> fmt::Debug for Types<Rt> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Types")
-    }
-}
-impl<Rt> Default for Types<Rt> {
-    fn default() -> Self {
-        Self(PhantomData)
-    }
-}
-impl<Rt> PartialEq for Types<Rt> {
-    fn eq(&self, _other: &Self) -> bool {
-        true
-    }
-}
-impl<Rt> Eq for Types<Rt> {}
-impl<Rt> PartialOrd for Types<Rt> {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl<Rt> Ord for Types<Rt> {
-    fn cmp(&self, _other: &Self) -> std::cmp::Ordering {
-        std::cmp::Ordering::Equal
     }
 }

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt};
 use openraft::base::BoxStream;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest};
-use tidegate_platform::Random;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::peer::v1::peer_service_server::PeerService;
 use tokio::sync::Semaphore;
@@ -15,32 +14,23 @@ use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use super::append;
 use super::install::Receiver;
-use super::route::{Gate, Trust};
+use super::route::Trust;
 use super::server::Certificate;
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
-use crate::freshness::peer_clocks::PeerClocks;
 use crate::limits::RPC_BYTES_MAX;
+use crate::node::core::Core;
 use crate::node::installer::Installer;
-use crate::node::machine::Machine;
-use crate::node::record::MemberRecords;
-use crate::node::rounds::{Confirmation, Rounds};
-use crate::node::types::{Raft, Types};
-use crate::rpc::{RpcHandler, RpcRejection};
+use crate::node::rounds::Confirmation;
+use crate::node::types::Types;
+use crate::rpc::RpcRejection;
 use crate::runtime::Runtime;
 
 /// The peer service of one node.
 pub(crate) struct Api<Rt: Runtime> {
-    pub(crate) raft: Raft<Rt, Machine>,
-    pub(crate) gate: Arc<Gate>,
-    pub(crate) rounds: Arc<Rounds<Rt>>,
-    pub(crate) peer_clocks: Arc<PeerClocks>,
-    pub(crate) records: Arc<MemberRecords<Rt>>,
-    pub(crate) receiver: Arc<Receiver>,
+    pub(crate) core: Arc<Core<Rt>>,
+    pub(crate) receiver: Receiver,
     pub(crate) installer: Installer<Rt>,
-    pub(crate) rpcs: Arc<dyn RpcHandler>,
     pub(crate) rpc_slots: Semaphore,
-    pub(crate) random: Arc<dyn Random>,
-    pub(crate) supported_version: u32,
 }
 
 fn malformed(error: CodecError) -> Status {
@@ -79,18 +69,18 @@ fn appends<Rt: Runtime>(
 impl<Rt: Runtime> Api<Rt> {
     fn admit(&self, route: Option<&wire::Route>, extensions: &Extensions, trust: Trust) -> Result<u64, Status> {
         let certificate = extensions.get::<Certificate>().and_then(|certificate| certificate.0.as_ref());
-        self.gate.admit(route, certificate, trust).map_err(|refused| Status::failed_precondition(refused.to_string()))
+        self.core.gate.admit(route, certificate, trust).map_err(|refused| Status::failed_precondition(refused.to_string()))
     }
 
     fn seed(&self) -> impl FnOnce() -> u64 + use<'_, Rt> {
-        || self.random.u64()
+        || self.core.random.u64()
     }
 
     async fn confirm_read(&self, request: &wire::ReadIndexRequest) -> wire::read_index_response::Result {
         use wire::read_index_response::Result as Outcome;
-        match Rt::scope(self.seed(), self.rounds.confirm()).await {
+        match Rt::scope(self.seed(), self.core.rounds.confirm()).await {
             Confirmation::Confirmed { index } => {
-                Outcome::Confirmed(wire::Confirmed { index, reference_wall_ms: self.peer_clocks.reference_ms() })
+                Outcome::Confirmed(wire::Confirmed { index, reference_wall_ms: self.core.peer_clocks.reference_ms() })
             }
             Confirmation::NotLeader { leader } => Outcome::NotLeader(wire::NotLeader { leader: leader.unwrap_or(0) }),
             Confirmation::NotConfirmed => {
@@ -118,7 +108,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         };
         self.admit(route, &extensions, Trust::Consensus)?;
         // The stream's own task starts inside the scope.
-        let results = Rt::scope(self.seed(), async { self.raft.stream_append(appends::<Rt>(messages)) }).await;
+        let results = Rt::scope(self.seed(), async { self.core.raft.stream_append(appends::<Rt>(messages)) }).await;
         let responses = results.map(|result| result.map(|result| append::result_out::<Rt>(&result)).map_err(stopped));
         Ok(Response::new(Box::pin(responses)))
     }
@@ -129,7 +119,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let append = message.append.ok_or(CodecError::Missing { field: "append" }).map_err(malformed)?;
         let append = append_in::<Rt>(append).map_err(malformed)?;
-        let response = Rt::scope(self.seed(), self.raft.append_entries(append)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.core.raft.append_entries(append)).await.map_err(stopped)?;
         let outcome = match response {
             AppendEntriesResponse::Success => Outcome::Success(wire::Success {}),
             AppendEntriesResponse::PartialSuccess(matched) => {
@@ -146,7 +136,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let mut rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
         rpc.leadership_transfer = message.is_transfer;
-        let response = Rt::scope(self.seed(), self.raft.vote(rpc)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.core.raft.vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::VoteResponse {
             ballot: Some(vote_out(&response.vote)),
             is_granted: response.vote_granted,
@@ -158,7 +148,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let (_, extensions, message) = request.into_parts();
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
-        let response = Rt::scope(self.seed(), self.raft.pre_vote(rpc)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.core.raft.pre_vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::PreVoteResponse {
             ballot: Some(vote_out(&response.vote)),
             is_granted: response.vote_granted,
@@ -175,7 +165,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let from = vote_in(message.from).map_err(malformed)?;
         let rpc = TransferLeaderRequest::new(from, message.to, message.last.map(log_id_in));
-        let response = Rt::scope(self.seed(), self.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.core.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
         let outcome = match response {
             Ok(()) => Outcome::Success(wire::Success {}),
             Err(TransferLeaderError::VoteChanged { expected, actual }) => Outcome::BallotChanged(wire::BallotChanged {
@@ -204,11 +194,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         };
         self.admit(begin.route.as_ref(), &extensions, Trust::Consensus)?;
         let vote = vote_in(begin.ballot).map_err(malformed)?;
-        let committed = {
-            let metrics = self.raft.metrics();
-            let metrics = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics);
-            metrics.local_committed
-        };
+        let committed = self.core.metrics(|metrics| metrics.local_committed);
         let snapshot = self.receiver.receive(begin, vote, committed, &mut chunks).await?;
         let own_vote = Rt::scope(self.seed(), self.installer.install(vote, snapshot)).await.map_err(stopped)?;
         Ok(Response::new(wire::InstallSnapshotResponse { ballot: Some(vote_out(&own_vote)) }))
@@ -217,17 +203,17 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
     async fn read_index(&self, request: Request<wire::ReadIndexRequest>) -> Result<Response<wire::ReadIndexResponse>, Status> {
         let (_, extensions, message) = request.into_parts();
         let sender = self.admit(message.route.as_ref(), &extensions, Trust::Members)?;
-        let round_trip = message.echo.as_ref().map(|echo| self.peer_clocks.round_trip(echo));
-        self.peer_clocks.record_sample(sender, message.wall_ms, message.supported_version, round_trip);
-        self.records.contacts.set_unready(sender, &message.unready);
-        self.records.set_disk_low(sender, message.is_disk_low);
+        let round_trip = message.echo.as_ref().map(|echo| self.core.peer_clocks.round_trip(echo));
+        self.core.peer_clocks.record_sample(sender, message.wall_ms, message.supported_version, round_trip);
+        self.core.records.contacts.set_unready(sender, &message.unready);
+        self.core.records.set_disk_low(sender, message.is_disk_low);
         let result = self.confirm_read(&message).await;
-        let members = if message.wants_members { self.records.for_members() } else { Vec::new() };
+        let members = if message.wants_members { self.core.records.for_members() } else { Vec::new() };
         Ok(Response::new(wire::ReadIndexResponse {
             nonce: message.nonce,
-            wall_ms: self.peer_clocks.local_ms(),
-            supported_version: self.supported_version,
-            boot_ms: self.peer_clocks.boot_ms(),
+            wall_ms: self.core.peer_clocks.local_ms(),
+            supported_version: self.core.supported_version,
+            boot_ms: self.core.peer_clocks.boot_ms(),
             members,
             result: Some(result),
         }))
@@ -238,7 +224,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let (_, extensions, message) = request.into_parts();
         let sender = self.admit(message.route.as_ref(), &extensions, Trust::Members)?;
         let response = match self.rpc_slots.try_acquire() {
-            Ok(_slot) => Rt::scope(self.seed(), self.rpcs.handle(sender, message.request)).await,
+            Ok(_slot) => Rt::scope(self.seed(), self.core.rpcs.handle(sender, message.request)).await,
             Err(_) => Err(RpcRejection::Busy),
         };
         let outcome = match response {
@@ -255,14 +241,17 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
 
     async fn identify(&self, request: Request<wire::IdentifyRequest>) -> Result<Response<wire::IdentifyResponse>, Status> {
         let message = request.into_inner();
-        self.gate.admit_identify(message.route.as_ref()).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
-        let identity = self.gate.identity();
+        self.core
+            .gate
+            .admit_identify(message.route.as_ref())
+            .map_err(|refused| Status::failed_precondition(refused.to_string()))?;
+        let identity = self.core.gate.identity();
         Ok(Response::new(wire::IdentifyResponse {
             cluster_id: uuid_bytes(identity.cluster_id),
             epoch: identity.epoch,
             group: identity.group,
             member: Some(member_out(&identity.me)),
-            is_in_cluster: self.gate.knows_members(),
+            is_in_cluster: self.core.gate.knows_members(),
         }))
     }
 }

@@ -130,13 +130,12 @@ fn chunks(
 /// Receives snapshots, one at a time.
 pub(crate) struct Receiver {
     files: SnapshotFiles,
-    spawner: Arc<dyn Spawner>,
     slot: Semaphore,
 }
 
 impl Receiver {
-    pub(crate) fn new(files: SnapshotFiles, spawner: Arc<dyn Spawner>) -> Self {
-        Self { files, spawner, slot: Semaphore::new(1) }
+    pub(crate) fn new(files: SnapshotFiles) -> Self {
+        Self { files, slot: Semaphore::new(1) }
     }
 
     /// Writes the chunks to a file, which becomes a snapshot only when openraft accepts it.
@@ -169,12 +168,12 @@ impl Receiver {
                         let offset = incoming.received();
                         incoming.write(offset, &chunk).map(|()| incoming)
                     };
-                    let written = blocking::run(&*self.spawner, "write-snapshot", write).await;
+                    let written = self.files.blocking("write-snapshot", write).await;
                     incoming = written.map_err(|error| disk(&error))?.map_err(|fault| disk(&fault))?;
                 }
                 Some(Message::End(end)) if end.bytes == incoming.received() => {
                     // Sync now: a full disk fails only this transfer, whereas inside openraft it is fatal.
-                    let synced = blocking::run(&*self.spawner, "sync-snapshot", move || incoming.sync().map(|()| incoming));
+                    let synced = self.files.blocking("sync-snapshot", move || incoming.sync().map(|()| incoming));
                     return synced.await.map_err(|error| disk(&error))?.map_err(|fault| disk(&fault));
                 }
                 Some(Message::End(end)) => {

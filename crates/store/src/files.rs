@@ -7,7 +7,7 @@ use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
 use crate::fault::Fault;
 use crate::limits::READ_BLOCK_BYTES;
-use crate::sabotage::Build;
+use crate::sabotage::{Build, Sabotage};
 
 /// A [`Vfs`] whose errors include the operation and path.
 #[derive(Clone, Debug)]
@@ -80,7 +80,7 @@ impl Files {
     }
 
     pub(crate) fn sync_dir(&self, path: &Path) -> Result<(), Fault> {
-        if self.build.never_syncs_directories() {
+        if self.build.has(Sabotage::NoDirectorySync) {
             return Ok(());
         }
         self.vfs.sync_dir(path).map_err(|e| Fault::io("syncing directory", path, e))

@@ -1,7 +1,6 @@
 //! Deliberate durability bugs, which the test suites must all detect. Outside tests every check is a constant `false`.
 
 /// A step that a deliberately broken build skips.
-#[cfg(any(test, feature = "testing"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
     /// Callbacks are called before the sync.
@@ -38,19 +37,7 @@ impl Sabotage {
 /// Which step this build skips: none, outside tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Build {
-    #[cfg(any(test, feature = "testing"))]
     left_out: Option<Sabotage>,
-}
-
-macro_rules! sabotage_check {
-    ($name:ident, $step:ident) => {
-        pub(crate) fn $name(self) -> bool {
-            #[cfg(any(test, feature = "testing"))]
-            return self.left_out == Some(Sabotage::$step);
-            #[cfg(not(any(test, feature = "testing")))]
-            false
-        }
-    };
 }
 
 impl Build {
@@ -59,11 +46,7 @@ impl Build {
         Self { left_out: Some(step) }
     }
 
-    sabotage_check!(acks_before_sync, AckBeforeSync);
-    sabotage_check!(leaves_votes_unsynced, VoteUnsynced);
-    sabotage_check!(writes_votes_late, VoteForgotten);
-    sabotage_check!(leaves_rotation_unsynced, RotationUnsynced);
-    sabotage_check!(never_syncs_directories, NoDirectorySync);
-    sabotage_check!(purges_before_mark, PurgeBeforeMark);
-    sabotage_check!(renames_before_sync, SnapshotRenamedBeforeSync);
+    pub(crate) fn has(self, bug: Sabotage) -> bool {
+        cfg!(any(test, feature = "testing")) && self.left_out == Some(bug)
+    }
 }

@@ -42,8 +42,8 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    pub(crate) fn from_byte(byte: u8) -> Option<Self> {
-        Some(match byte {
+    pub(crate) fn from_byte(byte: u8, record: u64) -> Result<Self, Damage> {
+        Ok(match byte {
             1 => Self::State,
             2 => Self::Entry,
             3 => Self::Vote,
@@ -53,7 +53,7 @@ impl Kind {
             7 => Self::Opened,
             8 => Self::Mark,
             9 => Self::Seal,
-            _ => return None,
+            kind => return Err(Damage::Kind { record, kind }),
         })
     }
 }
@@ -207,10 +207,6 @@ impl<'b> BodyReader<'b> {
     pub(crate) fn end<T>(self, value: T) -> Option<T> {
         self.0.is_empty().then_some(value)
     }
-}
-
-pub(crate) fn known(kind: u8, record: u64) -> Result<Kind, Damage> {
-    Kind::from_byte(kind).ok_or(Damage::Kind { record, kind })
 }
 
 #[cfg(test)]

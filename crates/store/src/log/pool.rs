@@ -18,15 +18,6 @@ struct PartialSpare {
     zeroed: u32,
 }
 
-/// How a spare is made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Pace {
-    /// In steps with a sync each, so that a group commit in between waits for one step only.
-    Gentle,
-    /// With one sync, because a write is waiting.
-    AtOnce,
-}
-
 /// Whether purged segments may become spares, which keeps their content on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reuse {
@@ -104,7 +95,8 @@ impl Pool {
     pub(crate) fn take(&mut self) -> Result<OpenFile, Fault> {
         self.is_starved = false;
         while self.ready.is_empty() && !self.is_starved {
-            self.step_towards(1, Pace::AtOnce)?;
+            // With one sync, because a write is waiting.
+            self.step_towards(1, self.segment_bytes)?;
         }
         self.ready.pop_front().ok_or_else(|| Fault::Full {
             path: self.dir.clone(),
@@ -130,15 +122,16 @@ impl Pool {
 
     /// Performs one preallocation step; true if more remain.
     pub(crate) fn step(&mut self) -> Result<bool, Fault> {
-        self.step_towards(self.target, Pace::Gentle)
+        // In steps with a sync each, so that a group commit in between waits for one step only.
+        self.step_towards(self.target, ZERO_STEP_BYTES)
     }
 
-    fn step_towards(&mut self, target: usize, pace: Pace) -> Result<bool, Fault> {
+    fn step_towards(&mut self, target: usize, step_bytes: u32) -> Result<bool, Fault> {
         if self.ready.len() >= target || self.is_starved {
             return Ok(false);
         }
         let making = self.making.take().map_or_else(|| self.begin(), Ok);
-        match making.and_then(|making| self.zero_some(making, pace)) {
+        match making.and_then(|making| self.zero_some(making, step_bytes)) {
             Ok(()) => Ok(self.ready.len() < target),
             Err(fault) if fault.is_full() => {
                 self.is_starved = true;
@@ -160,12 +153,8 @@ impl Pool {
         Ok(PartialSpare { spare, zeroed: 0 })
     }
 
-    fn zero_some(&mut self, mut making: PartialSpare, pace: Pace) -> Result<(), Fault> {
-        let left = self.segment_bytes - making.zeroed;
-        let step = match pace {
-            Pace::Gentle => left.min(ZERO_STEP_BYTES),
-            Pace::AtOnce => left,
-        };
+    fn zero_some(&mut self, mut making: PartialSpare, step_bytes: u32) -> Result<(), Fault> {
+        let step = step_bytes.min(self.segment_bytes - making.zeroed);
         let spare = &making.spare;
         let written = write_zeros(spare, making.zeroed, step).and_then(|()| spare.sync());
         written.or_else(|fault| self.discard_if_full(&spare.path, fault))?;

@@ -98,7 +98,7 @@ fn load(files: &Files, dir: &Path, sequence: u64, expected: &Header) -> Result<L
     let offset = u64::from(segment::RECORDS_START);
     let first = walk(&bytes, &header, chain).next();
     let first = first.ok_or_else(|| Fault::damaged(&path, offset, Damage::Record { record: 0 }))?;
-    let state = (frame::known(first.kind, 0) == Ok(Kind::State)).then(|| StateRecord::decode(first.body)).flatten();
+    let state = (first.kind == Kind::State as u8).then(|| StateRecord::decode(first.body)).flatten();
     let state = state.ok_or_else(|| Fault::damaged(&path, offset, Damage::Content { record: 0 }))?;
     let file = files.open(&path, OpenMode::Write)?;
     Ok(Loaded { file, bytes, header, chain, state })
@@ -174,7 +174,7 @@ impl Replay {
 
     fn apply(&mut self, loaded: &Loaded, found: &Found<'_>, record: u64) -> Result<(), Fault> {
         let damaged = |damage| Fault::damaged(&loaded.file.path, found.offset as u64, damage);
-        let kind = frame::known(found.kind, record).map_err(damaged)?;
+        let kind = Kind::from_byte(found.kind, record).map_err(damaged)?;
         let content = || damaged(Damage::Content { record });
         let mut reader = BodyReader(found.body);
         match kind {

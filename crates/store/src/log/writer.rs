@@ -17,6 +17,7 @@ use super::shared::{Shared, Wake};
 use super::view::RecordLocation;
 use crate::fault::Fault;
 use crate::files::{Files, OpenFile};
+use crate::sabotage::Sabotage;
 
 /// Writes one log. Owned by whatever drives it.
 #[derive(Debug)]
@@ -60,7 +61,7 @@ impl LogWriter {
         let (ops, mut waiters): (Vec<_>, Vec<_>) = self.shared.take_batch().into_iter().unzip();
         let count = ops.len();
         let mut result = Ok(());
-        if self.files.build.acks_before_sync() {
+        if self.files.build.has(Sabotage::AckBeforeSync) {
             waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
         }
         if count > 0 {
@@ -85,7 +86,7 @@ impl LogWriter {
         }
         let needs_sync = ops.iter().any(|op| match op {
             Op::SaveCommitted(_) => false,
-            Op::SaveVote(_) => !self.files.build.leaves_votes_unsynced(),
+            Op::SaveVote(_) => !self.files.build.has(Sabotage::VoteUnsynced),
             Op::Append(_) | Op::Truncate { .. } | Op::Purge { .. } | Op::Scrub => true,
         });
         if needs_sync {
@@ -98,14 +99,14 @@ impl LogWriter {
     }
 
     fn write(&mut self, op: &Op) -> Result<(), Fault> {
-        let is_late = self.files.build.writes_votes_late() && matches!(op, Op::Append(_) | Op::Purge { .. });
+        let is_late = self.files.build.has(Sabotage::VoteForgotten) && matches!(op, Op::Append(_) | Op::Purge { .. });
         if is_late && let Some(vote) = self.written.vote.clone() {
             self.put(Kind::Vote, &[&vote])?;
         }
         match op {
             Op::Append(records) => records.iter().try_for_each(|record| self.write_entry(record)),
             Op::SaveVote(vote) => {
-                if !self.files.build.writes_votes_late() {
+                if !self.files.build.has(Sabotage::VoteForgotten) {
                     self.put(Kind::Vote, &[vote])?;
                 }
                 self.written.vote = Some(vote.to_vec());
@@ -151,7 +152,7 @@ impl LogWriter {
         if self.written.purged.is_some_and(|purged| purged.index >= upto.index) {
             return Ok(());
         }
-        if self.files.build.purges_before_mark() {
+        if self.files.build.has(Sabotage::PurgeBeforeMark) {
             self.written.purged = Some(upto);
             self.recycle()?;
         }
@@ -179,7 +180,7 @@ impl LogWriter {
 
     /// Starts the next segment. Syncs, in order: the old content, the new header, its name, and the seal that requires it.
     fn rotate(&mut self) -> Result<(), Fault> {
-        let skips_sync = self.files.build.leaves_rotation_unsynced();
+        let skips_sync = self.files.build.has(Sabotage::RotationUnsynced);
         let finish = |this: &mut Self| if skips_sync { this.active.flush() } else { this.active.sync() };
         self.retry_when_full(finish)?;
         let header = Header { sequence: self.active.segment.sequence + 1, ..self.header };

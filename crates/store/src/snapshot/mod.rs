@@ -20,7 +20,7 @@ use crate::files::{Files, OpenFile, Temporary};
 use crate::identity::ClusterId;
 use crate::limits::SNAPSHOTS_RETAINED;
 use crate::records::RecordReader;
-use crate::sabotage::Build;
+use crate::sabotage::{Build, Sabotage};
 
 pub use format::SnapshotHeader;
 pub use meta::SnapshotMeta;
@@ -62,13 +62,7 @@ impl Snapshots {
 
     /// As [`Snapshots::open`], with one durability step skipped.
     #[cfg(any(test, feature = "testing"))]
-    pub fn open_broken(
-        vfs: Arc<dyn Vfs>,
-        dir: &Path,
-        cluster: ClusterId,
-        group: u64,
-        step: crate::Sabotage,
-    ) -> Result<Self, Fault> {
+    pub fn open_broken(vfs: Arc<dyn Vfs>, dir: &Path, cluster: ClusterId, group: u64, step: Sabotage) -> Result<Self, Fault> {
         Self::open_built(Files::new(vfs, Build::broken(step)), dir, cluster, group)
     }
 
@@ -182,7 +176,7 @@ impl Snapshots {
     /// Makes a complete temporary file a snapshot: each step is durable before the one that relies on it.
     fn publish(&self, mut temporary: Temporary) -> Result<SnapshotMeta, Fault> {
         let files = &self.inner.files;
-        if !files.build.renames_before_sync() {
+        if !files.build.has(Sabotage::SnapshotRenamedBeforeSync) {
             temporary.file.sync()?;
         }
         let header = self.reader(&temporary.file.path)?.verify()?;
@@ -190,7 +184,7 @@ impl Snapshots {
         files.rename(&temporary.file.path, &path)?;
         temporary.is_kept = true;
         files.sync_dir(&self.inner.dir)?;
-        if files.build.renames_before_sync() {
+        if files.build.has(Sabotage::SnapshotRenamedBeforeSync) {
             temporary.file.sync()?;
         }
         let meta = describe(files, &path, &self.inner.cluster, self.inner.group)?;

@@ -7,7 +7,6 @@ use std::time::Duration;
 pub struct Backoff {
     min: Duration,
     max: Duration,
-    growth_percent: u32,
     retries: u32,
 }
 
@@ -15,21 +14,14 @@ impl Backoff {
     /// A backoff whose first delay is `min`.
     #[must_use]
     pub const fn new(min: Duration, max: Duration) -> Self {
-        Self { min, max, growth_percent: 100, retries: 0 }
-    }
-
-    /// Grows each delay by this percentage instead of doubling it.
-    #[must_use]
-    pub const fn with_growth(self, growth_percent: u32) -> Self {
-        Self { growth_percent, ..self }
+        Self { min, max, retries: 0 }
     }
 
     /// The delay that follows this many earlier retries, for callers that store the count themselves.
     #[must_use]
     pub fn delay(&self, retries: u32) -> Duration {
         // 64 doublings take a nanosecond to centuries.
-        let grow = |delay: Duration, _| delay.saturating_add(delay.saturating_mul(self.growth_percent) / 100);
-        (0..retries.min(64)).fold(self.min, grow).min(self.max)
+        (0..retries.min(64)).fold(self.min, |delay, _| delay.saturating_mul(2)).min(self.max)
     }
 
     /// [`delay`](Self::delay), reduced by up to half in proportion to the uniform number `random`.
@@ -62,7 +54,6 @@ mod tests {
         assert_eq!([(); 5].map(|()| backoff.next_delay().as_secs()), [1, 2, 4, 5, 5]);
         assert_eq!(backoff.delay(u32::MAX).as_secs(), 5);
         assert_eq!([0, u64::MAX / 2, u64::MAX].map(|random| backoff.jittered(2, random).as_secs()), [4, 3, 2]);
-        assert_eq!(backoff.with_growth(50).delay(2).as_millis(), 2_250);
         backoff.reset();
         assert_eq!(backoff.next_delay().as_secs(), 1);
     }

@@ -68,14 +68,12 @@ impl Client {
     /// Creates a client, which connects lazily. For `https` endpoints, `network` must provide TLS.
     #[must_use]
     pub fn new(options: Options, platform: &Platform, network: Arc<dyn Network>) -> Self {
-        let inner = Inner {
-            pool: Pool::new(Arc::clone(&network), &options.endpoints),
-            options,
-            network,
-            random: Arc::clone(&platform.random),
-            clock: Arc::clone(&platform.clock),
-        };
-        Self { inner: Arc::new(inner), token: None }
+        Self::from_parts(options, network, Arc::clone(&platform.random), Arc::clone(&platform.clock))
+    }
+
+    fn from_parts(options: Options, network: Arc<dyn Network>, random: Arc<dyn Random>, clock: Arc<dyn Clock>) -> Self {
+        let pool = Pool::new(Arc::clone(&network), &options.endpoints);
+        Self { inner: Arc::new(Inner { pool, options, network, random, clock }), token: None }
     }
 
     /// The options that this client was made with.
@@ -93,14 +91,8 @@ impl Client {
     /// A client with other options and its own connections.
     #[must_use]
     pub fn with_options(&self, options: Options) -> Self {
-        let inner = Inner {
-            pool: Pool::new(Arc::clone(&self.inner.network), &options.endpoints),
-            options,
-            network: Arc::clone(&self.inner.network),
-            random: Arc::clone(&self.inner.random),
-            clock: Arc::clone(&self.inner.clock),
-        };
-        Self { inner: Arc::new(inner), token: None }
+        let Inner { network, random, clock, .. } = &*self.inner;
+        Self::from_parts(options, Arc::clone(network), Arc::clone(random), Arc::clone(clock))
     }
 
     /// A fresh request id: 128 random bits.

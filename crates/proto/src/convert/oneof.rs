@@ -8,6 +8,7 @@
 /// |---|---|---|
 /// | `Now` | `Now` | `Unit` |
 /// | `After(release)` | `After("after")` | any that the value is a `Field` of |
+/// | `Thaw { until }` | `Thaw("thaw" => until)` | any that the field is a `Field` of |
 /// | `Ask { auto_from }` | `Ask("ask": Ask { auto_from })` | that message, with fields as in `message!` |
 ///
 /// The string is the variant's field name in errors. Write `Variant as WireVariant` if the names differ.
@@ -59,12 +60,15 @@ macro_rules! oneof {
 
     (@pattern $name:ident $variant:ident $inner:ident ()) => { tidegate_model::$name::$variant };
     (@pattern $name:ident $variant:ident $inner:ident ($path:literal)) => { tidegate_model::$name::$variant($inner) };
+    (@pattern $name:ident $variant:ident $inner:ident ($path:literal => $field:ident)) => {
+        tidegate_model::$name::$variant { $field: $inner }
+    };
     (@pattern $name:ident $variant:ident $inner:ident
         ($path:literal: $message:ident { $($field:ident $(as $wire:ident)? $(= $absent:expr)?),* })
     ) => { tidegate_model::$name::$variant { $($field),* } };
 
     (@write $inner:ident ()) => { crate::types::v1::Unit {} };
-    (@write $inner:ident ($path:literal)) => { message!(@write $inner) };
+    (@write $inner:ident ($path:literal $(=> $field:ident)?)) => { message!(@write $inner) };
     (@write $inner:ident ($path:literal: $message:ident { $($field:ident $(as $wire:ident)? $(= $absent:expr)?),* })) => {
         oneof!(@write_fields $message $([$field $($wire)? $field] ($($absent)?))*)
     };
@@ -77,6 +81,9 @@ macro_rules! oneof {
         Self::$variant
     }};
     (@read $variant:ident $inner:ident ($path:literal)) => { Self::$variant(message!(@read $path, $inner)) };
+    (@read $variant:ident $inner:ident ($path:literal => $field:ident)) => {
+        Self::$variant { $field: message!(@read $path, $inner) }
+    };
     (@read $variant:ident $inner:ident
         ($path:literal: $message:ident { $($field:ident $(as $wire:ident)? $(= $absent:expr)?),* })
     ) => { oneof!(@read_fields $variant $inner $path $([$field $($wire)? $field] ($($absent)?))*) };

@@ -187,23 +187,7 @@ pub fn preview(state: &mut State, entry: &Entry) -> Result<(Outcome, Vec<Catalog
 fn commit(state: &mut State, mut edit: Edit) -> (Outcome, Changes) {
     review::lapse_with_objects(&mut edit);
     drop_rosters(&mut edit, state.settings.cluster_version);
-    let config_version = edit.config_version;
-    let done = edit.finish();
-    if !done.changes.is_empty() {
-        state.config_version = config_version;
-        for change in &done.changes {
-            state.catalog.apply(change);
-        }
-        state.changes.push(config_version, done.changes.iter().map(CatalogChange::reference).collect());
-    }
-    state.index = done.index;
-    state.settings = done.settings;
-    state.fleet_limits = done.fleet_limits;
-    state.tokens = done.tokens;
-    state.trust = done.trust;
-    state.auth_epoch = done.auth_epoch;
-    let outcome = Outcome { config_version: state.config_version, objects: done.objects, warnings: done.warnings };
-    (outcome, (done.changes, done.replaced))
+    edit.commit(state)
 }
 
 fn write_audit(

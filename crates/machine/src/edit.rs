@@ -12,10 +12,11 @@ use tidegate_model::{
     Object, ObjectRef, Policy, Principal, Product, ProductId, Release, ReleaseId, Seed, Stored, StoredBody, Timestamp,
 };
 
+use crate::apply::Changes;
 use crate::fleet_limits::FleetLimitTable;
 use crate::index::Index;
 use crate::limits;
-use crate::outcome::{Effect, ObjectOutcome, Warning, WarningCode};
+use crate::outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};
 use crate::replaced::Replaced;
 use crate::settings::{Settings, Token};
 use crate::stages;
@@ -58,21 +59,6 @@ pub(crate) struct Edit {
 struct Slot {
     before: Option<Object>,
     after: Option<Object>,
-}
-
-/// The changes to commit.
-pub(crate) struct Done {
-    pub(crate) changes: Vec<CatalogChange>,
-    /// What each of them replaces.
-    pub(crate) replaced: Vec<Replaced>,
-    pub(crate) objects: Vec<ObjectOutcome>,
-    pub(crate) warnings: Vec<Warning>,
-    pub(crate) index: Index,
-    pub(crate) settings: Settings,
-    pub(crate) fleet_limits: FleetLimitTable,
-    pub(crate) tokens: OrdMap<Principal, Token>,
-    pub(crate) trust: Arc<Trust>,
-    pub(crate) auth_epoch: u64,
 }
 
 /// Whether a change increments the revision.
@@ -296,8 +282,8 @@ impl Edit {
         self.slots.entry(name).or_insert(Slot { before: current, after: None }).after = after;
     }
 
-    /// Computes the changes, in an order in which they can be applied, and the outcome of each object.
-    pub(crate) fn finish(self) -> Done {
+    /// Writes to `state`. Returns the outcome of each object, and the changes in an order in which they can be applied.
+    pub(crate) fn commit(self, state: &mut State) -> (Outcome, Changes) {
         let (mut puts, mut removes, mut others) = (Vec::new(), Vec::new(), Vec::new());
         for (name, slot) in &self.slots {
             match (&slot.before, &slot.after) {
@@ -318,18 +304,23 @@ impl Edit {
         // Exact capacity, because the request table retains this for a day.
         let mut objects = Vec::with_capacity(self.named.len() + others.len());
         objects.extend(self.named.iter().chain(&others).filter_map(|name| self.outcome_of(name)));
-        Done {
-            changes: puts.into_iter().map(|(change, _)| change).collect(),
-            replaced,
-            objects,
-            warnings: self.warnings,
-            index: self.index,
-            settings: self.settings,
-            fleet_limits: self.fleet_limits,
-            tokens: self.tokens,
-            trust: self.trust,
-            auth_epoch: self.auth_epoch,
+        let changes: Vec<_> = puts.into_iter().map(|(change, _)| change).collect();
+        // While these share the catalog's nodes, a change would have to copy them.
+        drop((self.before, self.slots, self.last_device));
+        if !changes.is_empty() {
+            state.config_version = self.config_version;
+            for change in &changes {
+                state.catalog.apply(change);
+            }
+            state.changes.push(self.config_version, changes.iter().map(CatalogChange::reference).collect());
         }
+        state.index = self.index;
+        state.settings = self.settings;
+        state.fleet_limits = self.fleet_limits;
+        state.tokens = self.tokens;
+        state.trust = self.trust;
+        state.auth_epoch = self.auth_epoch;
+        (Outcome { config_version: state.config_version, objects, warnings: self.warnings }, (changes, replaced))
     }
 
     fn outcome_of(&self, name: &ObjectRef) -> Option<ObjectOutcome> {

@@ -54,7 +54,7 @@ pub(crate) fn copies(edit: &Edit, source: &Release) -> Vec<Release> {
 }
 
 /// The cohorts that a cohort follows, transitively.
-fn followed(edit: &Edit, product: &ProductId, cohort: &CohortId) -> BTreeSet<CohortId> {
+pub(crate) fn followed(edit: &Edit, product: &ProductId, cohort: &CohortId) -> BTreeSet<CohortId> {
     let mut found = BTreeSet::new();
     let mut next = Some(cohort.clone());
     while let Some(cohort) = next.take() {

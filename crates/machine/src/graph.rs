@@ -3,7 +3,7 @@
 //! A single publication cannot make a cycle: the release is new to the graph, so nothing leads to it but the edges that
 //! are written here. Only adoption writes several edges at once; [`crate::commands`] validates those.
 
-use tidegate_model::{GraphPlacement, ObjectRef, Release, ReleaseId};
+use tidegate_model::{GraphPlacement, Invalid, ObjectRef, Release, ReleaseId, Trigger};
 
 use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
@@ -90,4 +90,14 @@ pub(crate) fn invalid(release: &Release, rule: impl Into<String>) -> Cause {
 pub(crate) fn latest_is_constrained(subject: ObjectRef, latest: &ReleaseId) -> Cause {
     let rule = format!("{latest}, the latest of the cohort, is still rolling out: complete it, withdraw it, or supersede");
     Cause::guard(Code::LatestConstrained, subject, rule)
+}
+
+/// An insertion is available immediately, so it cannot honor a trigger. Returns the error for one that has this trigger.
+pub(crate) fn trigger_on_insertion(trigger: &Trigger) -> Option<Invalid> {
+    let (field, value) = match trigger {
+        Trigger::Now => return None,
+        Trigger::At(at) => ("trigger.at", at.to_string()),
+        Trigger::After(release) => ("trigger.after", release.to_string()),
+    };
+    Some(Invalid::new(field, value, "must be now: the release precedes another one and is available at once"))
 }

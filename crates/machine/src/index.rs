@@ -37,7 +37,7 @@ impl Index {
     }
 
     /// The referrers of an object, excluding devices.
-    pub(crate) fn users(&self, object: &ObjectRef) -> impl Iterator<Item = &ObjectRef> {
+    pub(crate) fn users(&self, object: &ObjectRef) -> impl Iterator<Item = &ObjectRef> + use<'_> {
         self.users.get(object).into_iter().flatten()
     }
 
@@ -49,11 +49,7 @@ impl Index {
     /// Releases of a cohort, linked or not.
     pub(crate) fn releases(&self, cohort: &CohortKey) -> impl Iterator<Item = &ReleaseId> {
         let cohort = ObjectRef::Cohort(cohort.0.clone(), cohort.1.clone());
-        self.users
-            .get(&cohort)
-            .into_iter()
-            .flatten()
-            .filter_map(|user| if let ObjectRef::Release(id) = user { Some(id) } else { None })
+        self.users(&cohort).filter_map(|user| if let ObjectRef::Release(id) = user { Some(id) } else { None })
     }
 
     /// Number of linked releases of a cohort that have no next one.

@@ -131,8 +131,6 @@ pub(crate) enum Cause {
     Immutable { object: ObjectRef, field: String, rule: &'static str },
     #[error("{} cannot {} while {}", ObjectRef::Release(.release.clone()), .action.as_str(), .state.as_str())]
     IllegalTransition { release: ReleaseId, action: Action, state: RolloutState },
-    #[error("{} cannot {}: {why}", ObjectRef::Release(.release.clone()), .action.as_str())]
-    IllegalNow { release: ReleaseId, action: Action, why: Cow<'static, str> },
     #[error("{} cannot {step}: {why}", ObjectRef::Release(.release.clone()))]
     IllegalStep { release: ReleaseId, step: &'static str, why: Cow<'static, str> },
     #[error("{object}: {rule}")]
@@ -158,7 +156,7 @@ impl Cause {
             Self::Conflict { .. } | Self::SettingsConflict { .. } => Code::Conflict,
             Self::Invalid(_) => Code::InvalidObject,
             Self::Immutable { .. } => Code::Immutable,
-            Self::IllegalTransition { .. } | Self::IllegalNow { .. } | Self::IllegalStep { .. } => Code::IllegalTransition,
+            Self::IllegalTransition { .. } | Self::IllegalStep { .. } => Code::IllegalTransition,
             Self::Guard { code, .. } | Self::Trust(code, _) => *code,
             Self::InUse { .. } | Self::HasDevices { .. } => Code::InUse,
             Self::AwaitsReview { .. } => Code::ReviewRequired,
@@ -182,7 +180,7 @@ impl Cause {
             | Self::Immutable { object, .. }
             | Self::Guard { object, .. }
             | Self::InUse { object, .. } => Some(object.clone()),
-            Self::IllegalTransition { release, .. } | Self::IllegalNow { release, .. } | Self::IllegalStep { release, .. } => {
+            Self::IllegalTransition { release, .. } | Self::IllegalStep { release, .. } => {
                 Some(ObjectRef::Release(release.clone()))
             }
             Self::HasDevices { product, .. } => Some(ObjectRef::Product(product.clone())),

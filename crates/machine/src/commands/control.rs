@@ -2,7 +2,7 @@
 
 use tidegate_model::{FleetLimitOverrides, FleetLimitsChange, ObjectRef, ProductId, Retention, SettingsChange};
 
-use super::rule;
+use super::{first_error, rule};
 use crate::edit::Edit;
 use crate::limits;
 use crate::rejection::Cause;
@@ -49,9 +49,7 @@ pub(super) fn remove_fleet_limits(edit: &mut Edit, product: &ProductId) {
 }
 
 fn check_fleet_limits(edit: &Edit, FleetLimitsChange { product, overrides }: &FleetLimitsChange) -> Result<(), Cause> {
-    if let Some(invalid) = overrides.validate().into_iter().next() {
-        return Err(Cause::field(None, invalid));
-    }
+    first_error(overrides.validate())?;
     let Some(id) = product else { return Ok(()) };
     let product = edit.product(id).ok_or_else(|| Cause::NotFound { object: ObjectRef::Product(id.clone()) })?;
     let window = product.body.active_window;

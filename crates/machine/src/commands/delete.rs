@@ -27,7 +27,7 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             }
             if state != RolloutState::Draft {
                 let why = "its policy can be changed but not deleted once it is published".into();
-                return Err(Cause::IllegalNow { release: id.clone(), action: Action::EditPolicy, why });
+                return Err(Cause::IllegalStep { release: id.clone(), step: Action::EditPolicy.as_str(), why });
             }
             edit.remove(name);
             Ok(())

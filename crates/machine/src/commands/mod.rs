@@ -102,3 +102,7 @@ pub(crate) fn attempt(state: &State, index: u64, entry: &Entry) -> (Edit, Result
     let result = execute(&mut edit, &entry.command).and_then(|()| readiness::check_new_uses(&edit));
     (edit, result)
 }
+
+fn first_error(errors: Vec<Invalid>) -> Result<(), Cause> {
+    errors.into_iter().next().map_or(Ok(()), |invalid| Err(Cause::field(None, invalid)))
+}

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Digest, Invalid, Login, LoginRule, Principal, Role, TokenChange, TokenGrant, TokenTerms};
+use tidegate_model::{Digest, Login, LoginRule, Principal, Role, TokenChange, TokenGrant, TokenTerms};
 
-use super::rule;
+use super::{first_error, rule};
 use crate::edit::Edit;
 use crate::limits::{
     EXPIRED_LOGIN_AGE, EXPIRED_TOKEN_AGE, LOGIN_TOKENS_MAX, LOGIN_TOKENS_PER_OWNER_MAX, TOKENS_MAX, TRUST_ENTRIES_MAX,
@@ -159,8 +159,4 @@ fn refuse_reserved(name: &Principal) -> Result<(), Cause> {
     rule(!settings::is_reserved(name), "name", name, || {
         "must not be controller or anonymous: these names are reserved".to_owned()
     })
-}
-
-fn first_error(errors: Vec<Invalid>) -> Result<(), Cause> {
-    errors.into_iter().next().map_or(Ok(()), |invalid| Err(Cause::field(None, invalid)))
 }

@@ -18,7 +18,7 @@ use crate::edit::Edit;
 use crate::follows;
 use crate::index::cohort_of;
 use crate::limits;
-use crate::rejection::{Cause, Code, FieldError};
+use crate::rejection::{Cause, FieldError};
 
 /// A document being applied.
 struct Item<'a> {
@@ -98,17 +98,10 @@ fn disable_copies(edit: &mut Edit, item: &Item<'_>, explicit: &BTreeSet<&Release
 
 /// Checks all expected revisions, and reports the error whose code has precedence.
 fn check_versions(documents: &[Document], items: &[Item<'_>]) -> Result<(), Cause> {
-    let mut first: Option<(Code, Cause)> = None;
-    for (document, item) in documents.iter().zip(items) {
-        let current = item.before.as_ref().map(Object::version);
-        if let Err(cause) = check_version(&item.name, document.expected_version, current) {
-            let code = cause.code();
-            if first.as_ref().is_none_or(|(earlier, _)| code < *earlier) {
-                first = Some((code, cause));
-            }
-        }
-    }
-    first.map_or(Ok(()), |(_, cause)| Err(cause))
+    let failed = documents.iter().zip(items).filter_map(|(document, item)| {
+        check_version(&item.name, document.expected_version, item.before.as_ref().map(Object::version)).err()
+    });
+    failed.min_by_key(Cause::code).map_or(Ok(()), Err)
 }
 
 /// Stores all objects by kind. Their creation order is that of the documents.

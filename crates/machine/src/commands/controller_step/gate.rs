@@ -2,8 +2,7 @@
 
 use tidegate_model::withdrawal::ROLLBACK_FAILED;
 use tidegate_model::{
-    CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, RolloutState, Span, Stage, StageState,
-    continuous,
+    CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, Span, Stage, StageState, continuous,
 };
 
 use super::StepContext;
@@ -152,11 +151,7 @@ pub(super) fn fail(
     release.rollout.gate_failed = true;
     release.rollout.evidence = evidence.clone();
     match context.policy().on_gate_fail {
-        OnGateFail::Pause => {
-            release.rollout.state = RolloutState::Paused;
-            release.rollout.paused_at = Some(edit.now);
-            reason.clone_into(&mut release.rollout.reason);
-        }
+        OnGateFail::Pause => transition::progress::halt(edit, &mut release, reason.to_owned()),
         OnGateFail::Withdraw => transition::roll_back(edit, &mut release, reason.to_owned()),
     }
     edit.put(release.clone(), BumpRevision::Yes);

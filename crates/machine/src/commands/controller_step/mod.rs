@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use tidegate_model::{
     CellState, ControllerStep, Invalid, ObjectRef, Policy, Release, Rollout, RolloutState, StageState, StepAction, Stored,
-    waitlist,
+    Transition, Verb, waitlist,
 };
 
 use crate::commands::{delete, rollback, stage_change, transition};
@@ -144,5 +144,5 @@ fn complete(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
     if !context.policy().auto_complete {
         return Err(context.illegal("its policy does not set auto_complete"));
     }
-    transition::auto_complete(edit, &context.body().id)
+    transition::execute(edit, &Transition::new(context.body().id.clone(), Verb::Complete))
 }

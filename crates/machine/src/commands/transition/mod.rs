@@ -45,7 +45,7 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
         Verb::Withdraw { revert_to, revert_share, open_barrier } => {
             withdraw::withdraw(edit, &request, revert_to.as_ref(), *revert_share, *open_barrier)
         }
-        Verb::Complete => complete(edit, &request),
+        Verb::Complete => progress::complete(edit, &request),
         Verb::Advance { domain } => advance::advance(edit, &request, domain.as_deref()),
         Verb::Approve { by, device: None } => consent::approve(edit, &request, by.as_ref()),
         Verb::Approve { device: Some(device), .. } => consent::consent(edit, &request, device),
@@ -62,14 +62,8 @@ pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Ca
 
 /// Publishes a draft whose trigger has fired. A refusal writes nothing.
 pub(super) fn auto_publish(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
-    let request = TransitionRequest::automatic(edit, release)?;
-    publish::publish(edit, &request, false, false)
-}
-
-/// Completes a rollout that has reached everybody.
-pub(super) fn auto_complete(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
-    let request = TransitionRequest::automatic(edit, release)?;
-    complete(edit, &request)
+    let release = edit.release(release).ok_or_else(|| Cause::NotFound { object: ObjectRef::Release(release.clone()) })?;
+    publish::publish(edit, &TransitionRequest { release, reason: String::new() }, false, false)
 }
 
 /// The current release and the caller's reason.
@@ -79,12 +73,6 @@ struct TransitionRequest {
 }
 
 impl TransitionRequest {
-    fn automatic(edit: &Edit, release: &ReleaseId) -> Result<Self, Cause> {
-        let object = ObjectRef::Release(release.clone());
-        let release = edit.release(release).ok_or(Cause::NotFound { object })?;
-        Ok(Self { release, reason: String::new() })
-    }
-
     fn body(&self) -> &Release {
         &self.release.body
     }
@@ -124,7 +112,7 @@ impl TransitionRequest {
 
     /// The lifecycle allows the action, but a precondition fails.
     fn illegal(&self, action: Action, why: impl Into<Cow<'static, str>>) -> Cause {
-        Cause::IllegalNow { release: self.body().id.clone(), action, why: why.into() }
+        Cause::IllegalStep { release: self.body().id.clone(), step: action.as_str(), why: why.into() }
     }
 
     /// An option of the verb breaks a rule.
@@ -162,11 +150,5 @@ fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Re
         let text = format!("reset any failed attempts of {device}; it had no backoff hold for bundle {}", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }
-    Ok(())
-}
-
-fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
-    progress::complete(edit, request)?;
-    crate::commands::overtaken::end_behind(edit, &request.body().id);
     Ok(())
 }

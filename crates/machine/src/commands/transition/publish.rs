@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
+use tidegate_model::{Exposure, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
 
 use super::TransitionRequest;
 use crate::commands::{overtaken, stage_change};
@@ -21,8 +21,11 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
     let draft = request.body();
     let policy = edit.policy_of(draft);
     let position = graph::resolve(edit, draft);
-    if draft.rollout.state == RolloutState::Draft && position.as_ref().is_ok_and(|position| position.next.is_some()) {
-        refuse_trigger_on_insertion(&policy.body)?;
+    if draft.rollout.state == RolloutState::Draft
+        && position.as_ref().is_ok_and(|position| position.next.is_some())
+        && let Some(invalid) = graph::trigger_on_insertion(&policy.body.trigger)
+    {
+        return Err(Cause::field(Some(ObjectRef::Policy(policy.body.release.clone())), invalid));
     }
     let step = request.allow(Action::Publish)?;
     readiness::check(edit, &request.name(), &draft.bundle)?;
@@ -175,15 +178,4 @@ fn warn_of_protocols(edit: &mut Edit, draft: &Release) {
 
 fn is_for_everybody_at_once(policy: &Policy) -> bool {
     policy.stages.first().is_some_and(|stage| stage.selector.is_everybody() && stages::admits_everybody_at_once(&stage.exposure))
-}
-
-/// An insertion is available immediately, so it cannot honor a trigger.
-fn refuse_trigger_on_insertion(policy: &Policy) -> Result<(), Cause> {
-    let (field, value) = match &policy.trigger {
-        Trigger::Now => return Ok(()),
-        Trigger::At(at) => ("trigger.at", at.to_string()),
-        Trigger::After(release) => ("trigger.after", release.to_string()),
-    };
-    let rule = "must be now: the release precedes another one and is available at once";
-    Err(Cause::field(Some(ObjectRef::Policy(policy.release.clone())), Invalid::new(field, value, rule)))
 }

@@ -1,11 +1,10 @@
 //! Cohorts.
 
-use std::collections::BTreeSet;
-
-use tidegate_model::{Cohort, CohortId};
+use tidegate_model::Cohort;
 
 use super::{Findings, Rules};
 use crate::edit::Edit;
+use crate::follows;
 
 impl Rules for Cohort {
     fn complete(&self, _edit: &Edit, _stored: Option<&Self>) -> Self {
@@ -21,21 +20,8 @@ impl Rules for Cohort {
         }
         if let Some(followed) = &self.follows {
             found.cohort("follows", &self.product, followed);
-            let is_cycle = has_cycle(found.edit, self, followed);
+            let is_cycle = *followed != self.id && follows::followed(found.edit, &self.product, followed).contains(&self.id);
             found.rule(!is_cycle, "follows", followed.as_str(), "must not create a cycle of cohorts");
         }
     }
-}
-
-/// True if this cohort is part of a cycle of followers.
-fn has_cycle(edit: &Edit, cohort: &Cohort, followed: &CohortId) -> bool {
-    let mut seen = BTreeSet::from([cohort.id.clone()]);
-    let mut current = Some(followed.clone()).filter(|followed| *followed != cohort.id);
-    while let Some(id) = current {
-        if !seen.insert(id.clone()) {
-            return id == cohort.id;
-        }
-        current = edit.cohort(&cohort.product, &id).and_then(|cohort| cohort.body.follows.clone());
-    }
-    false
 }

@@ -7,18 +7,10 @@ use crate::edit::Edit;
 /// The errors so far, and the state after the apply.
 pub(super) struct Findings<'a> {
     pub(super) edit: &'a Edit,
-    errors: Vec<Invalid>,
+    pub(super) errors: Vec<Invalid>,
 }
 
-impl<'a> Findings<'a> {
-    pub(super) fn new(edit: &'a Edit) -> Self {
-        Self { edit, errors: Vec::new() }
-    }
-
-    pub(super) fn into_vec(self) -> Vec<Invalid> {
-        self.errors
-    }
-
+impl Findings<'_> {
     /// Records an error unless `holds`.
     pub(super) fn rule(&mut self, holds: bool, field: &str, value: &str, rule: &str) {
         if !holds {

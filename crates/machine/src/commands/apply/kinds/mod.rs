@@ -61,9 +61,9 @@ pub(super) fn put(edit: &mut Edit, spec: &Spec, seq: u32) {
 
 /// The reference errors of a spec.
 pub(super) fn check(edit: &Edit, spec: &Spec) -> Vec<Invalid> {
-    let mut found = Findings::new(edit);
+    let mut found = Findings { edit, errors: Vec::new() };
     each_kind!(Spec, spec, spec => spec.check(&mut found));
-    found.into_vec()
+    found.errors
 }
 
 pub(super) fn check_change(edit: &Edit, item: &Item<'_>) -> Result<(), Cause> {

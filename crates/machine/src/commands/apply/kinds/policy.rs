@@ -36,22 +36,17 @@ impl Rules for Policy {
 
 /// A trigger must be able to fire, and an insertion must have none.
 fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
-    let (field, value) = match &policy.trigger {
-        Trigger::Now => return,
-        Trigger::At(at) => ("trigger.at", at.to_string()),
-        Trigger::After(other) => {
-            found.rule(found.edit.release(other).is_some(), "trigger.after", other.as_str(), "must be an existing release");
-            if release.rollout.state == RolloutState::Draft {
-                let rule = "must not create a cycle of triggers";
-                found.rule(!waits_for(found.edit, other, &policy.release), "trigger.after", other.as_str(), rule);
-            }
-            ("trigger.after", other.to_string())
+    let Some(on_insertion) = graph::trigger_on_insertion(&policy.trigger) else { return };
+    if let Trigger::After(other) = &policy.trigger {
+        found.rule(found.edit.release(other).is_some(), "trigger.after", other.as_str(), "must be an existing release");
+        if release.rollout.state == RolloutState::Draft {
+            let rule = "must not create a cycle of triggers";
+            found.rule(!waits_for(found.edit, other, &policy.release), "trigger.after", other.as_str(), rule);
         }
-    };
-    let position = graph::resolve(found.edit, release);
-    let is_insertion = !release.linked && position.is_ok_and(|position| position.next.is_some());
-    let rule = "must be now: the release precedes another one and is available at once";
-    found.rule(!is_insertion, field, &value, rule);
+    }
+    if !release.linked && graph::resolve(found.edit, release).is_ok_and(|position| position.next.is_some()) {
+        found.errors.push(on_insertion);
+    }
 }
 
 /// True if `draft` transitively waits for `awaited`.

@@ -14,38 +14,36 @@ use crate::table::Table;
 /// The devices that an item applies to.
 pub(crate) enum Scope<'a> {
     Everybody,
-    Cohorts(Vec<&'a CohortId>),
-    Devices(Vec<&'a DeviceKey>),
+    /// A cohort, and those that were split off it.
+    Cohorts(&'a CohortId, &'a [CohortId]),
+    Device(&'a DeviceKey),
+    Devices(&'a BTreeSet<DeviceKey>),
     Selector(&'a Selector),
 }
 
 /// An item that can be indexed.
-pub(crate) trait Scoped: PartialEq {
+pub(crate) trait Scoped: Clone + PartialEq {
     /// Unique among its kind; orders the lists, so that equal content has equal shape.
     fn id(&self) -> &str;
     fn scope(&self) -> Scope<'_>;
     /// The selector to test after an index hit.
-    fn selector(&self) -> Option<&Selector>;
+    fn selector(&self) -> Option<&Selector> {
+        if let Scope::Selector(selector) = self.scope() { Some(selector) } else { None }
+    }
 }
 
 /// Short lists, replaced as a whole: a decision walks them without allocating.
 type List<T> = Arc<[Indexed<T>]>;
 
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Indexed<T> {
     item: Arc<T>,
     /// Whether its selector has conditions beyond the index key.
     needs_recheck: bool,
 }
 
-impl<T> Clone for Indexed<T> {
-    fn clone(&self) -> Self {
-        Self { item: self.item.clone(), needs_recheck: self.needs_recheck }
-    }
-}
-
 /// Items by scope.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ScopeIndex<T> {
     everybody: List<T>,
     unindexed: List<T>,
@@ -58,10 +56,9 @@ pub(crate) struct ScopeIndex<T> {
 
 impl<T> Default for ScopeIndex<T> {
     fn default() -> Self {
-        let none = || Arc::from(Vec::new());
         Self {
-            everybody: none(),
-            unindexed: none(),
+            everybody: List::default(),
+            unindexed: List::default(),
             by_cohort: Table::default(),
             by_device: Table::default(),
             by_tag: Table::default(),
@@ -70,27 +67,9 @@ impl<T> Default for ScopeIndex<T> {
     }
 }
 
-impl<T> Clone for ScopeIndex<T> {
-    fn clone(&self) -> Self {
-        Self {
-            everybody: self.everybody.clone(),
-            unindexed: self.unindexed.clone(),
-            by_cohort: self.by_cohort.clone(),
-            by_device: self.by_device.clone(),
-            by_tag: self.by_tag.clone(),
-            by_attribute: self.by_attribute.clone(),
-        }
-    }
-}
-
 impl<T: Scoped> ScopeIndex<T> {
     pub(crate) fn is_empty(&self) -> bool {
-        self.everybody.is_empty()
-            && self.unindexed.is_empty()
-            && self.by_cohort.is_empty()
-            && self.by_device.is_empty()
-            && self.by_tag.is_empty()
-            && self.by_attribute.is_empty()
+        *self == Self::default()
     }
 
     /// Number of selectors that no index serves.
@@ -174,8 +153,9 @@ enum ListKey<'a> {
 fn keys_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
     let selector = match item.scope() {
         Scope::Everybody => return vec![ListKey::Everybody],
-        Scope::Cohorts(ids) => return ids.into_iter().map(|id| ListKey::Cohort(id.as_str())).collect(),
-        Scope::Devices(keys) => return keys.into_iter().map(|key| ListKey::Device(key.as_str())).collect(),
+        Scope::Cohorts(own, split_off) => return split_off.iter().chain([own]).map(|id| ListKey::Cohort(id.as_str())).collect(),
+        Scope::Device(key) => return vec![ListKey::Device(key.as_str())],
+        Scope::Devices(keys) => return keys.iter().map(|key| ListKey::Device(key.as_str())).collect(),
         Scope::Selector(selector) => selector,
     };
     let fewest = selector.attributes.iter().min_by_key(|(_, values)| values.len());

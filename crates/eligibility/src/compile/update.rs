@@ -11,7 +11,7 @@ use tidegate_model::{
 
 use crate::compile::copies::{self, Paused};
 use crate::compile::touched::Touched;
-use crate::compiled::{BundleView, CohortView, Graph, HoldView, Origin, OverrideView, ProductView, ReleaseView, RuleView};
+use crate::compiled::{BundleView, CohortView, Graph, HoldView, ProductView, ReleaseView, RuleView, edit_set};
 use crate::reason::Reason;
 use crate::spelling::{tidy, tidy_record};
 use crate::table::KeyHash;
@@ -165,8 +165,8 @@ fn update_release(view: &mut ProductView, product: &ProductId, id: &ReleaseId, c
         (Some(stored), Some(product)) => {
             let policy = catalog.policies().get(id).map_or_else(|| implicit_policy(id), tidy);
             let bundle = view.bundles.get(stored.body.bundle.as_str()).cloned();
-            let origin = if paused.stops(view, &stored.body) { Origin::Paused } else { Origin::Free };
-            let compiled = ReleaseView::compile(&tidy(stored), policy, bundle, &product.body, origin);
+            let is_origin_paused = paused.stops(view, &stored.body);
+            let compiled = ReleaseView::compile(&tidy(stored), policy, bundle, &product.body, is_origin_paused);
             view.versions.set_release(&compiled, true);
             view.releases.insert(id.as_str(), Arc::new(compiled));
         }
@@ -269,9 +269,9 @@ fn update_holds(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<Hold
 fn update_overrides(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<OverrideId>, catalog: &Catalog) {
     let gone: Vec<_> = ids.iter().filter_map(|id| view.names.overrides.remove(id)).collect();
     let stored = ids.iter().filter_map(|id| catalog.overrides().get(id)).filter(|stored| stored.body.product == *product);
-    let new: Vec<_> = stored.map(|stored| Arc::new(OverrideView { stored: tidy(stored) })).collect();
+    let new: Vec<_> = stored.map(tidy).collect();
     for entry in &new {
-        view.names.overrides.insert(entry.stored.body.id.clone(), entry.clone());
+        view.names.overrides.insert(entry.body.id.clone(), entry.clone());
     }
     view.overrides.change(&gone, &new);
 }
@@ -281,19 +281,5 @@ fn reindex<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, item
     if from != to {
         from.into_iter().for_each(|key| edit_set(sets, key, item, false));
         to.into_iter().for_each(|key| edit_set(sets, key, item, true));
-    }
-}
-
-/// Inserts or removes `item`, dropping the set if it becomes empty.
-fn edit_set<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, key: &K, item: &V, is_member: bool) {
-    let mut set = sets.get(key).cloned().unwrap_or_default();
-    match is_member {
-        true => drop(set.insert(item.clone())),
-        false => drop(set.remove(item)),
-    }
-    if set.is_empty() {
-        sets.remove(key);
-    } else {
-        sets.insert(key.clone(), set);
     }
 }

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidegate_model::{BundleId, CohortId, Hold, HoldKind, HoldScope, Selector, Stored};
+use tidegate_model::{BundleId, CohortId, Hold, HoldKind, HoldScope, Stored};
 
 use crate::scope::{Scope, ScopeIndex, Scoped};
 use crate::table::Table;
 use crate::window::Openings;
 
 /// A hold with its bundles resolved and its window parsed.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct HoldView {
     pub(crate) stored: Arc<Stored<Hold>>,
     /// The bundles that it is limited to; a release stands for its bundle. Ordered, without repetition.
@@ -44,17 +44,10 @@ impl Scoped for HoldView {
 
     fn scope(&self) -> Scope<'_> {
         match &self.hold().scope {
-            HoldScope::Device(key) => Scope::Devices(vec![key]),
+            HoldScope::Device(key) => Scope::Device(key),
             HoldScope::Selector(selector) => Scope::Selector(selector),
-            HoldScope::Cohort(cohort) => Scope::Cohorts(self.environments.iter().chain([cohort]).collect()),
+            HoldScope::Cohort(cohort) => Scope::Cohorts(cohort, &self.environments),
             HoldScope::Product => Scope::Everybody,
-        }
-    }
-
-    fn selector(&self) -> Option<&Selector> {
-        match &self.hold().scope {
-            HoldScope::Selector(selector) => Some(selector),
-            HoldScope::Device(_) | HoldScope::Cohort(_) | HoldScope::Product => None,
         }
     }
 }

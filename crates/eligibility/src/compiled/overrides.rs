@@ -1,32 +1,18 @@
 //! Overrides, indexed by scope.
 
-use std::sync::Arc;
-
-use tidegate_model::{Override, OverrideTarget, Selector, Stored};
+use tidegate_model::{Override, OverrideTarget, Stored};
 
 use crate::scope::{Scope, Scoped};
 
-#[derive(Debug, PartialEq)]
-pub(crate) struct OverrideView {
-    pub(crate) stored: Arc<Stored<Override>>,
-}
-
-impl Scoped for OverrideView {
+impl Scoped for Stored<Override> {
     fn id(&self) -> &str {
-        self.stored.body.id.as_str()
+        self.body.id.as_str()
     }
 
     fn scope(&self) -> Scope<'_> {
-        match &self.stored.body.target {
-            OverrideTarget::Devices(keys) => Scope::Devices(keys.iter().collect()),
+        match &self.body.target {
+            OverrideTarget::Devices(keys) => Scope::Devices(keys),
             OverrideTarget::Selector(selector) => Scope::Selector(selector),
-        }
-    }
-
-    fn selector(&self) -> Option<&Selector> {
-        match &self.stored.body.target {
-            OverrideTarget::Selector(selector) => Some(selector),
-            OverrideTarget::Devices(_) => None,
         }
     }
 }

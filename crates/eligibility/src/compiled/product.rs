@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
-use tidegate_model::{BundleId, Cohort, CohortId, DeviceRecord, HoldId, OverrideId, Product, ReleaseId, Scheme, Stored};
+use tidegate_model::{
+    BundleId, Cohort, CohortId, DeviceRecord, HoldId, Override, OverrideId, Product, ReleaseId, Scheme, Stored,
+};
 
-use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, OverrideView, ReleaseView, RuleView, VersionNames};
+use crate::compiled::{BundleView, Graph, HoldIndex, HoldView, ReleaseView, RuleView, VersionNames};
 use crate::scope::ScopeIndex;
 use crate::table::{KeyHash, Table};
 
@@ -33,7 +35,7 @@ pub(crate) struct ProductView {
     pub(crate) releases: Table<Arc<ReleaseView>>,
     pub(crate) devices: Table<DeviceRecord>,
     pub(crate) holds: HoldIndex,
-    pub(crate) overrides: ScopeIndex<OverrideView>,
+    pub(crate) overrides: ScopeIndex<Stored<Override>>,
     pub(crate) names: Names,
 }
 
@@ -53,7 +55,7 @@ pub(crate) struct Names {
     pub(crate) holds: OrdMap<HoldId, Arc<HoldView>>,
     /// Those that are maintenance windows.
     pub(crate) windows: OrdSet<HoldId>,
-    pub(crate) overrides: OrdMap<OverrideId, Arc<OverrideView>>,
+    pub(crate) overrides: OrdMap<OverrideId, Arc<Stored<Override>>>,
     /// The releases that limit how many devices update at a time, each with its cohort and the hold that has the slots.
     pub(crate) limits: OrdMap<ReleaseId, (CohortId, HoldId)>,
 }

@@ -47,15 +47,6 @@ pub(crate) struct ReleaseView {
     pub(crate) is_overtaken: bool,
 }
 
-/// Whether a release is stopped by the release that it copies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
-    /// It is no copy, or its origin is not paused.
-    Free,
-    /// Its origin is PAUSED.
-    Paused,
-}
-
 /// A stage that has been reached, by its place in the policy.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Reached {
@@ -114,7 +105,7 @@ impl ReleaseView {
         policy: Arc<Stored<Policy>>,
         bundle: Option<Arc<BundleView>>,
         product: &Product,
-        origin: Origin,
+        is_origin_paused: bool,
     ) -> Self {
         let (release, scheme) = (&stored.body, product.scheme());
         let read = |text: &VersionText| scheme.version(text.as_str());
@@ -141,7 +132,7 @@ impl ReleaseView {
                     Install::Info { versions: versions.iter().filter_map(read).collect(), below: below.as_ref().and_then(read) }
                 }
             },
-            failure: bundle_failure.or_else(|| state_failure(release, origin)),
+            failure: bundle_failure.or_else(|| state_failure(release, is_origin_paused)),
             counts_as_required: counts_as_required(release),
             has_requirement: release.requirement != Requirement::default(),
             may_bypass: release.urgency != Urgency::Normal || !release.consents.is_empty(),
@@ -179,7 +170,7 @@ impl ReleaseView {
 }
 
 /// Checks 4 and 5. A copy's own state takes precedence over its origin's.
-fn state_failure(release: &Release, origin: Origin) -> Option<Reason> {
+fn state_failure(release: &Release, is_origin_paused: bool) -> Option<Reason> {
     if release.disabled {
         return Some(Reason::Disabled);
     }
@@ -190,7 +181,7 @@ fn state_failure(release: &Release, origin: Origin) -> Option<Reason> {
         RolloutState::Draft => Some(Reason::NotPublished),
         RolloutState::Paused => Some(Reason::Paused),
         RolloutState::RolledBack => Some(Reason::Withdrawn),
-        RolloutState::Active | RolloutState::Completed => (origin == Origin::Paused).then_some(Reason::Paused),
+        RolloutState::Active | RolloutState::Completed => is_origin_paused.then_some(Reason::Paused),
     }
 }
 

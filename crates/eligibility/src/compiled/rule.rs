@@ -7,7 +7,7 @@ use crate::spelling::Tidy as _;
 use crate::table::KeyHash;
 
 /// One rule of a cohort.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RuleView {
     /// Cohort and number of the rule: the first cannot contain the separator, so this is unique.
     name: String,
@@ -39,9 +39,5 @@ impl Scoped for RuleView {
 
     fn scope(&self) -> Scope<'_> {
         Scope::Selector(&self.selector)
-    }
-
-    fn selector(&self) -> Option<&Selector> {
-        Some(&self.selector)
     }
 }

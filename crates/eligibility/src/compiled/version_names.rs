@@ -39,7 +39,7 @@ impl VersionNames {
         for name in files.filter_map(|file| file.parameter(parameter::BUILD)).chain(own).filter(|_| view.release().linked) {
             let cohort = &view.release().cohort;
             let names = self.releases.entry(cohort.clone()).or_default();
-            set(names, name, view.id().clone(), is_present);
+            edit_set(names, &key_of(name), view.id(), is_present);
             if names.is_empty() {
                 self.releases.remove(cohort);
             }
@@ -51,17 +51,21 @@ impl VersionNames {
         let bundle = view.bundle();
         let is_listed = |text: &&str| view.scheme == Scheme::Natural && (bundle.artifacts.is_empty() || !is_plain(bare(text)));
         if let Some(text) = bundle.version.as_ref().map(|text| text.as_str()).filter(is_listed) {
-            set(&mut self.bundles, text, (view.stored.created, bundle.id.clone()), is_present);
+            edit_set(&mut self.bundles, &key_of(text), &(view.stored.created, bundle.id.clone()), is_present);
         }
     }
 }
 
-fn set<T: Ord + Clone>(sets: &mut OrdMap<String, OrdSet<T>>, name: &str, item: T, is_present: bool) {
-    let key = bare(name).replace(' ', "+");
+fn key_of(name: &str) -> String {
+    bare(name).replace(' ', "+")
+}
+
+/// Inserts or removes `item`, dropping the set if it becomes empty.
+pub(crate) fn edit_set<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, key: &K, item: &V, is_member: bool) {
     let set = sets.entry(key.clone()).or_default();
-    drop(if is_present { set.insert(item) } else { set.remove(&item) });
+    drop(if is_member { set.insert(item.clone()) } else { set.remove(item) });
     if set.is_empty() {
-        sets.remove(&key);
+        sets.remove(key);
     }
 }
 

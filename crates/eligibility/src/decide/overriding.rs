@@ -2,10 +2,10 @@
 
 use std::cmp::Ordering;
 
-use tidegate_model::{Created, Override, Scheme};
+use tidegate_model::{Created, Override, Scheme, Stored};
 
 use crate::bypass::{Bypass, BypassRule, Check};
-use crate::compiled::{BundleView, OverrideView};
+use crate::compiled::BundleView;
 use crate::decide::Answer;
 use crate::decide::check::{held, incompatibility};
 use crate::decide::context::Context;
@@ -56,17 +56,14 @@ impl From<Failure> for OverrideUnavailable {
 
 /// The active override with the greatest (start, creation, id).
 pub(super) fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
-    let mut chosen: Option<&'s OverrideView> = None;
-    let rank = |view: &'s OverrideView| {
-        let stored = &*view.stored;
-        (stored.body.starts_at, stored.created.config_version, &stored.body.id)
-    };
+    let mut chosen: Option<&'s Stored<Override>> = None;
+    let rank = |pin: &'s Stored<Override>| (pin.body.starts_at, pin.created.config_version, &pin.body.id);
     context.view.overrides.visit(&context.facts, |view| {
-        if view.stored.body.is_in_force(context.now) && chosen.is_none_or(|chosen| rank(view) > rank(chosen)) {
+        if view.body.is_in_force(context.now) && chosen.is_none_or(|chosen| rank(view) > rank(chosen)) {
             chosen = Some(view);
         }
     });
-    chosen.map(|view| &view.stored.body)
+    chosen.map(|view| &view.body)
 }
 
 /// The bundle, or why it cannot be offered.
@@ -120,10 +117,7 @@ fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleVie
             view.scheme == Scheme::Natural && bundle.version.is_some() && (from.is_some() || context.has_unclear_version)
         }
     };
-    let may_lower = match Check::Downgrade.bypassed_by(Bypass::Override) {
-        BypassRule::IfDowngradeAllowed => chosen.allow_downgrade,
-        _other => false,
-    };
+    let may_lower = chosen.allow_downgrade && Check::Downgrade.bypassed_by(Bypass::Override) == BypassRule::IfDowngradeAllowed;
     let is_downgrade = bundle.security_epoch < context.epoch || (is_lower && !may_lower);
     let distrust = view.failure;
     let downgrade = is_downgrade.then_some(Reason::DowngradeBlocked);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::compiled::graph::{Graph, Node, compare_entries, compare_software};
 use crate::compiled::release::ReleaseView;
-use crate::table::{KeyHash, Table};
+use crate::table::Table;
 
 impl Graph {
     /// Builds the graph of the linked `releases`, which must be sorted by id.
@@ -17,19 +17,9 @@ impl Graph {
         let mut nodes = Vec::with_capacity(views.len());
         for view in views {
             let next = view.release().next.as_ref();
-            let found = next.and_then(|id| by_release.get_hashed(KeyHash::of(id.as_str()), id.as_str()).copied());
+            let found = next.and_then(|id| by_release.get(id.as_str()).copied());
             has_dangling_edge |= next.is_some() && found.is_none();
-            nodes.push(Node {
-                view,
-                next: found,
-                stop: None,
-                tree: None,
-                chain: 0,
-                place: 0,
-                candidate_before: None,
-                bypassing_before: None,
-                rank: 0,
-            });
+            nodes.push(Node { next: found, ..Node::unlinked(view) });
         }
         let (tree_ends, chain_ends) = link(&mut nodes);
         let mut entries: Vec<_> = (0..nodes.len()).filter(|i| nodes[*i].is_entry()).collect();
@@ -116,6 +106,21 @@ fn by_bundle(nodes: &[Node]) -> Table<Arc<[usize]>> {
 }
 
 impl Node {
+    /// A node that is in no tree or chain yet.
+    pub(super) fn unlinked(view: Arc<ReleaseView>) -> Self {
+        Self {
+            view,
+            next: None,
+            stop: None,
+            tree: None,
+            chain: 0,
+            place: 0,
+            candidate_before: None,
+            bypassing_before: None,
+            rank: 0,
+        }
+    }
+
     /// Derives the chain fields from the node's predecessor in its chain.
     pub(super) fn along(self, earlier: Option<(usize, &Self)>) -> Self {
         let candidate = earlier.and_then(|(at, node)| if node.passes() { Some(at) } else { node.candidate_before });

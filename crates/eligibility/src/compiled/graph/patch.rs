@@ -98,17 +98,7 @@ impl Graph {
             Some(before) => (self.nodes[before].tree, self.nodes[before].chain),
             None => (Some(self.tree_ends.len()), self.chain_ends.len()),
         };
-        let node = Node {
-            view: view.clone(),
-            next: None,
-            stop: view.counts_as_required.then_some(at),
-            tree,
-            chain,
-            place: 0,
-            candidate_before: None,
-            bypassing_before: None,
-            rank: 0,
-        };
+        let node = Node { stop: view.counts_as_required.then_some(at), tree, chain, ..Node::unlinked(view.clone()) };
         let node = node.along(predecessor.map(|before| (before, &self.nodes[before])));
         if let (Some(before), Some(tree)) = (predecessor, tree) {
             self.nodes.edit(before).next = Some(at);

@@ -31,7 +31,7 @@ pub(crate) use self::holds::is_hold_bypassed;
 pub(crate) use self::revert::revert_admits;
 use crate::compiled::{ProductView, ReleaseView};
 use crate::decide::candidate_search::Search;
-use crate::decide::context::{Context, DeviceKind};
+use crate::decide::context::Context;
 use crate::decide::holds::Active;
 use crate::decide::path::Path;
 use crate::decide::verdict::Failure;
@@ -221,10 +221,8 @@ fn in_product<'s>(
 ) -> Answer<'s> {
     let owned = OnceCell::new();
     let context = Context::new(view, product, request, premises, now, &owned);
-    match context.kind {
-        DeviceKind::Decommissioned => return Reason::DeviceDecommissioned.into(),
-        DeviceKind::Unknown => return Reason::UnknownDevice.into(),
-        DeviceKind::Served => {}
+    if let Some(reason) = context.refusal {
+        return reason.into();
     }
     if let Some(cohort) = context.cohort {
         tracer.record(Entry::Cohort { cohort: &cohort.stored.body.id });

@@ -1,7 +1,5 @@
 //! Explains a decision, and what would change it.
 
-use std::fmt;
-
 use crate::decision::Decision;
 use crate::reason::Reason;
 use crate::trace::Entry;
@@ -11,7 +9,7 @@ use crate::trace::Entry;
 pub fn explain(decision: &Decision<'_>, trace: &[Entry<'_>]) -> Vec<String> {
     let mut lines = vec![answer(decision)];
     let steps = trace.iter().filter(|entry| !matches!(entry, Entry::Decided { .. }));
-    lines.extend(steps.map(|entry| Sentence(entry).to_string()));
+    lines.extend(steps.map(step));
     lines.extend(when(decision));
     lines
 }
@@ -34,16 +32,8 @@ fn when(decision: &Decision<'_>) -> Option<String> {
 }
 
 /// A step with the meaning of its code.
-struct Sentence<'e, 's>(&'e Entry<'s>);
-
-impl fmt::Display for Sentence<'_, '_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)?;
-        match self.0.code() {
-            Some(code) => write!(f, " ({})", code.meaning()),
-            None => Ok(()),
-        }
-    }
+fn step(entry: &Entry<'_>) -> String {
+    entry.code().map_or_else(|| entry.to_string(), |code| format!("{entry} ({})", code.meaning()))
 }
 
 impl Reason {

@@ -51,16 +51,6 @@ impl<'a> Facts<'a> {
             None => self.request.tags.iter().for_each(|tag| each(tag)),
         }
     }
-
-    /// The device's attribute, living as long as record and request.
-    fn find(&self, name: &str) -> Option<&'a str> {
-        let Some(device) = self.device else { return self.request.attribute(name) };
-        let recorded = || device.attribute(name);
-        if name == "cohort" {
-            return device.cohort().or_else(recorded);
-        }
-        if is_authoritative(name) { recorded() } else { self.request.attribute(name).or_else(recorded) }
-    }
 }
 
 impl DeviceFacts for Facts<'_> {
@@ -69,7 +59,12 @@ impl DeviceFacts for Facts<'_> {
     }
 
     fn attribute(&self, name: &str) -> Option<&str> {
-        self.find(name)
+        let Some(device) = self.device else { return self.request.attribute(name) };
+        let recorded = || device.attribute(name);
+        if name == "cohort" {
+            return device.cohort().or_else(recorded);
+        }
+        if is_authoritative(name) { recorded() } else { self.request.attribute(name).or_else(recorded) }
     }
 
     fn has_tag(&self, tag: &str) -> bool {

@@ -226,35 +226,12 @@ fn are_identifiers(text: &str, is_pre_release: bool) -> bool {
 
 /// Precedence of pre-releases; none at all is the greatest.
 fn compare_pre_releases(a: &str, b: &str) -> Ordering {
-    match (a.is_empty(), b.is_empty()) {
-        (true, true) => return Ordering::Equal,
-        (true, false) => return Ordering::Greater,
-        (false, true) => return Ordering::Less,
-        (false, false) => {}
-    }
-    let (mut left, mut right) = (a.split('.'), b.split('.'));
-    loop {
-        let order = match (left.next(), right.next()) {
-            (None, None) => return Ordering::Equal,
-            (None, Some(_)) => Ordering::Less,
-            (Some(_), None) => Ordering::Greater,
-            (Some(a), Some(b)) => compare_identifiers(a, b),
-        };
-        if order.is_ne() {
-            return order;
-        }
-    }
+    a.is_empty().cmp(&b.is_empty()).then_with(|| a.split('.').map(identifier_rank).cmp(b.split('.').map(identifier_rank)))
 }
 
 /// Numbers by value and before words; words by bytes.
-fn compare_identifiers(a: &str, b: &str) -> Ordering {
-    let is_numeric = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    match (is_numeric(a), is_numeric(b)) {
-        (true, true) => a.len().cmp(&b.len()).then_with(|| a.cmp(b)),
-        (true, false) => Ordering::Less,
-        (false, true) => Ordering::Greater,
-        (false, false) => a.cmp(b),
-    }
+fn identifier_rank(text: &str) -> (usize, &str) {
+    (if text.bytes().all(|byte| byte.is_ascii_digit()) { text.len() } else { usize::MAX }, text)
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ const WEEKDAYS: [Weekday; 7] = [
 ];
 
 /// A month of each length; the weekday of its first is given separately.
-const MONTH_OF_LENGTH: [(i32, u32); 4] = [(2001, 2), (2000, 2), (2001, 4), (2001, 1)];
+const MONTH_OF_LENGTH: [(i32, u32, u32); 4] = [(2001, 2, 28), (2000, 2, 29), (2001, 4, 30), (2001, 1, 31)];
 
 impl Openings {
     /// `None` if the window is invalid.
@@ -74,9 +74,9 @@ impl Openings {
         let hours = (0..24).filter(|h| pattern.hour_match(*h).unwrap_or(false)).fold(0, |mask, h| mask | 1 << h);
         let months = (1..=12).filter(|m| pattern.month_match(*m).unwrap_or(false)).fold(0, |mask, m| mask | 1 << m);
         let mut days = [[0; 7]; 4];
-        for (of_length, (year, month)) in days.iter_mut().zip(MONTH_OF_LENGTH) {
+        for (of_length, (year, month, length)) in days.iter_mut().zip(MONTH_OF_LENGTH) {
             for (first, mask) in of_length.iter_mut().enumerate() {
-                *mask = day_mask(&cron, year, month, first);
+                *mask = day_mask(&cron, year, month, length, first);
             }
         }
         // `*/2` is a wildcard, as cron has it; `1-3` names its hours.
@@ -287,13 +287,7 @@ fn months_max() -> u32 {
     limits::WINDOW_SEARCH_DAYS_MAX / 28
 }
 
-fn day_mask(cron: &Cron, year: i32, month: u32, first: usize) -> u32 {
-    let length = match month {
-        2 if year == 2000 => 29,
-        2 => 28,
-        4 => 30,
-        _ => 31,
-    };
+fn day_mask(cron: &Cron, year: i32, month: u32, length: u32, first: usize) -> u32 {
     let matches = |day: &u32| {
         let weekday = WEEKDAYS[(first + *day as usize - 1) % 7];
         cron.pattern.day_match(year, month, *day, weekday).unwrap_or(false)

@@ -97,12 +97,7 @@ fn root_cause(context: &Context<'_, '_>, active: &Active, Node { view, .. }: &No
 /// Traces every candidate, newest first, with the holds on its bundle.
 fn trace<'s>(context: &Context<'s, '_>, start: usize, tracer: &mut Tracer<'_, 's>) {
     let end = context.graph().stop(start).unwrap_or(start);
-    let mut path = vec![start];
-    let mut node = start;
-    while let Some(next) = context.node(node).next.filter(|_| node != end) {
-        path.push(next);
-        node = next;
-    }
+    let path: Vec<_> = std::iter::successors(Some(start), |node| context.node(*node).next.filter(|_| *node != end)).collect();
     for node in path.into_iter().rev().map(|node| context.node(node)) {
         if let Some(limited) = context.view.holds.limited.get(node.view.release().bundle.as_str()) {
             holds::visit_active(limited, &context.facts, context.now, |hold| {

@@ -5,7 +5,7 @@ use tidegate_model::{DeviceFacts, Requirement, RolloutState};
 use crate::bypass::Check;
 use crate::compiled::{FromVersion, Node, ReleaseView};
 use crate::decide::context::Context;
-use crate::decide::holds::{Active, Blocked, HoldVerdict, windows_open_from};
+use crate::decide::holds::{Active, Blocked, windows_open_from};
 use crate::decide::phase;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
@@ -88,23 +88,14 @@ pub(super) fn compatible(context: &Context<'_, '_>, view: &ReleaseView) -> Resul
 
 /// The first of the checks 8 to 10 that one of the requirements fails.
 pub(crate) fn incompatibility(requirements: &[Option<&Requirement>], facts: &Facts<'_>) -> Option<Reason> {
-    let mut first = None;
-    for requirement in requirements.iter().flatten() {
-        if !fits_hardware(requirement, facts) {
-            return Some(Reason::IncompatibleHardware);
-        }
-        if first != Some(Reason::IncompatibleOs) {
-            let failed = if !fits_os(requirement, facts) {
-                Some(Reason::IncompatibleOs)
-            } else if !fits_frameworks(requirement, facts) {
-                Some(Reason::IncompatibleFramework)
-            } else {
-                None
-            };
-            first = failed.or(first);
-        }
+    let all = || requirements.iter().flatten();
+    if !all().all(|it| fits_hardware(it, facts)) {
+        Some(Reason::IncompatibleHardware)
+    } else if !all().all(|it| fits_os(it, facts)) {
+        Some(Reason::IncompatibleOs)
+    } else {
+        (!all().all(|it| fits_frameworks(it, facts))).then_some(Reason::IncompatibleFramework)
     }
-    first
 }
 
 fn fits_hardware(requirement: &Requirement, facts: &Facts<'_>) -> bool {
@@ -146,11 +137,8 @@ pub(super) fn not_held(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
 
 /// Tests a release against the `active` holds.
 pub(super) fn test_holds(context: &Context<'_, '_>, active: &Active, view: &ReleaseView) -> Verdict {
-    match active.test_holds(&context.bypasses(view), context.has_consent(view)) {
-        HoldVerdict::Free => Ok(false),
-        HoldVerdict::FreeAsCritical => Ok(true),
-        HoldVerdict::Blocked(blocked) => Err(held(context, blocked, &view.release().bundle)),
-    }
+    let verdict = active.test_holds(&context.bypasses(view), context.has_consent(view));
+    verdict.map_err(|blocked| held(context, blocked, &view.release().bundle))
 }
 
 /// The failure for a blocking hold. For a window, it ends when all windows on the bundle are open.

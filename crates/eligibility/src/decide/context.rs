@@ -11,18 +11,11 @@ use crate::decide::position::{self, By, GraphPosition, Reported};
 use crate::decision::InstallMode;
 use crate::facts::Facts;
 use crate::premises::Premises;
+use crate::reason::Reason;
 use crate::request::{Mode, Request, present};
 use crate::scope::ScopeIndex;
 use crate::table::KeyHash;
 use crate::version::{self, VersionRef, greater};
-
-/// Whether the device is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum DeviceKind {
-    Served,
-    Decommissioned,
-    Unknown,
-}
 
 /// Everything that stays the same during one decision.
 pub(super) struct Context<'s, 'a> {
@@ -43,7 +36,8 @@ pub(super) struct Context<'s, 'a> {
     pub(super) epoch: u64,
     /// Where in its cohort's graph the device is.
     pub(super) place: GraphPosition,
-    pub(super) kind: DeviceKind,
+    /// Why the device is not served, if it is not.
+    pub(super) refusal: Option<Reason>,
     pub(super) premises: Premises,
 }
 
@@ -59,13 +53,13 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let hashed = |text: &'a str| (text, KeyHash::of(text));
         let key = request.key().map(hashed);
         let record = key.and_then(|(key, hash)| view.devices.get_hashed(hash, key));
-        let kind = match record {
-            Some(device) if device.state() == DeviceState::Decommissioned => DeviceKind::Decommissioned,
-            None if !product.allow_unregistered => DeviceKind::Unknown,
-            Some(_) | None => DeviceKind::Served,
+        let refusal = match record {
+            Some(device) if device.state() == DeviceState::Decommissioned => Some(Reason::DeviceDecommissioned),
+            None if !product.allow_unregistered => Some(Reason::UnknownDevice),
+            Some(_) | None => None,
         };
         let mut facts = Facts { request, device: record, key, cohort: None };
-        let cohort = if kind == DeviceKind::Served { cohort(view, product, record, &facts) } else { None };
+        let cohort = if refusal.is_none() { cohort(view, product, record, &facts) } else { None };
         let cohort = cohort.map(|cohort| if view.has_boards { of_board(view, cohort, facts) } else { cohort });
         facts.cohort = cohort.map(|cohort| (&cohort.stored.body.id, cohort.hash));
         let release = present(request.release).map(hashed);
@@ -116,7 +110,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             has_unclear_version,
             epoch,
             place,
-            kind,
+            refusal,
             premises,
         }
     }
@@ -141,7 +135,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
             has_unclear_version: false,
             epoch: 0,
             place: GraphPosition::default(),
-            kind: DeviceKind::Served,
+            refusal: None,
             premises: Premises::default(),
         }
     }

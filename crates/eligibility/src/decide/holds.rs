@@ -66,7 +66,7 @@ pub(crate) fn is_hold_bypassed(hold: &Hold, is_critical: bool, has_consent: bool
     active.add(Class::of(hold) as usize, NEVER);
     let bypasses =
         Bypasses { is_critical, is_interactive: false, interactive_bypasses_phase: false, critical_ignores_domains: false };
-    !matches!(active.test_holds(&bypasses, has_consent), HoldVerdict::Blocked(_))
+    active.test_holds(&bypasses, has_consent).is_ok()
 }
 
 /// Calls `each` for every hold of `index` that is active for the device at `now`.
@@ -104,14 +104,6 @@ pub(super) struct Blocked {
     pub(super) until: Option<Timestamp>,
 }
 
-/// Whether holds block a release, and whether it needed urgency to pass.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum HoldVerdict {
-    Free,
-    FreeAsCritical,
-    Blocked(Blocked),
-}
-
 impl Active {
     pub(super) fn of(index: &ScopeIndex<HoldView>, facts: &Facts<'_>, now: Timestamp) -> Self {
         let mut active = Self::default();
@@ -121,12 +113,7 @@ impl Active {
 
     /// The union of both sets.
     pub(super) fn with(mut self, other: &Self) -> Self {
-        let mut left = other.classes;
-        while left != 0 {
-            let at = left.trailing_zeros() as usize;
-            left &= left - 1;
-            self.add(at, other.until[at]);
-        }
+        (0..CLASSES.len()).filter(|at| other.classes & 1 << at != 0).for_each(|at| self.add(at, other.until[at]));
         self
     }
 
@@ -163,9 +150,10 @@ impl Active {
     }
 
     /// The first active hold that the target does not bypass. `has_consent`: its consents list the device.
-    pub(super) fn test_holds(&self, bypasses: &Bypasses, has_consent: bool) -> HoldVerdict {
+    /// `Ok(true)` if it needed urgency to pass.
+    pub(super) fn test_holds(&self, bypasses: &Bypasses, has_consent: bool) -> Result<bool, Blocked> {
         if self.is_free() {
-            return HoldVerdict::Free;
+            return Ok(false);
         }
         let concerns = |class: Class| !(class == Class::Consent && has_consent);
         let blocks = |by: &Bypasses| {
@@ -173,9 +161,8 @@ impl Active {
             self.first(|_| true, |(class, row)| concerns(class) && !by.allow_hold(row, class == Class::MildOptOut))
         };
         match blocks(bypasses) {
-            Some(blocked) => HoldVerdict::Blocked(blocked),
-            None if bypasses.is_critical && blocks(&bypasses.without_urgency()).is_some() => HoldVerdict::FreeAsCritical,
-            None => HoldVerdict::Free,
+            Some(blocked) => Err(blocked),
+            None => Ok(bypasses.is_critical && blocks(&bypasses.without_urgency()).is_some()),
         }
     }
 
@@ -232,8 +219,5 @@ fn let_through_from(view: &HoldView, now: Timestamp) -> Option<Timestamp> {
         return Some(now);
     }
     let opening = view.openings.as_ref().and_then(|openings| openings.open_from(now));
-    match (opening, hold.until) {
-        (Some(opening), Some(until)) => Some(opening.min(until)),
-        (opening, until) => opening.or(until),
-    }
+    opening.into_iter().chain(hold.until).min()
 }

@@ -6,7 +6,7 @@
 
 use std::cell::OnceCell;
 
-use tidegate_model::{Basis, CellState, DeviceFacts, Domains, Exposure, Position, Ppm, Ramp, Stage, Timestamp};
+use tidegate_model::{Basis, CellState, DeviceFacts, Exposure, Position, Ppm, Ramp, Stage, Timestamp};
 
 use crate::bypass::Check;
 use crate::compiled::{Reached, ReleaseView};
@@ -97,7 +97,7 @@ fn domain_is_open(view: &ReleaseView, reached: &Reached, stage: &Stage, facts: &
     let Some(domains) = &stage.domains else { return true };
     let cells = &view.release().rollout.cells;
     let cell_of = |value: &str| cells.get(value).map(|cell| cell.state);
-    if reached.is_passed || all_passed(domains, |value| cell_of(value)) {
+    if reached.is_passed || domains.values.iter().all(|value| cell_of(value) == Some(CellState::Passed)) {
         return true;
     }
     let state =
@@ -106,10 +106,6 @@ fn domain_is_open(view: &ReleaseView, reached: &Reached, stage: &Stage, facts: &
         CellState::Open | CellState::Settled | CellState::Passed => true,
         CellState::Closed | CellState::Failed => false,
     })
-}
-
-fn all_passed(domains: &Domains, state_of: impl Fn(&str) -> Option<CellState>) -> bool {
-    domains.values.iter().all(|value| state_of(value) == Some(CellState::Passed))
 }
 
 /// Check 16. A passed stage keeps its final exposure.

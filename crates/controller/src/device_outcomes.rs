@@ -14,6 +14,7 @@ use crate::health::tables::Phase;
 use crate::health::tally::{Group, State, Tally};
 use crate::health::trial::Trial;
 use crate::health::{Health, Seen};
+use crate::join::join;
 use crate::known_devices::value_of;
 use crate::ledgers::Ledgers;
 use crate::limits::TALLY_EXACT_DEVICES_MAX;
@@ -65,13 +66,11 @@ pub fn count_outcomes(
     now: Timestamp,
 ) -> Option<DeviceOutcomes> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let product = &catalog.products().get(&view.release().product)?.body;
-    let (timing, held) = (timing(catalog, &view, health, product), view.rollout().held().map(|_| &view));
-    let mut table = Table { catalog, health, product, release, timing, held, weak_proof: None, now, counts: BTreeMap::new() };
-    if attribute.is_none() && health.usage(&product.id).devices > TALLY_EXACT_DEVICES_MAX {
+    let mut table = Table { held: view.rollout().held().map(|_| &view), ..Table::of(catalog, health, &view, now)? };
+    if attribute.is_none() && health.usage(&table.product.id).devices > TALLY_EXACT_DEVICES_MAX {
         table.add_counters();
     } else {
-        table.weak_proof = held.and(timing).and_then(|_| weak_proof(catalog, health, release, now));
+        table.weak_proof = table.held.and(table.timing).and_then(|_| weak_proof(catalog, health, release, now));
         table.add_devices(attribute);
     }
     table.add_evicted();
@@ -93,24 +92,9 @@ pub(crate) fn estimate_outcomes(
     now: Timestamp,
 ) -> Option<Vec<OutcomeCounts>> {
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let product = &catalog.products().get(&view.release().product)?.body;
-    let mut table = Table {
-        catalog,
-        health,
-        product,
-        release,
-        timing: timing(catalog, &view, health, product),
-        held: None,
-        weak_proof: None,
-        now,
-        counts: BTreeMap::new(),
-    };
+    let mut table = Table::of(catalog, health, &view, now)?;
     table.add_counters();
     Some(table.counts.into_values().collect())
-}
-
-fn timing(catalog: &Catalog, view: &RolloutView<'_>, health: &Health, product: &Product) -> Option<Timing> {
-    Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(&view.release().id))
 }
 
 /// What the rollout's gate makes of devices that only time has proven. Reads all devices.
@@ -135,7 +119,13 @@ struct Table<'a> {
     counts: BTreeMap<(Option<u32>, String, Option<ReleaseId>), OutcomeCounts>,
 }
 
-impl Table<'_> {
+impl<'a> Table<'a> {
+    fn of(catalog: &'a Catalog, health: &'a Health, view: &RolloutView<'a>, now: Timestamp) -> Option<Self> {
+        let (release, product) = (&view.release().id, &catalog.products().get(&view.release().product)?.body);
+        let timing = Timing::of(catalog, view, health, || Habits::of(catalog, health, product).learned_by(release));
+        Some(Self { catalog, health, product, release, timing, held: None, weak_proof: None, now, counts: BTreeMap::new() })
+    }
+
     fn add_counters(&mut self) {
         let (health, trials) = (self.health, self.health.trials(self.release));
         let tallies = trials.map(|trials| &trials.tally).into_iter().chain(health.offers(&self.product.id, self.release));
@@ -165,21 +155,18 @@ impl Table<'_> {
                 value_of(&membership, &known, ran_before(known.seen, trial), attribute),
             );
         };
-        let mut attempts = health.attempts(release).peekable();
-        let find = |key: &DeviceKey| Loaded::find(catalog, health, &product.id, key);
         let is_offered = |seen: &Seen| seen.offered.as_ref() == Some(release) && seen.is_offer_open;
         // Both are in key order. Older builds stored attempts without a device once they had reached their limit of devices.
-        for device in Loaded::scan(catalog, health, &product.id, None) {
-            while let Some((key, trial)) = attempts.next_if(|(key, _)| *key < device.key) {
-                count(&find(&key), Some(&trial));
-            }
-            match attempts.next_if(|(key, _)| *key == device.key) {
-                Some((_, trial)) => count(&device, Some(&trial)),
-                None if device.known().seen.is_some_and(is_offered) => count(&device, None),
-                None => {}
+        let devices = Loaded::scan(catalog, health, &product.id, None);
+        for pair in join(devices, health.attempts(release), |device, (key, _)| device.key.cmp(key)) {
+            match pair {
+                (device, Some((key, trial))) => {
+                    count(&device.unwrap_or_else(|| Loaded::find(catalog, health, &product.id, &key)), Some(&trial));
+                }
+                (Some(device), None) if device.known().seen.is_some_and(is_offered) => count(&device, None),
+                (_, None) => {}
             }
         }
-        attempts.for_each(|(key, trial)| count(&find(&key), Some(&trial)));
     }
 
     /// Of expired attempts and forgotten devices only the totals remain. Those without an outcome count as installing.

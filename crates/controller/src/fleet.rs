@@ -2,7 +2,6 @@
 //! sighting came before or after a rule.
 
 use std::cell::OnceCell;
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use tidegate_eligibility::Membership;
@@ -13,6 +12,7 @@ use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, DeviceRecord, Ho
 use crate::adaptive::Habits;
 use crate::health::index::Term;
 use crate::health::{Health, Seen};
+use crate::join::join;
 use crate::restrictions::Restrictions;
 
 /// A lookup costs about as much as scanning this many rows.
@@ -39,16 +39,9 @@ impl<'a> Loaded<'a> {
         product: &'a ProductId,
         first: Option<DeviceKey>,
     ) -> impl Iterator<Item = Self> {
-        let mut records = records(catalog, product, first.clone()).peekable();
-        let mut seen = health.devices(product, first).peekable();
-        std::iter::from_fn(move || {
-            let order = match (records.peek(), seen.peek()) {
-                (Some(record), Some((seen, _))) => record.key().cmp(seen.as_str()),
-                (Some(_), None) => Ordering::Less,
-                (None, _) => Ordering::Greater,
-            };
-            let record = if order.is_le() { records.next() } else { None };
-            let (key, seen) = if order.is_ge() { seen.next() } else { None }.unzip();
+        let (records, seen) = (records(catalog, product, first.clone()), health.devices(product, first));
+        join(records, seen, |record, (key, _)| record.key().cmp(key.as_str())).filter_map(|(record, seen)| {
+            let (key, seen) = seen.unzip();
             Some(Self { key: key.or_else(|| Some(record?.device_key()))?, record, seen })
         })
     }
@@ -63,13 +56,8 @@ impl<'a> Loaded<'a> {
     ) -> Box<dyn Iterator<Item = Self> + 'a> {
         let indexed = health.devices_with(product, terms, first.clone()).filter(|_| has_few_records(catalog, health, product));
         let Some(indexed) = indexed else { return Box::new(Self::scan(catalog, health, product, first)) };
-        let (mut indexed, mut registered) =
-            (indexed.peekable(), records(catalog, product, first).map(DeviceRecord::device_key).peekable());
-        Box::new(std::iter::from_fn(move || {
-            let key = indexed.peek().into_iter().chain(registered.peek()).min()?.clone();
-            let _ = (indexed.next_if_eq(&key), registered.next_if_eq(&key));
-            Some(Self::find(catalog, health, product, &key))
-        }))
+        let keys = join(indexed, records(catalog, product, first).map(DeviceRecord::device_key), DeviceKey::cmp);
+        Box::new(keys.filter_map(|(indexed, registered)| Some(Self::find(catalog, health, product, &indexed.or(registered)?))))
     }
 
     pub(crate) fn known(&self) -> Known<'_> {

@@ -34,6 +34,7 @@ mod held;
 mod held_mark;
 mod hold_origin;
 mod isolation;
+mod join;
 mod judge;
 mod known_devices;
 mod late;

@@ -3,13 +3,14 @@
 //! Readers get a snapshot after each batch of writes, and a batch writes random keys. A persistent tree would copy a path for nearly
 //! every one of them. Here, the rows that a snapshot shares become an immutable run instead, and runs are merged as in an LSM tree.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, Hash};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use siphasher::sip::SipHasher13;
+
+use crate::join::join;
 
 /// Fewer shared rows than this are copied, because a run costs each later lookup a probe.
 const RUN_ROWS_MIN: usize = 16;
@@ -100,16 +101,7 @@ pub fn overlay<K: Ord, V>(
     newer: impl Iterator<Item = (K, V)>,
     older: impl Iterator<Item = (K, V)>,
 ) -> impl Iterator<Item = (K, V)> {
-    let (mut newer, mut older) = (newer.peekable(), older.peekable());
-    std::iter::from_fn(move || {
-        let order = match (newer.peek(), older.peek()) {
-            (Some((new, _)), Some((old, _))) => new.cmp(old),
-            (Some(_), None) => Ordering::Less,
-            (None, _) => Ordering::Greater,
-        };
-        let old = if order.is_ge() { older.next() } else { None };
-        if order.is_le() { newer.next() } else { old }
-    })
+    join(newer, older, |(new, _), (old, _)| new.cmp(old)).filter_map(|(new, old)| new.or(old))
 }
 
 /// Sorted rows with a hash index.

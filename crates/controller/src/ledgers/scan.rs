@@ -11,6 +11,7 @@ use tidegate_model::{CohortId, DeviceKey, Release, ReleaseId};
 use super::tracked::{Cursor, Tracked};
 use crate::fleet::{Fleet, LOOKUP_COST_ROWS};
 use crate::health::trial::Trial;
+use crate::join::join;
 use crate::ledger::Change;
 
 /// The rows that may still be read. A lookup counts as [`LOOKUP_COST_ROWS`].
@@ -127,13 +128,11 @@ fn participants<'a>(
     fleet: &Fleet<'a>,
     first: DeviceKey,
 ) -> impl Iterator<Item = (DeviceKey, Option<Arc<Trial>>)> {
-    let mut roster = release.rollout.admitted.range(first.clone()..).peekable();
-    let mut attempts = fleet.health.attempts_from(&release.id, Some(first)).peekable();
-    std::iter::from_fn(move || {
-        let key = attempts.peek().map(|(key, _)| key).into_iter().chain(roster.peek().copied()).min()?.clone();
-        roster.next_if_eq(&&key);
-        let trial = attempts.next_if(|(of, _)| *of == key).map(|(_, trial)| trial);
-        Some((key, trial))
+    let (roster, attempts) =
+        (release.rollout.admitted.range(first.clone()..), fleet.health.attempts_from(&release.id, Some(first)));
+    join(attempts, roster, |(key, _), admitted| key.cmp(admitted)).filter_map(|(attempt, admitted)| {
+        let (key, trial) = attempt.unzip();
+        Some((key.or_else(|| admitted.cloned())?, trial))
     })
 }
 

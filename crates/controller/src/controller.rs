@@ -94,8 +94,7 @@ impl Controller {
         commands.extend(self.backoffs.due(state.catalog(), health, now));
         commands.extend(self.rollbacks.due(state.catalog(), health, self.outage, self.is_log_full, now));
         let (reports, idle) = self.update(state, health, now, self.slice_rows());
-        commands
-            .extend(due_by(state, &reports, idle, now).into_iter().filter(|command| !needs_operator(state, &reports, command)));
+        commands.extend(due_by(state, &reports, idle).into_iter().filter(|command| !needs_operator(state, &reports, command)));
         // Without reports, no slot can be known to be free.
         if !self.is_log_full {
             commands.extend(self.update_slots.due(state.catalog(), health, &self.ledgers, now));
@@ -116,7 +115,7 @@ impl Controller {
         if reports.ledgers.incomplete().next().is_some() {
             return Some(now.plus(Span::from_millis(1)));
         }
-        next_due_by(state, &reports, idle, now).into_iter().chain(others).min()
+        next_due_by(state, &reports, idle).into_iter().chain(others).min()
     }
 
     /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout. It ignores
@@ -148,11 +147,11 @@ impl Controller {
         now: Timestamp,
     ) -> BTreeMap<ReleaseId, Counters> {
         let (reports, _) = self.update(state, health, now, self.scan_rows_max.map_or(u64::MAX, |_| 0));
-        let (catalog, round) = (state.catalog(), Round::new(state, &reports, now));
+        let (catalog, round) = (state.catalog(), Round::new(state, &reports));
         let views = releases.iter().filter_map(|id| Some(RolloutView::of(catalog, catalog.releases().get(id)?)));
         views
             .filter(|view| has_counters(view) && reports.ledgers.coverage(view.release()) == Some(Coverage::All))
-            .map(|view| (view.release().id.clone(), Counters::of(&round, &view, &explain::counted(&round, &reports, &view))))
+            .map(|view| (view.release().id.clone(), Counters::of(&round, &view, &explain::counted(&round, &view))))
             .collect()
     }
 
@@ -187,7 +186,7 @@ impl Controller {
     ) -> Option<Lookup> {
         let (reports, _) = self.update(state, health, now, scan_rows_max);
         Some(match reports.ledgers.coverage(&state.catalog().releases().get(release)?.body) {
-            Some(Coverage::All) => Lookup::Found(Box::new(explain::progress(state, &reports, release, now)?)),
+            Some(Coverage::All) => Lookup::Found(Box::new(explain::progress(state, &reports, release)?)),
             Some(Coverage::Failures(_) | Coverage::Part) => Lookup::Scanning,
             None => Lookup::Untracked,
         })

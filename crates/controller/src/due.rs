@@ -45,9 +45,9 @@ impl Idle {
 }
 
 /// The commands that are due for all rollouts.
-pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle, now: Timestamp) -> Vec<Command> {
+pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle) -> Vec<Command> {
     let catalog = state.catalog();
-    let round = Round::new(state, reports, now);
+    let round = Round::new(state, reports);
     let mut tokens = Tokens::of(catalog);
     let mut commands = Vec::new();
     for stored in catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body)) {
@@ -74,9 +74,9 @@ pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle
 }
 
 /// The next time at which one may become due without new input.
-pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idle, now: Timestamp) -> Option<Timestamp> {
+pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idle) -> Option<Timestamp> {
     let catalog = state.catalog();
-    let round = Round::new(state, reports, now);
+    let round = Round::new(state, reports);
     let active = catalog.releases().values().filter(|stored| takes_steps(catalog, &stored.body));
     let wakeup = |stored: &Stored<Release>| {
         idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
@@ -115,11 +115,11 @@ pub(crate) struct Round<'a> {
 }
 
 impl<'a> Round<'a> {
-    pub(crate) fn new(state: &'a State, reports: &'a DeviceReports<'a>, now: Timestamp) -> Self {
+    pub(crate) fn new(state: &'a State, reports: &'a DeviceReports<'a>) -> Self {
         Round {
             catalog: state.catalog(),
             reports,
-            now,
+            now: reports.now,
             freezes: Freezes::of(state.catalog(), state.log_time()),
             cluster_version: state.settings().cluster_version,
         }
@@ -160,7 +160,8 @@ impl<'a> Round<'a> {
             let widening = self.roster_step(view, &counted).or_else(|| self.open(view, &counted, tokens));
             // The cause comes before the inconclusive state, so that one notification has both.
             let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
-            widening.or(judged).or_else(|| self.complete(view)).or_else(held)
+            let completion = || after::completes(view, self.now).then_some(StepAction::Complete);
+            widening.or(judged).or_else(completion).or_else(held)
         };
         step.map(|step| view.command(step))
     }
@@ -275,10 +276,6 @@ impl<'a> Round<'a> {
         let devices: BTreeMap<String, u64> = counted.cells.iter().map(|(value, counts)| (value.clone(), counts.known)).collect();
         let opening = domains::to_open(self.catalog, tokens, view, &devices);
         (!opening.is_empty()).then_some(StepAction::OpenCells(opening))
-    }
-
-    fn complete(&self, view: &RolloutView<'_>) -> Option<StepAction> {
-        after::completes(view, self.now).then_some(StepAction::Complete)
     }
 }
 

@@ -7,8 +7,7 @@ use tidegate_model::{CellState, Gate, Held, Lack, Principal, ReleaseId, RolloutS
 
 use crate::device_reports::DeviceReports;
 use crate::due::{Round, needs_counts};
-use crate::failure::Failure;
-use crate::gate::{self, BakeState, Verdict};
+use crate::gate::{self, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::totals::add_totals;
 use crate::health::{CrashStats, Health};
@@ -84,15 +83,15 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let ledgers = Ledgers::of_one(catalog, state.settings().cluster_version, health, view, now);
-    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, queries: &Queries::default(), now }, release, now)
+    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, queries: &Queries::default(), now }, release)
 }
 
 /// Like [`explain`], from a ledger that is complete and up to date.
-pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
-    let (catalog, health) = (reports.catalog, reports.health);
+pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &ReleaseId) -> Option<Progress> {
+    let DeviceReports { catalog, health, now, .. } = *reports;
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let round = Round::new(state, reports, now);
-    let counted = counted(&round, reports, &view);
+    let round = Round::new(state, reports);
+    let counted = counted(&round, &view);
     let targets = judge::targets(&view);
     let has_evicted = evicted(health, &view) > 0;
     let grace = reports.grace(&view);
@@ -164,8 +163,8 @@ fn failures_outside_stages(health: &Health, view: &RolloutView<'_>) -> Option<St
 }
 
 /// The evidence stored with the last verdict, or else this node's current counts.
-pub(crate) fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> StageCounts {
-    let evidence = &view.rollout().evidence;
+pub(crate) fn counted(round: &Round<'_>, view: &RolloutView<'_>) -> StageCounts {
+    let (reports, evidence) = (round.reports, &view.rollout().evidence);
     // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
     let is_under_way = view.is_watched() && view.rollout().stage_state != StageState::Pending;
     let mut counted = if is_under_way { reports.counted(view) } else { round.counted(view) };
@@ -269,19 +268,11 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>, counts: &GateCounts) -> 
             format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
         }
         // The test that failed is not stored, and later reports may have changed it.
-        _ => match (counts.adaptive.failure, failed_limit(view, counts)) {
+        _ => match (counts.adaptive.failure, view.stage().and_then(|stage| gate::failure(stage.gate.as_ref()?, counts))) {
             (Some(failure), _) => format!("its gate failed (latest finding: {})", Verdict::Fail(failure)),
             (None, Some(failure)) => format!("its gate failed ({})", Verdict::Fail(failure)),
             (None, None) => "its gate failed".to_owned(),
         },
-    }
-}
-
-/// The limit that the stored evidence of a failed gate exceeds.
-fn failed_limit(view: &RolloutView<'_>, counts: &GateCounts) -> Option<Failure> {
-    match gate::verdict(view.stage()?.gate.as_ref()?, counts, BakeState::Open, 0) {
-        Verdict::Fail(failure) => Some(failure),
-        Verdict::Unsettled | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => None,
     }
 }
 
@@ -444,20 +435,7 @@ fn state_of_cell(state: CellState) -> &'static str {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Fail(Failure::NewProblem) => "a failure code that is new to the product",
-            Self::Fail(Failure::Query) => "the Prometheus query is out of bounds",
-            Self::Fail(Failure::Metric) => "a device metric is beyond its limit",
-            Self::Fail(Failure::Share) => "failure rate above max_failure_percent",
-            Self::Fail(Failure::Number) => "max_failures reached",
-            Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",
-            Self::Fail(Failure::Silence) => "too many devices have gone silent",
-            Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
-            Self::Fail(Failure::Model) => "too many devices of one model fail",
-            Self::Fail(Failure::Slice) => "too many devices of one slice fail",
-            Self::Fail(Failure::Windowed) => "too many devices with a maintenance window fail",
-            Self::Fail(Failure::Strikes) => "too many devices fail their first attempt or crash",
-            Self::Fail(Failure::SmallSample) => "too many devices have failed for the remaining ones to change the result",
-            Self::Fail(Failure::Age) => "too many devices fail some time after installing",
+            Self::Fail(failure) => failure.as_str(),
             Self::Unsettled => "waiting for more outcomes",
             Self::Baking => "baking",
             Self::Lacks(Lack::Sample) => "too few devices have tried",

@@ -56,7 +56,7 @@ pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, a
 
 /// The exceeded limit, if any. After an acknowledgement only a new failure or another new problem count. A new problem
 /// needs no sample and comes first, as the most specific cause.
-fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
+pub(crate) fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if gate.fail_on_new_problem && counts.new_problems > 0 {
         return Some(Failure::NewProblem);
     }

@@ -47,12 +47,6 @@ impl Finding {
     }
 }
 
-impl From<Held> for Finding {
-    fn from(held: Held) -> Self {
-        Self { held, suspicion: None }
-    }
-}
-
 /// Why the rollout cannot progress; `None` if it can, or waits for an operator, a trigger or a hold by design.
 pub(crate) fn held(
     reports: &DeviceReports<'_>,
@@ -68,12 +62,12 @@ pub(crate) fn held(
         return None;
     }
     if is_frozen {
-        return quota::held(reports.catalog, &view.release().id).map(Finding::from);
+        return quota::held(reports.catalog, &view.release().id).map(|held| Finding { held, suspicion: None });
     }
     if lacks_query(view, counted, now) {
         let (stage, result, release) = (&view.stage()?.name, reports.queries.describe(view)?, &view.release().id);
         let message = format!("stage {stage}: {result}{CHECK_QUERY}{release}`");
-        return Some(Held { cause: HeldCause::NoReports, message }.into());
+        return Some(Finding { held: Held { cause: HeldCause::NoReports, message }, suspicion: None });
     }
     // More samples end that by themselves.
     if counted.stage.metrics == MetricVerdict::InDoubt {

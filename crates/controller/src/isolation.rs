@@ -10,7 +10,7 @@ use tidegate_model::{
 };
 
 use crate::adaptive::Assessment;
-use crate::gate::{self, BakeState, Verdict};
+use crate::gate;
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
 use crate::hold_origin::HoldOrigin;
 use crate::limits::{FALSE_ALARMS, ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
@@ -82,7 +82,7 @@ fn is_fine_without(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
     let Counts { failed, succeeded, .. } = others.all;
     let are_healthy =
         Weights::for_parts(gate).map_or(failed == 0, |weights| weights.sum(failed, succeeded + others.in_progress) <= 0.0);
-    are_healthy && !matches!(gate::verdict(gate, &others, BakeState::Open, 0), Verdict::Fail(_))
+    are_healthy && gate::failure(gate, &others).is_none()
 }
 
 fn hold(release: &Release, attribute: &str, value: &str, tally: Tally, now: Timestamp) -> Command {

@@ -21,25 +21,8 @@ pub(crate) struct GateTarget<'a> {
     settles_by: Gate,
     opened_at: Timestamp,
     settled_at: Option<Timestamp>,
-    shortfall: Option<Shortfall>,
-}
-
-/// The unmet condition recorded in the rollout.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Shortfall {
-    Approvals,
-    Devices,
-    Evidence,
-}
-
-impl From<Lack> for Shortfall {
-    fn from(lack: Lack) -> Self {
-        match lack {
-            Lack::Approvals => Self::Approvals,
-            Lack::Devices => Self::Devices,
-            Lack::Sample | Lack::Success => Self::Evidence,
-        }
-    }
+    /// The unmet condition recorded in the rollout.
+    shortfall: Option<Lack>,
 }
 
 /// The targets to evaluate now, in domain order.
@@ -57,9 +40,9 @@ fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> 
     let rollout = view.rollout();
     let Some(opened_at) = view.opened_at() else { return Vec::new() };
     let shortfall = match rollout.stage_state {
-        StageState::AwaitingApproval => Some(Shortfall::Approvals),
-        StageState::Inconclusive if ReasonCode::of(view.release()) == Some(ReasonCode::EmptyStage) => Some(Shortfall::Devices),
-        StageState::Inconclusive => Some(Shortfall::Evidence),
+        StageState::AwaitingApproval => Some(Lack::Approvals),
+        StageState::Inconclusive if ReasonCode::of(view.release()) == Some(ReasonCode::EmptyStage) => Some(Lack::Devices),
+        StageState::Inconclusive => Some(Lack::Sample),
         StageState::Pending | StageState::Open | StageState::Baking | StageState::Passed | StageState::Failed => None,
     };
     vec![GateTarget {
@@ -85,8 +68,8 @@ fn cell<'a>(view: &RolloutView<'_>, domains: &Domains, gate: &Gate, value: &'a s
     } else {
         Gate { allow_empty: gate.allow_empty, manual: gate.manual, ..Gate::default() }
     };
-    let shortfall = cell.lack.map(Shortfall::from);
-    Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at: cell.settled_at, shortfall })
+    let (settled_at, shortfall) = (cell.settled_at, cell.lack);
+    Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at, shortfall })
 }
 
 impl GateTarget<'_> {
@@ -145,13 +128,15 @@ impl GateTarget<'_> {
         match self.shortfall {
             _ if counts.known == 0 && is_over => self.doubt(Lack::Devices),
             // It has devices now, but no outcomes yet.
-            Some(Shortfall::Devices) => self.doubt(Lack::Sample),
-            Some(Shortfall::Approvals | Shortfall::Evidence) | None => None,
+            Some(Lack::Devices) => self.doubt(Lack::Sample),
+            Some(Lack::Approvals | Lack::Sample | Lack::Success) | None => None,
         }
     }
 
     fn doubt(&self, lack: Lack) -> Option<StepAction> {
-        let is_known = self.shortfall == Some(Shortfall::from(lack));
+        // A stage does not record which kind of evidence it lacks.
+        let is_evidence = |lack| matches!(lack, Lack::Sample | Lack::Success);
+        let is_known = self.shortfall.is_some_and(|known| known == lack || is_evidence(known) && is_evidence(lack));
         (!is_known).then(|| StepAction::Doubt { domain: self.domain(), lack })
     }
 }
@@ -213,10 +198,7 @@ pub(crate) fn at_best(view: &RolloutView<'_>, counted: &StageCounts, unread: Unr
 fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -> Option<StepAction> {
     let gate = stage.gate.as_ref().filter(|_| view.is_stage_open())?;
     let domains = stage.domains.as_ref()?;
-    let failure = |domain: Option<&str>| match gate::verdict(gate, &counted.of(domain), BakeState::Open, 0) {
-        Verdict::Fail(failure) => Some(failure),
-        Verdict::Unsettled | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => None,
-    };
+    let failure = |domain: Option<&str>| gate::failure(gate, &counted.of(domain));
     let of_stage = failure(None);
     let failure = if domains.gate_each {
         let cells = &view.rollout().cells;

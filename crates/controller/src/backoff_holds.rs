@@ -22,28 +22,23 @@ pub(crate) struct Backoffs {
     failures: BTreeSet<(ReleaseId, DeviceKey)>,
 }
 
-/// A required hold; without `until`, it lasts until an operator clears it.
-struct BackoffHold<'h> {
-    product: &'h ProductId,
-    device: &'h DeviceKey,
-    bundle: &'h BundleId,
-    until: Option<Timestamp>,
-    reason: &'static str,
-}
-
 impl Backoffs {
     /// Holds that are not written yet, a bounded number in each command.
     pub(crate) fn due(&mut self, catalog: &Catalog, health: &Health, now: Timestamp) -> Vec<Command> {
         self.find_changes(catalog, health);
-        self.roll_backs.retain(|key| health.roll_backs.contains(key) && after_rollback(catalog, key).is_some());
-        self.failures.retain(|key| after_failures(catalog, health, key, now).is_some());
-        let mut missing: BTreeMap<_, _> = self.roll_backs.iter().filter_map(|key| after_rollback(catalog, key)).collect();
-        for (id, backoff) in self.failures.iter().filter_map(|key| after_failures(catalog, health, key, now)) {
-            if missing.get(&id).is_none_or(|other| other.until.is_some_and(|until| backoff.until.is_none_or(|own| until < own))) {
-                missing.insert(id, backoff);
+        let mut missing: BTreeMap<HoldId, HoldSpec> = BTreeMap::new();
+        // Of two holds on one device and bundle, the longer one is written.
+        let mut is_needed = |hold: Option<HoldSpec>| {
+            let Some(hold) = hold else { return false };
+            let ends_earlier = |other: &HoldSpec| other.until.is_some_and(|until| hold.until.is_none_or(|own| until < own));
+            if missing.get(&hold.id).is_none_or(ends_earlier) {
+                missing.insert(hold.id.clone(), hold);
             }
-        }
-        batch::holds(missing.into_iter().map(|(id, backoff)| spec(id, &backoff, now)))
+            true
+        };
+        self.roll_backs.retain(|key| health.roll_backs.contains(key) && is_needed(after_rollback(catalog, key, now)));
+        self.failures.retain(|key| is_needed(after_failures(catalog, health, key, now)));
+        batch::holds(missing.into_values())
     }
 
     fn find_changes(&mut self, catalog: &Catalog, health: &Health) {
@@ -71,26 +66,26 @@ impl Backoffs {
 }
 
 /// The hold for a local rollback, unless it is written.
-fn after_rollback<'h>(
+fn after_rollback(
     catalog: &Catalog,
-    (product, bundle, device): &'h (ProductId, BundleId, DeviceKey),
-) -> Option<(HoldId, BackoffHold<'h>)> {
+    (product, bundle, device): &(ProductId, BundleId, DeviceKey),
+    now: Timestamp,
+) -> Option<HoldSpec> {
     let id = memory_id(product, device, bundle);
     let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none());
     let reason = "the device went back from this bundle by itself: clear it to let it try again";
-    (!is_present && is_storable(catalog, product, bundle))
-        .then_some((id, BackoffHold { product, device, bundle, until: None, reason }))
+    (!is_present && is_storable(catalog, product, bundle)).then(|| spec(id, product, device, bundle, reason, now))
 }
 
 /// The hold for repeated failures, unless it is written or over. Every `limit` failures start another backoff.
 ///
 /// A device that a failure has left broken does not retry by itself. It is held after one, because the end of the hold tells it to retry.
-fn after_failures<'h>(
-    catalog: &'h Catalog,
+fn after_failures(
+    catalog: &Catalog,
     health: &Health,
-    (release, device): &'h (ReleaseId, DeviceKey),
+    (release, device): &(ReleaseId, DeviceKey),
     now: Timestamp,
-) -> Option<(HoldId, BackoffHold<'h>)> {
+) -> Option<HoldSpec> {
     let release = &catalog.releases().get(release)?.body;
     let (retry, trial) = (catalog.products().get(&release.product)?.body.retry, health.trial(&release.id, device)?);
     let is_broken = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !last.is_download_error)
@@ -105,8 +100,8 @@ fn after_failures<'h>(
         None => "the installation of this bundle failed on the device: clear it to let it try again",
         Some(_) => "the device failed too often with this bundle",
     };
-    let backoff = BackoffHold { product: &release.product, device, bundle: &release.bundle, until, reason };
-    (until.is_none_or(|until| until > now) && !is_present).then_some((id, backoff))
+    let hold = || HoldSpec { until, ..spec(id, &release.product, device, &release.bundle, reason, now) };
+    (until.is_none_or(|until| until > now) && !is_present).then(hold)
 }
 
 /// A hold on a missing bundle would be rejected in every round.
@@ -114,12 +109,12 @@ fn is_storable(catalog: &Catalog, product: &ProductId, bundle: &BundleId) -> boo
     catalog.bundles().get(bundle).is_some_and(|stored| stored.body.product == *product)
 }
 
-fn spec(id: HoldId, backoff: &BackoffHold<'_>, now: Timestamp) -> HoldSpec {
+/// A hold that lasts until an operator clears it.
+fn spec(id: HoldId, product: &ProductId, device: &DeviceKey, bundle: &BundleId, reason: &str, now: Timestamp) -> HoldSpec {
     HoldSpec {
-        bundle: Some(backoff.bundle.clone()),
+        bundle: Some(bundle.clone()),
         from: Some(now),
-        until: backoff.until,
-        reason: backoff.reason.to_owned(),
-        ..HoldSpec::new(id, backoff.product.clone(), HoldScope::Device(backoff.device.clone()), HoldKind::Backoff)
+        reason: reason.to_owned(),
+        ..HoldSpec::new(id, product.clone(), HoldScope::Device(device.clone()), HoldKind::Backoff)
     }
 }

@@ -35,18 +35,11 @@ pub fn missing_file_holds(catalog: &Catalog, presence: impl Fn(&Artifact) -> Opt
 
 fn hold(bundle: &Bundle) -> Command {
     let spec = HoldSpec {
-        id: hold_id(&bundle.id),
-        product: bundle.product.clone(),
-        scope: HoldScope::Product,
-        kind: HoldKind::Freeze,
-        release: None,
         bundle: Some(bundle.id.clone()),
         // In force at once, also on a node whose clock is behind.
         from: Some(Timestamp::from_millis(0)),
-        until: None,
-        window: None,
-        critical_pierces: false,
         reason: format!("a file of bundle {} is missing: see `tidegate explain files-missing`", bundle.id),
+        ..HoldSpec::new(hold_id(&bundle.id), bundle.product.clone(), HoldScope::Product, HoldKind::Freeze)
     };
     Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
 }

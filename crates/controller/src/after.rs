@@ -76,7 +76,10 @@ fn lacks(catalog: &Catalog, product: &Product, follower: &CohortId, release: &Re
 
 /// The version of the software: the release's own, else its bundle's.
 pub(crate) fn version_of(catalog: &Catalog, product: &Product, release: &Release) -> Option<Version> {
-    let bundle = || catalog.bundles().get(&release.bundle)?.body.version.clone();
-    let text = release.version.clone().or_else(bundle)?;
-    product.scheme().version(text.as_str())
+    product.scheme().version(version_text(catalog, release)?)
+}
+
+/// The same as it is written.
+pub(crate) fn version_text<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c str> {
+    Some(release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref())?.as_str())
 }

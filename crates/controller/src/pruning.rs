@@ -58,10 +58,7 @@ fn future_rollback_targets<'a>(state: &'a State, product: &ProductId) -> impl It
 /// Whether only its record keeps a bad release from being deployed again. `deploy` also refuses a version below a healthy one. It takes
 /// two of those, because the newer may still be rolled back.
 fn could_return(catalog: &Catalog, release: &Release) -> bool {
-    let version = |it: &Release| {
-        let text = it.version.as_ref().or_else(|| catalog.bundles().get(&it.bundle)?.body.version.as_ref())?;
-        catalog.products().get(&it.product)?.body.scheme().version(text.as_str())
-    };
+    let version = |it: &Release| crate::after::version_of(catalog, &catalog.products().get(&it.product)?.body, it);
     let rollout = &release.rollout;
     let is_bad = rollout.state == RolloutState::RolledBack && (rollout.gate_failed || rollout.revert_to.is_some());
     let Some(own) = is_bad.then(|| version(release)).flatten() else { return is_bad && release.version.is_some() };

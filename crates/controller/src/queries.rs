@@ -98,8 +98,7 @@ impl Queries {
             if is_open && samples.as_ref().is_none_or(|samples| samples.asked_at.plus(interval(&view)) <= now) {
                 let first = || Samples { subject: subject.clone(), asked_at: now, last: None, misses: 0, violations: 0 };
                 samples.get_or_insert_with(first).asked_at = now;
-                let bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
-                let version = release.version.as_ref().or_else(bundle).map_or("", |version| version.as_str());
+                let version = crate::after::version_text(catalog, release).unwrap_or_default();
                 let promql =
                     subject.query.filled([release.product.as_str(), release.cohort.as_str(), release.id.as_str(), version]);
                 let (endpoint, product) = (subject.query.endpoint.clone(), release.product.clone());

@@ -7,6 +7,7 @@ use tidegate_eligibility::Membership;
 use tidegate_model::hardware::parameter::BUILD;
 use tidegate_model::{Catalog, CohortId, Product, ProductId, Release, ReleaseId, Scheme, Timestamp, VersionText, metrics};
 
+use crate::after::version_text;
 use crate::event::Sighting;
 use crate::fleet::Known;
 use crate::health::Seen;
@@ -110,22 +111,17 @@ impl Software {
                 let is_named = |release: &Release| {
                     let files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
                     let mut names =
-                        version_of(catalog, release).into_iter().chain(files.filter_map(|file| file.parameter(BUILD)));
+                        version_text(catalog, release).into_iter().chain(files.filter_map(|file| file.parameter(BUILD)));
                     names.any(|own| spellings.contains(&own))
                 };
                 // A natural version is stored as it was written, and a device may spell it otherwise.
                 let is_natural = scheme == Scheme::Natural && !published.iter().any(|stored| is_named(&stored.body));
                 let is_same =
-                    |it: &Release| is_natural && version_of(catalog, it).is_some_and(|own| scheme.is_same(own, version));
+                    |it: &Release| is_natural && version_text(catalog, it).is_some_and(|own| scheme.is_same(own, version));
                 published.into_iter().filter(|stored| is_named(&stored.body) || is_same(&stored.body)).collect()
             }
         };
         found.sort_by_key(|stored| Reverse(stored.created));
         found.into_iter().map(|stored| &stored.body).collect()
     }
-}
-
-fn version_of<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c str> {
-    let of_bundle = || catalog.bundles().get(&release.bundle).and_then(|stored| stored.body.version.as_ref());
-    release.version.as_ref().or_else(of_bundle).map(VersionText::as_str)
 }

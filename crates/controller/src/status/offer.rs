@@ -42,8 +42,7 @@ pub(super) fn conditions(inputs: &Statuses, status: &Status<'_>) -> Vec<Conditio
 
 /// The next release that is not withdrawn.
 fn successor(inputs: &Statuses, release: &Release) -> Option<ObjectRef> {
-    let next = |release: &&Release| Some(&inputs.catalog.releases().get(release.next.as_ref()?)?.body);
-    let found = std::iter::successors(next(&release), next).find(|later| later.rollout.state != RolloutState::RolledBack);
+    let found = continuous::successors(&inputs.catalog, release).find(|later| later.rollout.state != RolloutState::RolledBack);
     found.map(|later| ObjectRef::Release(later.id.clone()))
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_eligibility::{Membership, Reason};
+use tidegate_eligibility::{Membership, Reason, counts_as_required};
 use tidegate_model::environment::is_within;
 use tidegate_model::{
     BundleId, Catalog, CohortId, Hold, HoldKind, HoldScope, ObjectRef, OverrideTarget, ProductId, Release, ReleaseId,
-    RolloutState, Timestamp,
+    RolloutState, Timestamp, continuous,
 };
 
 use super::cause::{Cause, Condition};
@@ -103,21 +103,18 @@ impl Restrictions {
 
     fn find_barriers(&self, catalog: &Catalog) -> BTreeMap<ReleaseId, ReleaseId> {
         let is_barrier = |release: &Release| {
-            release.required
-                && !release.dead_end
+            counts_as_required(release)
                 && match release.rollout.state {
                     RolloutState::Draft => false,
-                    RolloutState::Paused => true,
-                    RolloutState::RolledBack => release.rollout.was_completed && !release.rollout.open_barrier,
+                    RolloutState::Paused | RolloutState::RolledBack => true,
                     RolloutState::Active | RolloutState::Completed => {
                         release.disabled || self.on(catalog, release).iter().any(|condition| condition.cause.stops_offers())
                     }
                 }
         };
-        let next = |release: &&Release| Some(&catalog.releases().get(release.next.as_ref()?)?.body);
         let mut barriers = BTreeMap::new();
         for barrier in catalog.releases().values().map(|stored| &stored.body).filter(|release| is_barrier(release)) {
-            for later in std::iter::successors(Some(barrier), next).skip(1) {
+            for later in continuous::successors(catalog, barrier) {
                 if barriers.insert(later.id.clone(), barrier.id.clone()).is_some() || is_barrier(later) {
                     break;
                 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use imbl::OrdMap;
 use tidegate_model::{Span, Timestamp};
 
 use crate::limits::{DEADLINE_BUCKET, DEADLINE_EXACT_BELOW};
@@ -32,4 +33,12 @@ pub(crate) fn add<K: Ord + Copy>(counts: &mut BTreeMap<K, i64>, key: K, delta: i
         entry if delta != 0 => *entry.or_default() += delta,
         Entry::Occupied(_) | Entry::Vacant(_) => {}
     }
+}
+
+/// Adds a device to a bucket of a persistent map or removes it, and returns the new count. No bucket is left empty.
+pub(crate) fn count<K: Ord + Clone>(counts: &mut OrdMap<K, u64>, key: K, is_present: bool) -> u64 {
+    let before = counts.get(&key).copied().unwrap_or_default();
+    let devices = if is_present { before + 1 } else { before.saturating_sub(1) };
+    _ = if devices == 0 { counts.remove(&key) } else { counts.insert(key, devices) };
+    devices
 }

@@ -76,7 +76,7 @@ impl DeviceReports<'_> {
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         counted.stage.query = self.queries.state(rollout, self.now);
-        ledger.ages().count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
+        ledger.ages.count(rollout, self.now, ledger.summary().counted_crashes, &mut counted);
         counted
     }
 
@@ -110,7 +110,7 @@ impl DeviceReports<'_> {
 
     /// When a device last reported success.
     pub(crate) fn last_success(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
-        self.ledgers.get(rollout.release())?.ages().last_installed()
+        self.ledgers.get(rollout.release())?.ages.last_installed()
     }
 
     /// The numbers behind an adaptive gate, one line for each slice of interest.
@@ -169,9 +169,7 @@ impl DeviceReports<'_> {
         let (release, product) = (&rollout.release().id, &rollout.release().product);
         let is_repeated = rollout.rollout().acknowledged_at.is_some();
         // An acknowledged device that has not retried yet would cause the next pause.
-        let has_failed = |key: &DeviceKey| {
-            self.health.trial(release, key).is_some_and(|it| it.outcomes.last().is_some_and(|last| last.ending.is_failure()))
-        };
+        let has_failed = |key: &DeviceKey| self.health.trial(release, key).is_some_and(|trial| trial.has_failed());
         let limit = if is_repeated { FAILED_NAMES_MAX } else { MISSING_NAMES_MAX };
         let found = self.examples(rollout, ledger, limit, |key, _, standing| match standing {
             Standing::Failed | Standing::RolledBack => true,

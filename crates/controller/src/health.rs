@@ -310,19 +310,23 @@ impl Health {
     /// An operator cleared the device's failures and local roll-back of the bundle: it may try again.
     pub fn clear(&mut self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) {
         self.roll_backs.remove(&(product.clone(), bundle.clone(), device.clone()));
-        let about: Vec<ReleaseId> = self
-            .trials
-            .iter()
-            .filter(|(_, trials)| trials.product == *product && trials.bundle == *bundle)
-            .map(|(release, _)| release.clone())
-            .collect();
-        for release in about {
-            if let Some(trial) = self.trial(&release, device) {
-                let mut cleared = Trial::clone(&trial);
-                cleared.clear_failures();
-                self.put_attempt_and_device(product, (&release, device), Some(&trial), cleared);
-            }
+        let attempts: Vec<_> = self.attempts_at_bundle(product, device, bundle).map(|(id, trial)| (id.clone(), trial)).collect();
+        for (release, trial) in attempts {
+            let mut cleared = Trial::clone(&trial);
+            cleared.clear_failures();
+            self.put_attempt_and_device(product, (&release, device), Some(&trial), cleared);
         }
+    }
+
+    /// The device's attempts at the releases of a bundle.
+    fn attempts_at_bundle(
+        &self,
+        product: &ProductId,
+        device: &DeviceKey,
+        bundle: &BundleId,
+    ) -> impl Iterator<Item = (&ReleaseId, Arc<Trial>)> {
+        let own = self.trials.iter().filter(|(_, trials)| trials.product == *product && trials.bundle == *bundle);
+        own.filter_map(|(release, _)| Some((release, self.trial(release, device)?)))
     }
 
     pub(crate) fn device_table(&self, product: &ProductId) -> Option<TableId> {
@@ -486,6 +490,13 @@ impl Health {
             counted.iter().for_each(|(stage, counted)| all.add(stage, counted));
         }
         all.iter().map(|(stage, counted)| (stage, *counted)).collect()
+    }
+
+    /// The outcomes of all stages together.
+    pub(crate) fn total_outcomes(&self, release: &ReleaseId) -> Outcomes {
+        let mut total = Outcomes::default();
+        self.outcomes(release).values().for_each(|outcomes| totals::add_totals(&mut total, outcomes));
+        total
     }
 
     /// New problems of a release, in the order of their codes.

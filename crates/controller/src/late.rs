@@ -10,7 +10,6 @@ use crate::failure::Failure;
 use crate::gate_counts::{StageCounts, Tally};
 use crate::health::Health;
 use crate::health::index::min_key;
-use crate::health::totals::add_totals;
 use crate::limits::{FALSE_ALARMS, LATE_FALSE_ALARMS};
 use crate::metrics::MetricVerdict;
 use crate::queries::QueryState;
@@ -33,8 +32,7 @@ pub(crate) fn fails_unmonitored(catalog: &Catalog, health: &Health, release: &Re
     }
     let stages = catalog.policies().get(&release.id).into_iter().flat_map(|policy| &policy.body.stages);
     let Some(test) = stages.rev().find_map(|stage| stage.gate.as_ref()?.sequential_test) else { return false };
-    let mut total = Outcomes::default();
-    health.outcomes(&release.id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
+    let total = health.total_outcomes(&release.id);
     let since = rollout.stage_settled_at.max(rollout.stage_opened_at).max(rollout.acknowledged_at);
     let mut failures = health.failed_trials.range((release.id.clone(), min_key())..).take_while(|((of, _), _)| *of == release.id);
     Weights::of(test).stop(total.failed, total.succeeded + total.running, FALSE_ALARMS)

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Catalog, DeviceKey, Stage, Timestamp};
 
-use self::candidates::Candidates;
+use self::candidates::{Candidates, Details};
 use self::entries::Entries;
 use self::entry::{Labels, TRAITS_MAX};
 use self::leases::Leases;
@@ -45,8 +45,8 @@ pub(crate) struct Ledger {
     candidates: Candidates,
     /// The candidates that have checked since the stage opened.
     present: Candidates,
-    leases: Leases,
-    ages: Ages,
+    pub(crate) leases: Leases,
+    pub(crate) ages: Ages,
     metrics: Sums,
     /// The blocked targets at the last update, and when most of them were last freed.
     blocked: (u64, Option<Timestamp>),
@@ -227,14 +227,6 @@ impl Ledger {
         Tests::of(stage, self.rules.timing, *contact, &population.admitted, crashes, *unsettled)
     }
 
-    pub(crate) fn ages(&self) -> &Ages {
-        &self.ages
-    }
-
-    pub(crate) fn leases(&self) -> &Leases {
-        &self.leases
-    }
-
     /// The devices that join the roster next, in order. After the last stage, those that may join the waitlist.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = Candidate<'_>> {
         self.in_order(&self.candidates)
@@ -247,23 +239,17 @@ impl Ledger {
 
     /// The dismissed devices that are not blocked, in the order of their dismissal.
     pub(crate) fn dismissed(&self, only_present: bool) -> impl Iterator<Item = Candidate<'_>> {
-        self.leases.turns(only_present).map(|(key, turn)| Candidate {
-            key,
-            is_new: false,
-            is_present: turn.is_present,
-            slices: turn.slices.resolve(&self.labels),
-            traits: self.labels.texts(&turn.traits),
-        })
+        self.leases.turns(only_present).map(|(key, details)| self.candidate(key, false, details))
     }
 
     fn in_order<'a>(&'a self, queue: &'a Candidates) -> impl Iterator<Item = Candidate<'a>> {
-        queue.in_order(self.summary().has_registered, self.entries.now).map(|(rank, details)| Candidate {
-            key: &rank.key,
-            is_new: rank.is_new,
-            is_present: details.is_present,
-            slices: details.slices.resolve(&self.labels),
-            traits: self.labels.texts(&details.traits),
-        })
+        let queued = queue.in_order(self.summary().has_registered, self.entries.now);
+        queued.map(|(rank, details)| self.candidate(&rank.key, rank.is_new, details))
+    }
+
+    fn candidate<'a>(&'a self, key: &'a DeviceKey, is_new: bool, details: &Details) -> Candidate<'a> {
+        let (slices, traits) = (details.slices.resolve(&self.labels), self.labels.texts(&details.traits));
+        Candidate { key, is_new, slices, traits, is_present: details.is_present }
     }
 
     /// When a step may next become due without a new report.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidegate_model::withdrawal::{self, ROLLBACK_FAILED, UNHEALTHY_ATTRIBUTE, Withdrawal};
-use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Outcomes, Release, ReleaseId, Span, StepAction, Timestamp};
+use tidegate_model::{Catalog, Command, DeviceKey, Evidence, Release, ReleaseId, Span, StepAction, Timestamp};
 
 use crate::contact::{installing_since, silence_limit};
 use crate::event::Ending;
@@ -181,12 +181,12 @@ impl<'a> InProgress<'a> {
     /// Whether a device is still installing the bad release, or too many have attempted it to rule that out.
     fn may_be_installing(&self, patience: Span) -> bool {
         let Self { health, bad, .. } = *self;
-        let total = |count: fn(&Outcomes) -> u64| health.outcomes(&bad.id).values().map(count).sum::<u64>();
+        let total = health.total_outcomes(&bad.id);
         let is_installing = |(key, trial): (DeviceKey, Arc<Trial>)| {
             installing_since(&trial, || Some(health.device(&bad.product, &key)?.at), patience).is_some()
         };
-        total(|it| it.running) > 0
-            && (total(|it| it.attempted) > ROLLBACK_SAMPLE_MAX as u64
+        total.running > 0
+            && (total.attempted > ROLLBACK_SAMPLE_MAX as u64
                 || health.attempts(&bad.id).take(ROLLBACK_SAMPLE_MAX).any(is_installing))
     }
 
@@ -233,11 +233,10 @@ impl<'a> InProgress<'a> {
         if recent.is_empty() {
             return false;
         }
-        let total = |id: &ReleaseId, count: fn(&Outcomes) -> u64| health.outcomes(id).values().map(count).sum::<u64>();
-        let back = total(&bad.id, |it| it.succeeded).saturating_sub(self.running());
+        let back = health.total_outcomes(&bad.id).succeeded.saturating_sub(self.running());
         let offered: u64 =
             health.offers(&bad.product, target).into_iter().flat_map(|it| it.iter()).map(|(_, devices)| devices).sum();
-        let healthy = back + offered + total(target, |it| it.running);
+        let healthy = back + offered + health.total_outcomes(target).running;
         let had_release = |device: &DeviceKey| {
             health.trial(&bad.id, device).is_some() || health.running_release(&bad.product, device).as_ref() == Some(&bad.id)
         };

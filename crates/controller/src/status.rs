@@ -26,7 +26,6 @@ pub use self::cause::{Cause, Condition, State};
 pub use self::counters::{AwaitedTargets, Counters, Waits};
 use self::restrictions::Restrictions;
 use crate::health::Health;
-use crate::health::totals::add_totals;
 use crate::rollbacks;
 
 /// The inputs of all statuses at one instant. Share one among many rollouts: its first use indexes the catalog's holds.
@@ -236,11 +235,7 @@ impl Statuses {
     fn counts(&self, status: &Status<'_>, counters: Option<&Counters>) -> DeviceCounts {
         let rollout = &status.release.rollout;
         let by_stage = self.health.as_ref().map(|health| health.outcomes(&status.release.id));
-        let total = by_stage.as_ref().map(|by_stage| {
-            let mut total = Outcomes::default();
-            by_stage.values().for_each(|outcomes| add_totals(&mut total, outcomes));
-            total
-        });
+        let total = self.health.as_ref().map(|health| health.total_outcomes(&status.release.id));
         let stage = match counters {
             Some(counters) => Some(counters.stage),
             None if !rollout.evidence.is_empty() => Some(rollout.evidence.stage),

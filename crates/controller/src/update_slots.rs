@@ -150,7 +150,7 @@ fn devices(catalog: &Catalog, health: &Health, ledgers: &Ledgers, latest: &Relea
     let all = health.current_versions(&latest.product).filter(|(runs, _)| runs.is_none_or(is_of_cohort));
     let all = all.map(|(_, devices)| devices).sum::<u64>();
     // Retired devices are no capacity. They have missed their slot on the roster, or never tried the completed release.
-    let attempted = || health.outcomes(&latest.id).values().map(|outcomes| outcomes.attempted).sum::<u64>();
+    let attempted = || health.total_outcomes(&latest.id).attempted;
     let all = if latest.rollout.was_completed {
         let running = health.current_versions(&latest.product).filter(|(runs, _)| *runs == Some(&latest.id)).map(|it| it.1).sum();
         let queued = health.queued(&latest.product, latest.cohort.as_str()).map_or(0, |queue| queue.len() as u64);

@@ -52,11 +52,7 @@ impl Habits {
         let mut ranked: Vec<_> = health.attempted_releases(&product.id).filter_map(rank).collect();
         ranked.sort_unstable_by(|a, b| b.cmp(a));
         let earlier = ranked.into_iter().map(|(.., id)| id).take(HISTORY_RELEASES_MAX);
-        let history = earlier.map(|id| {
-            let mut total = Outcomes::default();
-            health.outcomes(id).values().for_each(|outcomes| add_totals(&mut total, outcomes));
-            (id.clone(), total, install_time(health, id, INSTALL_PERCENTILE))
-        });
+        let history = earlier.map(|id| (id.clone(), health.total_outcomes(id), install_time(health, id, INSTALL_PERCENTILE)));
         let measured = health.check_interval(&product.id);
         let (check_interval, attributes) = (measured.or(product.poll_interval), sliced_attributes(health, product));
         let reports_progress = health.attempted_releases(&product.id).any(|id| {

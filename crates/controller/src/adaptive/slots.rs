@@ -60,12 +60,12 @@ impl<'a> Slots<'a> {
     /// The change of the roster that is due, if any.
     pub(crate) fn step(&self) -> Option<StepAction> {
         // Their offer was recorded after they lost their slot. They need it back to retry.
-        let returning = self.ledger.leases().queue(Slot::Returning).map(|(_, key)| key).filter(|key| self.may_rejoin(key));
+        let returning = self.ledger.leases.queue(Slot::Returning).map(|(_, key)| key).filter(|key| self.may_rejoin(key));
         let returning = batch::keys(returning);
         if !returning.is_empty() {
             return Some(self.admit(returning));
         }
-        let expired = self.ledger.leases().queue(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key);
+        let expired = self.ledger.leases.queue(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key);
         let expired = if self.claimants().next().is_some() { batch::keys(expired) } else { BTreeSet::new() };
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
@@ -114,7 +114,7 @@ impl<'a> Slots<'a> {
         let own_bake = self.view.rollout().bake_ends_at(None, own_bake).map_or(own_bake, |end| end.since(self.now));
         let left = targets.saturating_sub(admitted.started());
         let serial = self.max_unavailable().map(|limit| pace.serial_update().times(left.div_ceil(limit)));
-        let soaking = self.ledger.ages().of_last(admitted.soaking, self.now);
+        let soaking = self.ledger.ages.of_last(admitted.soaking, self.now);
         let growth = Growth { slots: self.allowance()?, factor: proven.factor, targets }.duration(pace, admitted, soaking)?;
         // The stage bakes while it grows.
         let remaining = bakes.fold(growth.max(serial.unwrap_or_default()).max(own_bake), Span::plus);
@@ -166,14 +166,14 @@ impl<'a> Slots<'a> {
     }
 
     fn has_lease(&self) -> bool {
-        self.ledger.leases().next_expiry().is_some() || self.reserved_until().is_some()
+        self.ledger.leases.next_expiry().is_some() || self.reserved_until().is_some()
     }
 
     /// Until when the slots of dismissed canaries stay empty. One may have got its offer just before, and would exceed the limit.
     fn reserved_until(&self) -> Option<Timestamp> {
         let Population { admitted, inherited, .. } = self.population;
         self.ledger.rules().learned().filter(|_| admitted.proven == inherited.proven)?;
-        self.ledger.leases().next_confirmation()
+        self.ledger.leases.next_confirmation()
     }
 
     /// Whether more offers may come to the stage, or to one of its cells.
@@ -195,7 +195,7 @@ impl<'a> Slots<'a> {
     pub(crate) fn edges(&self) -> impl Iterator<Item = Timestamp> {
         let domains = self.view.rollout().cells.keys().map(|domain| self.absent_at(Some(domain)));
         [
-            self.ledger.leases().next_expiry(),
+            self.ledger.leases.next_expiry(),
             self.reserved_until(),
             self.top_up_at(),
             self.absent_at(None),
@@ -258,7 +258,7 @@ impl<'a> Slots<'a> {
         if rollout.dismissed.len() < slots || !self.prefers_present() {
             return None;
         }
-        let (since, _) = self.ledger.leases().queue(Slot::Dismissed).nth(slots - 1)?;
+        let (since, _) = self.ledger.leases.queue(Slot::Dismissed).nth(slots - 1)?;
         Some(since.plus(self.ledger.rules().period().times(PRESENCE_PERIODS)).plus(PRESENCE_LAG).max(self.absent_at(None)?))
     }
 
@@ -302,7 +302,7 @@ impl<'a> Slots<'a> {
             }
             Exposure::Percent { basis: Basis::Hash, .. } => {
                 let has_waited = admitted.waiting == 0 || self.top_up_at().is_some_and(|at| at <= self.now);
-                u64::from(has_waited && admitted.started() == 0 && self.ledger.leases().queue(Slot::Leased).next().is_none())
+                u64::from(has_waited && admitted.started() == 0 && self.ledger.leases.queue(Slot::Leased).next().is_none())
             }
             Exposure::All | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => 0,
         }
@@ -420,7 +420,7 @@ impl<'a> Slots<'a> {
     /// The leases beyond `max_unavailable`: while no device updates, as many as absent devices have wasted. A few at a time, it would take
     /// ever longer to try the rest, because leases grow with the stage's age. Update slots still limit those that turn out to be online.
     fn spare_leases(&self) -> u64 {
-        let (admitted, last_success) = (&self.population.admitted, self.ledger.ages().last_installed());
+        let (admitted, last_success) = (&self.population.admitted, self.ledger.ages.last_installed());
         let is_quiet = last_success.is_none_or(|at| at.plus(self.ledger.rules().period()) <= self.now);
         if is_quiet && admitted.in_progress + admitted.retrying == 0 { self.ledger.summary().absent.admitted.total() } else { 0 }
     }

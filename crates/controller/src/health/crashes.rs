@@ -57,11 +57,7 @@ impl CrashComparison {
         let Some(runs) = runs else { return };
         let group = group_of(product, facts);
         let releases = self.running.entry(group.clone()).or_default();
-        let devices = releases.entry(runs.clone()).or_default();
-        *devices = if is_present { *devices + 1 } else { devices.saturating_sub(1) };
-        if *devices == 0 {
-            releases.remove(runs);
-        }
+        crate::bucket::count(releases, runs.clone(), is_present);
         if releases.is_empty() {
             self.running.remove(&group);
         }

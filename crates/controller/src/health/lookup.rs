@@ -30,17 +30,13 @@ impl Health {
     /// Whether [`Self::clear`] would remove a failure or a crash.
     #[must_use]
     pub fn can_clear(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        let own = self.trials.iter().filter(|(_, trials)| trials.product == *product && trials.bundle == *bundle);
-        let mut trials = own.filter_map(|(release, _)| self.trial(release, device));
-        trials.any(|trial| trial.failures.len() + trial.crashes.len() > 0)
+        self.attempts_at_bundle(product, device, bundle).any(|(_, trial)| trial.failures.len() + trial.crashes.len() > 0)
     }
 
     /// Whether the device's last attempt at this bundle failed and has not been cleared.
     #[must_use]
     pub fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        let own = self.trials.iter().filter(|(_, trials)| trials.product == *product && trials.bundle == *bundle);
-        let mut trials = own.filter_map(|(release, _)| self.trial(release, device));
-        trials.any(|trial| trial.outcomes.last().is_some_and(|outcome| outcome.ending.is_failure()))
+        self.attempts_at_bundle(product, device, bundle).any(|(_, trial)| trial.has_failed())
     }
 }
 

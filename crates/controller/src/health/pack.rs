@@ -84,32 +84,27 @@ pack_as!(BundleId => String, Self::to_string, |it| Self::new(&it).ok());
 pack_as!(DeviceKey => String, Self::to_string, |it| Self::new(&it).ok());
 pack_as!([String; 2] => (String, String), |it| it.clone().into(), |it| Some(it.into()));
 
-impl<A: Pack, B: Pack> Pack for (A, B) {
-    fn pack(&self, out: &mut Vec<u8>) {
-        self.0.pack(out);
-        self.1.pack(out);
-    }
+macro_rules! pack_tuple {
+    ($($index:tt: $type:ident),+) => {
+        impl<$($type: Pack),+> Pack for ($($type),+) {
+            fn pack(&self, out: &mut Vec<u8>) {
+                $(self.$index.pack(out);)+
+            }
 
-    fn unpack(bytes: &mut &[u8]) -> Option<Self> {
-        Some((A::unpack(bytes)?, B::unpack(bytes)?))
-    }
+            fn unpack(bytes: &mut &[u8]) -> Option<Self> {
+                Some(($($type::unpack(bytes)?),+))
+            }
+        }
+    };
 }
 
-impl<A: Pack, B: Pack, C: Pack> Pack for (A, B, C) {
-    fn pack(&self, out: &mut Vec<u8>) {
-        self.0.pack(out);
-        self.1.pack(out);
-        self.2.pack(out);
-    }
-
-    fn unpack(bytes: &mut &[u8]) -> Option<Self> {
-        Some((A::unpack(bytes)?, B::unpack(bytes)?, C::unpack(bytes)?))
-    }
-}
+pack_tuple!(0: A, 1: B);
+pack_tuple!(0: A, 1: B, 2: C);
 
 impl<T: Pack> Pack for Option<T> {
     fn pack(&self, out: &mut Vec<u8>) {
-        pack_items(self.iter(), out);
+        usize::from(self.is_some()).pack(out);
+        self.iter().for_each(|item| item.pack(out));
     }
 
     fn unpack(bytes: &mut &[u8]) -> Option<Self> {
@@ -117,53 +112,25 @@ impl<T: Pack> Pack for Option<T> {
     }
 }
 
-impl<T: Pack> Pack for Vec<T> {
-    fn pack(&self, out: &mut Vec<u8>) {
-        pack_items(self.iter(), out);
-    }
-
-    fn unpack(bytes: &mut &[u8]) -> Option<Self> {
-        unpack_items::<T, _>(bytes)
-    }
-}
-
-impl<T: Pack + Ord + Clone> Pack for OrdSet<T> {
-    fn pack(&self, out: &mut Vec<u8>) {
-        self.len().pack(out);
-        self.iter().for_each(|item| item.pack(out));
-    }
-
-    fn unpack(bytes: &mut &[u8]) -> Option<Self> {
-        unpack_items::<T, _>(bytes)
-    }
-}
-
-macro_rules! pack_map {
-    ($map:ident) => {
-        impl<K: Pack + Ord + Clone, V: Pack + Clone> Pack for $map<K, V> {
+/// Packs a collection with items of this type, each as the parts that the pattern binds.
+macro_rules! pack_collection {
+    ($collection:ident<$($type:ident $(: $bound:ident)?),+>, $item:ty, $parts:pat => $($part:ident),+) => {
+        impl<$($type: Pack + Clone $(+ $bound)?),+> Pack for $collection<$($type),+> {
             fn pack(&self, out: &mut Vec<u8>) {
                 self.len().pack(out);
-                for (key, value) in self {
-                    key.pack(out);
-                    value.pack(out);
+                for $parts in self {
+                    $($part.pack(out);)+
                 }
             }
 
             fn unpack(bytes: &mut &[u8]) -> Option<Self> {
-                unpack_items::<(K, V), _>(bytes)
+                (0..u64::unpack(bytes)?).map(|_| <$item>::unpack(bytes)).collect()
             }
         }
     };
 }
 
-pack_map!(OrdMap);
-pack_map!(BTreeMap);
-
-fn pack_items<'a, T: Pack + 'a>(items: impl ExactSizeIterator<Item = &'a T>, out: &mut Vec<u8>) {
-    items.len().pack(out);
-    items.for_each(|item| item.pack(out));
-}
-
-fn unpack_items<T: Pack, C: FromIterator<T>>(bytes: &mut &[u8]) -> Option<C> {
-    (0..u64::unpack(bytes)?).map(|_| T::unpack(bytes)).collect()
-}
+pack_collection!(Vec<T>, T, item => item);
+pack_collection!(OrdSet<T: Ord>, T, item => item);
+pack_collection!(OrdMap<K: Ord, V>, (K, V), (key, value) => key, value);
+pack_collection!(BTreeMap<K: Ord, V>, (K, V), (key, value) => key, value);

@@ -60,7 +60,7 @@ impl Health {
 
     /// Removes all that these devices have reported. With `seen_before`, it keeps the devices that were seen since.
     pub fn remove_devices(&mut self, product: &ProductId, devices: &[DeviceKey], seen_before: Option<Timestamp>, at: Timestamp) {
-        let (releases, mut removed) = (self.releases_of(product), BTreeSet::new());
+        let (releases, mut removed) = (Vec::from_iter(self.attempted_releases(product).cloned()), BTreeSet::new());
         for key in devices {
             let seen = self.device(product, key);
             if seen.as_ref().zip(seen_before).is_some_and(|(seen, cutoff)| seen.at >= cutoff) {
@@ -107,7 +107,7 @@ impl Health {
     /// Removes all evidence of a product, including its totals.
     pub fn remove_product(&mut self, product: &ProductId) {
         let deleted = |release| Finished { release, is_deleted: true };
-        self.forget(&self.releases_of(product).into_iter().map(deleted).collect::<Vec<_>>());
+        self.forget(&self.attempted_releases(product).cloned().map(deleted).collect::<Vec<_>>());
         let table = self.products.remove(product).map(|rows| rows.table);
         table.into_iter().for_each(|table| self.tables.drop_table(table));
         self.ids.remove(table, product);
@@ -122,9 +122,5 @@ impl Health {
         for roll_back in self.roll_backs.clone().iter().filter(|(of, _, key)| of == product && is_removed(key)) {
             self.roll_backs.remove(roll_back);
         }
-    }
-
-    fn releases_of(&self, product: &ProductId) -> Vec<ReleaseId> {
-        self.trials.iter().filter(|(_, trials)| trials.product == *product).map(|(release, _)| release.clone()).collect()
     }
 }

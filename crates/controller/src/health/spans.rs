@@ -14,10 +14,8 @@ impl Spans {
         if old == new {
             return;
         }
-        if let Some((old, count @ 2..)) = old.and_then(|old| self.0.remove_with_key(&old)) {
-            self.0.insert(old, count - 1);
-        }
-        new.into_iter().for_each(|new| *self.0.entry(new).or_default() += 1);
+        old.into_iter().for_each(|old| _ = crate::bucket::count(&mut self.0, old, false));
+        new.into_iter().for_each(|new| _ = crate::bucket::count(&mut self.0, new, true));
     }
 
     /// The class of the duration that this percentage of all do not exceed; `None` if there are none.

@@ -8,7 +8,7 @@ use tidegate_model::{ReleaseId, Timestamp};
 use super::layered::TableId;
 use super::seen::{OpenAttempt, Phase, Seen};
 use super::trial::Trial;
-use crate::bucket::round_up;
+use crate::bucket::{self, round_up};
 use crate::event::Ending;
 use crate::limits::{SIGHTING_LAG, TALLY_PROGRESS_BUCKET, TALLY_SEEN_BUCKET};
 
@@ -37,11 +37,7 @@ pub(crate) struct Tally(pub(super) OrdMap<Group, u64>);
 
 impl Tally {
     pub(super) fn count(&mut self, group: Group, is_present: bool) {
-        let before = self.0.get(&group).copied().unwrap_or_default();
-        match if is_present { before + 1 } else { before.saturating_sub(1) } {
-            0 => self.0.remove(&group),
-            devices => self.0.insert(group, devices),
-        };
+        bucket::count(&mut self.0, group, is_present);
     }
 
     pub(super) fn is_empty(&self) -> bool {

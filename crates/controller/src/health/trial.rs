@@ -188,6 +188,10 @@ impl Trial {
         Some(self.outcomes.first().filter(|first| !first.ending.is_failure())?.ingested.at.since(self.began_at?))
     }
 
+    pub(crate) fn has_failed(&self) -> bool {
+        self.outcomes.last().is_some_and(|last| last.ending.is_failure())
+    }
+
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }

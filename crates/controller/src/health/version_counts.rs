@@ -88,13 +88,7 @@ impl VersionCounts {
 
     fn add(&mut self, product: &ProductId, runs: Option<&ReleaseId>, is_more: bool, hour: u32) {
         let running = (product.clone(), runs.cloned());
-        let before = self.now.get(&running).copied().unwrap_or_default();
-        let devices = if is_more { before + 1 } else { before.saturating_sub(1) };
-        if devices == 0 {
-            self.now.remove(&running);
-        } else {
-            self.now.insert(running.clone(), devices);
-        }
+        let devices = crate::bucket::count(&mut self.now, running.clone(), is_more);
         self.past.insert((running, hour), devices);
     }
 

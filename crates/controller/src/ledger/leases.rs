@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{DeviceKey, Span, Timestamp};
 
 use super::Change;
-use super::entry::{Slices, Traits};
+use super::candidates::Details;
 use crate::health::index::min_key;
 use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
 
@@ -22,22 +22,13 @@ pub(crate) enum Slot {
     Returning,
 }
 
-/// A dismissed device that could use a slot now.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Turn {
-    pub(super) slices: Slices,
-    pub(super) traits: Traits,
-    /// Whether it has checked since the stage opened.
-    pub(super) is_present: bool,
-}
-
 /// A queue of devices for each state: by the end of their lease, or by the time at which they entered the state.
 #[derive(Clone, Debug)]
 pub(crate) struct Leases {
     by_device: BTreeMap<DeviceKey, (Slot, Timestamp)>,
     queues: BTreeSet<(Slot, Timestamp, DeviceKey)>,
-    /// All turns by the time of dismissal, and those of present devices.
-    turns: [BTreeMap<(Timestamp, DeviceKey), Turn>; 2],
+    /// The dismissed devices that could use a slot now, by the time of dismissal: all, and the present ones.
+    turns: [BTreeMap<(Timestamp, DeviceKey), Details>; 2],
     pub(super) now: Timestamp,
 }
 
@@ -55,7 +46,7 @@ impl Leases {
     pub(super) fn apply(
         &mut self,
         key: &DeviceKey,
-        slot: Option<(Slot, Option<Turn>)>,
+        slot: Option<(Slot, Option<Details>)>,
         change: Change,
         (opened_at, period): (Timestamp, Span),
     ) {
@@ -88,7 +79,7 @@ impl Leases {
         self.queue_from(slot, Timestamp::from_millis(0))
     }
 
-    pub(super) fn turns(&self, only_present: bool) -> impl Iterator<Item = (&DeviceKey, &Turn)> {
+    pub(super) fn turns(&self, only_present: bool) -> impl Iterator<Item = (&DeviceKey, &Details)> {
         self.turns[usize::from(only_present)].iter().map(|((_, key), turn)| (key, turn))
     }
 

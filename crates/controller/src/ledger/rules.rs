@@ -19,7 +19,7 @@ use tidegate_model::{
     Selector, Span, Stage, Timestamp, cadence, continuous, pacing, update_slots, waitlist,
 };
 
-use super::candidates::{Candidate, Details, Rank};
+use super::candidates::{Candidate, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
 use super::leases::Slot;
 use crate::adaptive::{End, Habit, Learned, Timing};
@@ -326,9 +326,7 @@ impl Rules {
         let position = self.salt?.position(key.as_str());
         let is_unregistered = record.is_none() && self.limiting_records != LimitingRecords::None;
         let rank = Rank { is_unregistered, is_new: !row.is_dismissed, position, key: key.clone() };
-        let (expires_at, slices) = (self.inactive_at(&row.known), self.slices_of(row, labels));
-        let traits = self.traits_of(row, labels);
-        Some(Candidate { rank, expires_at, details: Details { slices, traits, is_present: self.is_present(row) } })
+        Some(Candidate { rank, expires_at: self.inactive_at(&row.known), details: self.details_of(row, labels) })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {

@@ -8,8 +8,9 @@ use crate::bucket::end_of;
 use crate::contact::Contact;
 use crate::event::Ending;
 use crate::health::trial::Trial;
+use crate::ledger::candidates::Details;
 use crate::ledger::entry::{Entry, Group, Labels, Period, Slices, State, Traits};
-use crate::ledger::leases::{Slot, Turn};
+use crate::ledger::leases::Slot;
 use crate::limits::MODEL_ATTRIBUTE;
 
 impl Rules {
@@ -146,15 +147,14 @@ impl Rules {
     }
 
     /// The state of the device's slot, and its turn if it could use another.
-    pub(in crate::ledger) fn lease(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<(Slot, Option<Turn>)> {
+    pub(in crate::ledger) fn lease(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<(Slot, Option<Details>)> {
         let slot = self.slot(row)?;
         let has_turn = slot == Slot::Dismissed && !row.is_blocked();
-        let turn = || Turn {
-            slices: self.slices_of(row, labels),
-            traits: self.traits_of(row, labels),
-            is_present: self.is_present(row),
-        };
-        Some((slot, has_turn.then(turn)))
+        Some((slot, has_turn.then(|| self.details_of(row, labels))))
+    }
+
+    pub(super) fn details_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Details {
+        Details { slices: self.slices_of(row, labels), traits: self.traits_of(row, labels), is_present: self.is_present(row) }
     }
 
     /// The device's state, if its slot may be reassigned or has been.

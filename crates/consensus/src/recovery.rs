@@ -14,7 +14,7 @@ use std::time::Duration;
 use tidegate_platform::{BootTime, Clock, Freshness};
 use tidegate_store::LogState;
 
-/// The recovery state since startup. Cheap to clone.
+/// The recovery state since startup.
 pub(crate) struct Recovery {
     clock: Arc<dyn Clock>,
     freshness: Freshness,

@@ -373,26 +373,6 @@ impl<Rt: Runtime> Core<Rt> {
         let bytes = self.snapshots.store().latest().map_or(0, |meta| meta.bytes);
         SnapshotStatus { bytes, is_sending: Arc::strong_count(&self.peers.snapshot_senders) > 1 }
     }
-
-    fn counters(&self) -> Counters {
-        let t = &self.counters;
-        Counters {
-            proposals: t.proposals.get(),
-            proposals_unknown: t.proposals_unknown.get(),
-            proposals_refused: t.proposals_refused.get(),
-            entries_applied: t.entries_applied.get(),
-            batches_published: t.batches_published.get(),
-            snapshots_built: t.snapshots_built.get(),
-            snapshots_installed: t.snapshots_installed.get(),
-            read_rounds: t.read_rounds.get(),
-            reads_confirmed: t.reads_confirmed.get(),
-            probes_ok: t.probes_ok.get(),
-            probes_failed: t.probes_failed.get(),
-            freshness_dropped: self.freshness.dropped_count(),
-            leader_changes: t.leader_changes.get(),
-            peer_calls_refused: self.gate.refused_count(),
-        }
-    }
 }
 
 impl<Rt: Runtime> Shared<Rt> {
@@ -489,7 +469,23 @@ impl<Rt: Runtime> Port for Shared<Rt> {
     }
 
     fn counters(&self) -> Counters {
-        self.0.counters()
+        let t = &self.0.counters;
+        Counters {
+            proposals: t.proposals.get(),
+            proposals_unknown: t.proposals_unknown.get(),
+            proposals_refused: t.proposals_refused.get(),
+            entries_applied: t.entries_applied.get(),
+            batches_published: t.batches_published.get(),
+            snapshots_built: t.snapshots_built.get(),
+            snapshots_installed: t.snapshots_installed.get(),
+            read_rounds: t.read_rounds.get(),
+            reads_confirmed: t.reads_confirmed.get(),
+            probes_ok: t.probes_ok.get(),
+            probes_failed: t.probes_failed.get(),
+            freshness_dropped: self.0.freshness.dropped_count(),
+            leader_changes: t.leader_changes.get(),
+            peer_calls_refused: self.0.gate.refused_count(),
+        }
     }
 
     fn leadership(&self) -> watch::Receiver<Leadership> {

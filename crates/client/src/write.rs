@@ -141,14 +141,7 @@ impl Client {
             request_id: request_id.to_string(),
         };
         let response = self.call(Kind::Write(request_id), &message, rpc!(RolloutServiceClient::transition_rollout_state)).await?;
-        let state = match response.state() {
-            types::RolloutState::Unspecified => None,
-            types::RolloutState::Draft => Some(RolloutState::Draft),
-            types::RolloutState::Active => Some(RolloutState::Active),
-            types::RolloutState::Paused => Some(RolloutState::Paused),
-            types::RolloutState::RolledBack => Some(RolloutState::RolledBack),
-            types::RolloutState::Completed => Some(RolloutState::Completed),
-        };
+        let state = RolloutState::ALL.into_iter().find(|state| types::RolloutState::from(*state) == response.state());
         Ok(Moved {
             version: response.version,
             state,

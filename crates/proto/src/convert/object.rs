@@ -14,9 +14,8 @@ mod release;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Attestation, AttestationKind, Bundle, BundleId, Cohort, CohortId, Created, Device, DeviceKey, Exclusion, ExclusionId, Hold,
-    HoldId, Object, ObjectKind, ObjectRef, Override, OverrideId, Policy, Principal, Product, ProductId, Release, ReleaseId,
-    ReleaseSpec, Stored, StoredBody,
+    AttestationKind, BundleId, CohortId, Created, DeviceKey, ExclusionId, HoldId, Object, ObjectKind, ObjectRef, OverrideId,
+    Principal, ProductId, ReleaseId, ReleaseSpec, Stored,
 };
 use wire::object::Body;
 use wire::object_ref::Kind as RefKind;
@@ -42,54 +41,36 @@ pub fn object_kind(kind: i32) -> Result<ObjectKind, Malformed> {
     ObjectKind::read("kind", kind)
 }
 
-impl From<&Object> for wire::Object {
-    fn from(value: &Object) -> Self {
-        let Created { config_version, seq } = value.created();
-        let body = match value {
-            Object::Product(stored) => Body::Product((&stored.body).into()),
-            Object::Cohort(stored) => Body::Cohort((&stored.body).into()),
-            Object::Bundle(stored) => Body::Bundle((&stored.body).into()),
-            Object::Release(stored) => Body::Release((&stored.body).into()),
-            Object::Policy(stored) => Body::Policy((&stored.body).into()),
-            Object::Device(stored) => Body::Device((&stored.body).into()),
-            Object::Hold(stored) => Body::Hold((&stored.body).into()),
-            Object::Override(stored) => Body::Override((&stored.body).into()),
-            Object::Exclusion(stored) => Body::Exclusion((&stored.body).into()),
-            Object::Attestation(stored) => Body::Attestation((&stored.body).into()),
-        };
-        Self { version: value.version(), created: Some(wire::Created { config_version, seq }), body: Some(body) }
-    }
-}
-
-impl TryFrom<wire::Object> for Object {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Object) -> Result<Self, Malformed> {
-        let version = value.version;
-        let wire::Created { config_version, seq } = must("created", value.created)?;
-        let created = Created { config_version, seq };
-        match alternative("body", value.body)? {
-            Body::Product(body) => object::<Product, _>(version, created, "product", body),
-            Body::Cohort(body) => object::<Cohort, _>(version, created, "cohort", body),
-            Body::Bundle(body) => object::<Bundle, _>(version, created, "bundle", body),
-            Body::Release(body) => object::<Release, _>(version, created, "release", body),
-            Body::Policy(body) => object::<Policy, _>(version, created, "policy", body),
-            Body::Device(body) => object::<Device, _>(version, created, "device", body),
-            Body::Hold(body) => object::<Hold, _>(version, created, "hold", body),
-            Body::Override(body) => object::<Override, _>(version, created, "override", body),
-            Body::Exclusion(body) => object::<Exclusion, _>(version, created, "exclusion", body),
-            Body::Attestation(body) => object::<Attestation, _>(version, created, "attestation", body),
+/// Converts objects of all kinds. The string is the body's field name in errors.
+macro_rules! objects {
+    ($($kind:ident($field:literal),)*) => {
+        impl From<&Object> for wire::Object {
+            fn from(value: &Object) -> Self {
+                let Created { config_version, seq } = value.created();
+                let body = match value {
+                    $(Object::$kind(stored) => Body::$kind((&stored.body).into()),)*
+                };
+                Self { version: value.version(), created: Some(wire::Created { config_version, seq }), body: Some(body) }
+            }
         }
-    }
+
+        impl TryFrom<wire::Object> for Object {
+            type Error = Malformed;
+
+            fn try_from(value: wire::Object) -> Result<Self, Malformed> {
+                let wire::Created { config_version, seq } = must("created", value.created)?;
+                let (version, created) = (value.version, Created { config_version, seq });
+                Ok(match alternative("body", value.body)? {
+                    $(Body::$kind(body) => Self::$kind(Arc::new(Stored { version, created, body: inner($field, body)? })),)*
+                })
+            }
+        }
+    };
 }
 
-fn object<T: StoredBody + TryFrom<W, Error = Malformed>, W>(
-    version: u64,
-    created: Created,
-    field: &str,
-    body: W,
-) -> Result<Object, Malformed> {
-    Ok(T::into_object(Arc::new(Stored { version, created, body: inner(field, body)? })))
+objects! {
+    Product("product"), Cohort("cohort"), Bundle("bundle"), Release("release"), Policy("policy"), Device("device"),
+    Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"),
 }
 
 oneof! {

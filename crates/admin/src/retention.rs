@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use tidegate_machine::retention::Kept;
 use tidegate_machine::settings::RETENTION;
 use tidegate_model::{
-    Catalog, Command, ObjectRef, ProductId, PruneReleases, Release, ReleaseId, RetentionChange, RetentionRule, Span,
+    Catalog, Command, ObjectRef, ProductId, PruneReleases, Release, ReleaseId, RetentionChange, RetentionRule, Span, version_of,
 };
-use tidegate_planning::graph;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
 
@@ -90,7 +89,7 @@ fn select(catalog: &Catalog, product: &ProductId, names: &[String]) -> Result<BT
     let (wanted, mut found, mut selected) =
         (BTreeSet::from_iter(names.iter().map(String::as_str)), BTreeSet::new(), BTreeSet::new());
     for release in catalog.releases().values().map(|stored| &stored.body).filter(|it| it.product == *product && it.linked) {
-        let own = [Some(release.id.as_str()), graph::version_of(catalog, release).map(|version| version.as_str())];
+        let own = [Some(release.id.as_str()), version_of(catalog, release).map(|version| version.as_str())];
         for name in own.into_iter().flatten().filter(|name| wanted.contains(name)) {
             found.insert(name);
             selected.insert(release.id.clone());
@@ -114,7 +113,7 @@ fn release_out(catalog: &Catalog, release: &Release, kept: Option<Kept>) -> admi
     let mut out = admin::PrunedRelease::default();
     let files = catalog.bundles().get(&release.bundle).into_iter().flat_map(|bundle| &bundle.body.artifacts);
     (out.release, out.cohort) = (release.id.to_string(), release.cohort.to_string());
-    out.version = graph::version_of(catalog, release).map(ToString::to_string).unwrap_or_default();
+    out.version = version_of(catalog, release).map(ToString::to_string).unwrap_or_default();
     out.kept = kept.map_or("", Kept::as_str).to_owned();
     out.file_bytes = files.filter(|file| file.is_hosted()).fold(0, |sum, file| file.size.saturating_add(sum));
     out

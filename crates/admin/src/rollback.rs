@@ -5,9 +5,8 @@ use tidegate_eligibility::{Snapshot, compile};
 use tidegate_events::{Downgrade, SignedDowngrades};
 use tidegate_model::{
     CohortId, Command, IdentityMode, ObjectRef, ProductId, ReleaseId, Rollback, RollbackSettings, RollbackSettingsChange,
-    RolloutState, Span,
+    RolloutState, Span, version_of,
 };
-use tidegate_planning::graph;
 use tidegate_planning::rollback::{self, Options, Selection};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{DryRun, RequestError, Result};
@@ -44,7 +43,7 @@ impl Admin {
             (release.id.to_string(), release.cohort.to_string(), plan.notices);
         match &plan.way_back {
             Ok(way) => {
-                let version = catalog.releases().get(&way.target).and_then(|target| graph::version_of(catalog, &target.body));
+                let version = catalog.releases().get(&way.target).and_then(|target| version_of(catalog, &target.body));
                 (response.target, response.target_version) = (Some(way.target.to_string()), version.map(ToString::to_string));
                 response.releases = way.releases.iter().map(ToString::to_string).collect();
                 let others = way.releases.iter().skip(1).filter_map(|id| catalog.releases().get(id)).map(|stored| &stored.body);

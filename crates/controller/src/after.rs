@@ -55,23 +55,19 @@ pub(crate) fn followers(catalog: &Catalog, release: &Release) -> Vec<StepAction>
 }
 
 /// True if the release is newer than the follower's latest and has no copy there yet.
-fn lacks(catalog: &Catalog, product: &Product, follower: &CohortId, release: &Release) -> bool {
+fn lacks<'c>(catalog: &'c Catalog, product: &Product, follower: &CohortId, release: &'c Release) -> bool {
     let Ok(copy) = ReleaseId::new(&copy_name(&release.id, follower)) else { return false };
     if catalog.releases().contains_key(&copy) {
         return false;
     }
-    let software = |release: &Release| {
-        let bundle = catalog.bundles().get(&release.bundle)?;
-        Some((release.version.as_ref().or(bundle.body.version.as_ref())?.clone(), bundle.created))
-    };
-    let Some((version, created)) = software(release) else { return false };
+    let software = |it: &'c Release| Some((version_text(catalog, it)?, catalog.bundles().get(&it.bundle)?.created));
+    let Some(newer) = software(release) else { return false };
     let latest = catalog
         .releases()
         .values()
         .map(|stored| &stored.body)
         .find(|other| other.product == release.product && other.cohort == *follower && other.linked && other.next.is_none());
-    let precedes = |own: &str, since| product.scheme().precedes((own, since), (version.as_str(), created));
-    latest.is_none_or(|latest| software(latest).is_some_and(|(own, since)| precedes(own.as_str(), since)))
+    latest.is_none_or(|latest| software(latest).is_some_and(|own| product.scheme().precedes(own, newer)))
 }
 
 /// The version of the software: the release's own, else its bundle's.
@@ -81,5 +77,5 @@ pub(crate) fn version_of(catalog: &Catalog, product: &Product, release: &Release
 
 /// The same as it is written.
 pub(crate) fn version_text<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c str> {
-    Some(release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref())?.as_str())
+    Some(tidegate_model::version_of(catalog, release)?.as_str())
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tidegate_eligibility::Reason;
 use tidegate_eligibility::targets::Restriction;
-use tidegate_model::{Catalog, Exposure, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Stored, Timestamp};
+use tidegate_model::{Catalog, Exposure, Hold, HoldKind, HoldScope, Release, Selector, StepAction, Stored, Timestamp, stage_of};
 
 use crate::grace::Outage;
 use crate::hold_origin::HoldOrigin;
@@ -33,8 +33,7 @@ fn has_gate(catalog: &Catalog, release: &Release) -> bool {
 
 /// Whether the current stage has a gate, and the selector matches all that the stage or the rules of the cohort select.
 fn covers_gated_stage(catalog: &Catalog, selector: &Selector, release: &Release) -> bool {
-    let stage =
-        catalog.policies().get(&release.id).and_then(|policy| policy.body.stages.get(release.rollout.stage_index as usize));
+    let stage = stage_of(catalog, release);
     let is_default =
         catalog.products().get(&release.product).is_some_and(|it| it.body.default_cohort.as_ref() == Some(&release.cohort));
     let cohort = catalog.cohorts().get(&(release.product.clone(), release.cohort.clone())).filter(|_| !is_default);

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use tidegate_model::{
     Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
-    Stored, Timestamp, continuous, pacing, waitlist,
+    Stored, Timestamp, continuous, pacing, policy_of, waitlist,
 };
 
 /// A release with its effective policy.
@@ -21,9 +21,7 @@ impl<'a> RolloutView<'a> {
     /// The rollout of a release, with its own policy or the implicit one.
     #[must_use]
     pub fn of(catalog: &'a Catalog, stored: &'a Stored<Release>) -> Self {
-        let own = catalog.policies().get(&stored.body.id).map(|policy| Cow::Borrowed(&policy.body));
-        let policy = own.unwrap_or_else(|| Cow::Owned(Policy::implicit(stored.body.id.clone())));
-        Self { stored, policy, opened: OnceLock::new() }
+        Self { stored, policy: policy_of(catalog, &stored.body.id), opened: OnceLock::new() }
     }
 
     /// The release.

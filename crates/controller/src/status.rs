@@ -18,7 +18,7 @@ use std::sync::{Arc, OnceLock};
 use tidegate_machine::{SubStatus, Trust, rollback, sub_status};
 use tidegate_model::{
     Catalog, Command, DeviceKey, Held, ObjectRef, Outcomes, Policy, Proposal, Release, ReleaseId, RolloutState, Stage,
-    StageState, Timestamp, withdrawal,
+    StageState, Timestamp, policy_of, withdrawal,
 };
 
 pub use self::action::Action;
@@ -140,7 +140,6 @@ impl Statuses {
     /// The status of a release's rollout. `counters` are the leader's, if it has any.
     #[must_use]
     pub fn of<'a>(&'a self, release: &'a Release, counters: Option<&Counters>) -> Status<'a> {
-        let own = self.catalog.policies().get(&release.id).map(|stored| Cow::Borrowed(&stored.body));
         let is_active = release.rollout.state == RolloutState::Active;
         let has_passed = release.rollout.stage_state == StageState::Passed;
         let name = ObjectRef::Release(release.id.clone());
@@ -150,7 +149,7 @@ impl Statuses {
         let needs_rollback = open.is_empty() && release.rollout.revert_to.is_none();
         let mut status = Status {
             release,
-            policy: own.unwrap_or_else(|| Cow::Owned(Policy::implicit(release.id.clone()))),
+            policy: policy_of(&self.catalog, &release.id),
             conditions: Vec::new(),
             counts: DeviceCounts::default(),
             held: counters

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use tidegate_controller::{Event, EventKind, Health};
 use tidegate_gateway::UNNAMED_RELEASE;
-use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId};
+use tidegate_model::{Catalog, DeviceKey, ProductId, ReleaseId, version_of};
 
 /// Resolves the events of one log entry, in order.
 #[derive(Default)]
@@ -24,10 +24,7 @@ impl UnnamedReleases {
         }
         let (device, guess) = ((event.product.clone(), event.device.clone()), event.release.clone());
         let attempt = self.attempts.get(&device).cloned().or_else(|| health.current_attempt(&event.product, &event.device));
-        let version = |release: &ReleaseId| {
-            let release = &catalog.releases().get(release)?.body;
-            release.version.as_ref().or(catalog.bundles().get(&release.bundle)?.body.version.as_ref())
-        };
+        let version = |release: &ReleaseId| version_of(catalog, &catalog.releases().get(release)?.body);
         let release = match event.kind {
             // A download begins right after the offer.
             EventKind::Downloading => guess.or(attempt),

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use tidegate_check::ceil_ms;
 use tidegate_model::{
-    Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, Rollout, RolloutState, Stage, Stored, Timestamp, pacing,
+    Catalog, Outcomes, Policy, Ppm, ProductId, Release, Rollout, RolloutState, Stage, Stored, Timestamp, pacing, policy_of,
 };
 use tidegate_platform::BootTime;
 
@@ -137,8 +137,7 @@ fn rollouts(source: &dyn SnapshotSource, catalog: &Catalog, now: Timestamp) -> (
 }
 
 fn line(source: &dyn SnapshotSource, catalog: &Catalog, release: &Release, now: Timestamp) -> RolloutLine {
-    let policy = catalog.policies().get(&release.id).map(|stored| stored.body.clone());
-    let policy = policy.unwrap_or_else(|| Policy::implicit(ReleaseId::clone(&release.id)));
+    let policy = policy_of(catalog, &release.id);
     let rollout = &release.rollout;
     let is_running = matches!(rollout.state, RolloutState::Active | RolloutState::Paused);
     let stage = usize::try_from(rollout.stage_index).ok().and_then(|index| policy.stages.get(index)).filter(|_| is_running);

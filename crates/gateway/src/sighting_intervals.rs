@@ -9,7 +9,9 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use tidegate_eligibility::limits::POLL_INTERVAL_DEFAULT;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::presence::Tracking;
-use tidegate_model::{Catalog, Product, ProductId, Release, Span, cadence, continuous, waitlist, withdrawal};
+use tidegate_model::{
+    Catalog, Product, ProductId, Release, Span, cadence, continuous, stage_of, version_of, waitlist, withdrawal,
+};
 
 use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
 
@@ -83,8 +85,7 @@ impl SightingIntervals {
         }
         for release in releases() {
             let Some(product) = products.get_mut(&release.product) else { continue };
-            let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
-            let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
+            let version = version_of(catalog, release).map(|version| Name::Version(version.as_str()));
             let contact = withdrawal::contact_interval(catalog, release).into_iter().chain(soak_interval(catalog, release)).min();
             let is_gated = continuous::is_on(catalog, release);
             let with_metrics = tidegate_model::metrics::soak(catalog, release).filter(|_| is_gated);
@@ -127,8 +128,7 @@ fn soak_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
 }
 
 fn install_interval(catalog: &Catalog, release: &Release) -> Option<Span> {
-    let stage = catalog.policies().get(&release.id)?.body.stages.get(release.rollout.stage_index as usize)?;
-    stage.gate.as_ref()?.deadline.map(cadence::log_interval)
+    stage_of(catalog, release)?.gate.as_ref()?.deadline.map(cadence::log_interval)
 }
 
 fn source(snapshot: &Snapshot) -> (u64, u64) {

@@ -7,7 +7,7 @@ use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::{
     Bundle, BundleId, BundleState, Catalog, Command, HoldScope, InstallMode, ObjectKind, ObjectRef, ProductId, Release,
-    ReleaseId, Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, named_enum, waitlist,
+    ReleaseId, Requirement, RolloutState, Scheme, Transition, Urgency, Verb, continuous, full_files, named_enum, waitlist,
 };
 
 use crate::index::Index;
@@ -217,7 +217,7 @@ impl<'a> Pruning<'a> {
     fn replaces(self, later: &Release, release: &Release) -> bool {
         let Some((new, old)) = self.bundle(later).zip(self.bundle(release)) else { return false };
         let allows = |wide: &Requirement, narrow: &Requirement| wide == narrow || *wide == Requirement::default();
-        let platforms = |bundle: &'a Bundle| bundle.artifacts.iter().filter(|it| it.base_sha256.is_none()).map(|it| &it.platform);
+        let platforms = |bundle: &'a Bundle| full_files(&bundle.artifacts).map(|it| &it.platform);
         let names = [ObjectRef::Release(later.id.clone()), ObjectRef::Bundle(later.bundle.clone())];
         let is_held = names.iter().flat_map(|name| self.index.users(name)).any(|user| match user {
             ObjectRef::Hold(id) => self.catalog.holds().get(id).is_some_and(|hold| !hold.body.is_automatic_backoff()),

@@ -6,7 +6,7 @@ use thiserror::Error;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_eligibility::{copies, copies_of_paused};
 use tidegate_model::withdrawal::{self, Withdrawal};
-use tidegate_model::{BundleState, Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version};
+use tidegate_model::{Catalog, CohortId, Command, Exposure, Release, ReleaseId, RolloutState, Version, is_recalled, version_of};
 
 /// Where a rollback should lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,9 +98,8 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         return Err(Refusal::Suspect(id.clone()));
     }
     if !history.is_available(target) && !is_suspect {
-        let is_recalled = catalog.bundles().get(&target.bundle).is_some_and(|it| it.body.state == BundleState::Recalled);
         let is_withdrawn = target.rollout.state == RolloutState::RolledBack && !withdrawal::is_superseded_healthy(target);
-        let is_permanent = is_recalled || is_withdrawn || target.dead_end;
+        let is_permanent = is_recalled(catalog, &target.bundle) || is_withdrawn || target.dead_end;
         let stopped = if target.rollout.gate_failed { Refusal::Failing } else { Refusal::Stopped };
         return Err(if is_permanent { Refusal::Unavailable(id.clone()) } else { stopped(id.clone()) });
     }
@@ -251,7 +250,6 @@ impl<'c> History<'c> {
     }
 
     fn version(&self, release: &Release) -> Option<Version> {
-        let text = release.version.as_ref().or_else(|| self.catalog.bundles().get(&release.bundle)?.body.version.as_ref())?;
-        self.catalog.products().get(&release.product)?.body.scheme().version(text.as_str())
+        self.catalog.products().get(&release.product)?.body.scheme().version(version_of(self.catalog, release)?.as_str())
     }
 }

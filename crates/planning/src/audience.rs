@@ -5,9 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_controller::KnownDevice;
 use tidegate_eligibility::Membership;
 use tidegate_eligibility::targets::{Targeting, Targets};
-use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState};
-
-use crate::graph;
+use tidegate_model::{Catalog, CatalogChange, ObjectRef, Policy, ProductId, Release, ReleaseId, RolloutState, policy_of};
 
 /// The targets of the running rollouts that a change writes, or may unblock.
 pub struct Audience {
@@ -28,7 +26,7 @@ impl Audience {
                 it.rollout.state == RolloutState::Active && tidegate_model::continuous::has_stages(after, it) && !it.disabled
             })
             .filter(|it| products.contains(&it.product) && (unblocks || is_written(&it.id)))
-            .map(|it| (it.clone(), graph::policy(after, &it.id), Targets::under(after, it, std::iter::empty())));
+            .map(|it| (it.clone(), policy_of(after, &it.id).into_owned(), Targets::under(after, it, std::iter::empty())));
         Self { after: after.clone(), rollouts: rollouts.collect() }
     }
 

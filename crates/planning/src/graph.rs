@@ -9,8 +9,8 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_machine::stages::is_unconstrained;
 use tidegate_model::hardware::parameter;
 use tidegate_model::{
-    Artifact, Bundle, BundleState, Catalog, CohortId, Created, Policy, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme,
-    Stored, Timestamp, VersionText, board,
+    Artifact, Bundle, BundleState, Catalog, CohortId, Created, Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Stored,
+    Timestamp, VersionText, board, is_recalled, policy_of, version_of,
 };
 
 use crate::release::Target;
@@ -24,20 +24,10 @@ pub fn published<'c>(catalog: &'c Catalog, target: &Target) -> Vec<&'c Release> 
     releases.filter(|release| release.linked && release.product == target.product && release.cohort == target.cohort).collect()
 }
 
-/// Whether the bundle of a release is recalled.
-pub fn is_recalled(catalog: &Catalog, release: &Release) -> bool {
-    catalog.bundles().get(&release.bundle).is_some_and(|bundle| bundle.body.state == BundleState::Recalled)
-}
-
 /// Whether a release has a higher version, so that its devices do not take `version`.
 pub fn is_above(catalog: &Catalog, scheme: Scheme, release: &Release, version: &VersionText) -> bool {
     let parse = |text: &VersionText| scheme.version(text.as_str());
     parse(version).zip(version_of(catalog, release).and_then(parse)).is_some_and(|(new, own)| new.is_below(&own))
-}
-
-/// The version of a release, or else that of its bundle.
-pub fn version_of<'c>(catalog: &'c Catalog, release: &'c Release) -> Option<&'c VersionText> {
-    release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref())
 }
 
 /// The releases above `version` that are recalled or about to be `superseded`, but not withdrawn. Their devices stay on them.
@@ -48,16 +38,11 @@ pub fn abandoned_above<'c>(
     superseded: Option<&Release>,
 ) -> Vec<&'c Release> {
     let mut releases = published(catalog, target);
-    releases.retain(|release| is_recalled(catalog, release) || superseded.is_some_and(|other| other.id == release.id));
+    releases.retain(|release| is_recalled(catalog, &release.bundle) || superseded.is_some_and(|other| other.id == release.id));
     releases.retain(|release| {
         release.rollout.state != RolloutState::RolledBack && is_above(catalog, target.scheme, release, version)
     });
     releases
-}
-
-/// The policy of a release, or the implicit one.
-pub fn policy(catalog: &Catalog, release: &ReleaseId) -> Policy {
-    catalog.policies().get(release).map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone())
 }
 
 /// The latest release of the target cohort.
@@ -67,7 +52,7 @@ pub fn latest<'c>(catalog: &'c Catalog, target: &Target) -> Option<&'c Release> 
 
 /// The latest release of the target cohort, if it still limits its rollout. A new one must supersede it.
 pub fn constrained_latest<'c>(catalog: &'c Catalog, target: &Target, now: Timestamp) -> Option<&'c Release> {
-    latest(catalog, target).filter(|latest| !is_unconstrained(latest, &policy(catalog, &latest.id), now))
+    latest(catalog, target).filter(|latest| !is_unconstrained(latest, &policy_of(catalog, &latest.id), now))
 }
 
 /// The release with the lowest version above `version` that is not withdrawn, recalled or `superseded`. If `version` became the latest
@@ -148,7 +133,7 @@ pub fn published_later<'c>(
 /// The published releases that are not withdrawn, recalled or `superseded`.
 fn live<'c>(catalog: &'c Catalog, target: &Target, superseded: Option<&Release>) -> impl Iterator<Item = &'c Release> + use<'c> {
     let mut releases = published(catalog, target);
-    releases.retain(|it| it.rollout.state != RolloutState::RolledBack && !is_recalled(catalog, it));
+    releases.retain(|it| it.rollout.state != RolloutState::RolledBack && !is_recalled(catalog, &it.bundle));
     releases.retain(|it| superseded.is_none_or(|other| other.id != it.id));
     releases.into_iter()
 }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use tidegate_machine::ReasonCode;
 use tidegate_model::{
-    BundleId, BundleState, Catalog, Command, Delete, DeviceKey, Document, Exposure, Invalid, ObjectBody as _, Override,
-    OverrideId, OverrideSpec, OverrideTarget, Policy, Release, ReleaseId, RolloutState, Selector, Spec, Stage, StageState,
-    Stored, Transition, Verb, VersionText, pacing,
+    BundleId, Catalog, Command, Delete, DeviceKey, Document, Exposure, Invalid, ObjectBody as _, Override, OverrideId,
+    OverrideSpec, OverrideTarget, Policy, Release, ReleaseId, RolloutState, Selector, Spec, Stage, StageState, Stored,
+    Transition, Verb, VersionText, is_recalled, pacing,
 };
 
 use crate::graph;
@@ -40,8 +40,7 @@ pub fn plan(
 ) -> Result<Plan, Invalid> {
     let id = ReleaseId::new(bundle.as_str())?;
     let existing = catalog.releases().get(&id).map(|stored| &stored.body).filter(|release| release.linked);
-    let is_recalled = catalog.bundles().get(bundle).is_some_and(|stored| stored.body.state == BundleState::Recalled);
-    if let Some(stop) = existing.and_then(stop).or(is_recalled.then_some("is recalled")) {
+    if let Some(stop) = existing.and_then(stop).or(is_recalled(catalog, bundle).then_some("is recalled")) {
         return Err(Invalid::new("version", version.as_str(), format!("{stop} and cannot be deployed")));
     }
     let by_release = match existing {

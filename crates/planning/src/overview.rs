@@ -5,10 +5,10 @@ mod placement;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Artifact, Catalog, CohortId, Release, RolloutState, board};
+use tidegate_model::{Artifact, Catalog, CohortId, Release, RolloutState, board, version_of};
 
 pub use self::placement::Placement;
-use crate::{graph, plural};
+use crate::plural;
 
 /// The releases of one version in one cohort: one, or those of the boards that are in the same state.
 pub struct Line<'c> {
@@ -37,7 +37,7 @@ pub fn lines<'c, S: Ord>(
         let (devices, is_open) = (devices(release), matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));
         if devices > 0 || is_open || release.next.is_none() {
             let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
-            let version = graph::version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
+            let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
             let line = lines.entry((cohort, version, state(release))).or_insert(Line {
                 cohort,
                 version,

@@ -3,19 +3,19 @@
 use tidegate_machine::promotion::first_gate;
 use tidegate_model::{
     Catalog, CohortId, InstallMode, Invalid, ProductId, Release, ReleaseId, RolloutState, Span, Stage, StageState, Verb, board,
-    environment, withdrawal,
+    environment, full_files, policy_of, version_of, withdrawal,
 };
 
 use crate::deployment::NewRelease;
-use crate::{graph, staging, time_based};
+use crate::{staging, time_based};
 
 /// The request that gives the releases of one version to `to`: a cohort, or attributes such as `env=prod`.
 pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<NewRelease, Invalid> {
     let healthy = Vec::from_iter(releases.iter().filter(|release| is_promotable(release)));
-    let version = healthy.first().and_then(|first| Some((first, graph::version_of(catalog, first)?)));
+    let version = healthy.first().and_then(|first| Some((first, version_of(catalog, first)?)));
     let (first, version) = version.ok_or_else(|| Invalid::new("version", "", "has no release that is on offer"))?;
     let bundles = healthy.iter().filter_map(|release| catalog.bundles().get(&release.bundle));
-    let files = bundles.flat_map(|bundle| &bundle.body.artifacts).filter(|file| file.base_sha256.is_none()).cloned().collect();
+    let files = bundles.flat_map(|bundle| full_files(&bundle.body.artifacts)).cloned().collect();
     let mut wanted = NewRelease::new(first.product.clone(), version.as_str(), files);
     (wanted.notes, wanted.ask) = (first.notes.clone(), matches!(first.install_mode, InstallMode::Ask { .. }));
     if to.contains('=') {
@@ -27,7 +27,7 @@ pub fn deployment(catalog: &Catalog, releases: &[&Release], to: &str) -> Result<
         target(catalog, &first.product, to).or_else(|| catalog.products().get(&first.product)?.body.default_cohort.as_ref());
     let cohort = cohort.and_then(|id| catalog.cohorts().get(&(first.product.clone(), id.clone())));
     if cohort.and_then(|cohort| environment::default_policy(catalog, cohort)).is_none() {
-        keep_precautions(&graph::policy(catalog, &first.id).stages, &mut wanted);
+        keep_precautions(&policy_of(catalog, &first.id).stages, &mut wanted);
     }
     Ok(wanted)
 }
@@ -71,7 +71,7 @@ pub fn is_suspect(release: &Release) -> bool {
 
 /// Whether it has gates, and has not passed them.
 pub fn is_unproven(catalog: &Catalog, release: &Release) -> bool {
-    let is_gated = first_gate(&graph::policy(catalog, &release.id).stages).is_some();
+    let is_gated = first_gate(&policy_of(catalog, &release.id).stages).is_some();
     is_gated && !release.rollout.was_completed && release.rollout.stage_state != StageState::Passed
 }
 
@@ -81,7 +81,7 @@ pub fn is_targeted(catalog: &Catalog, release: &Release) -> bool {
         environment::parent(catalog, &release.product, cohort).is_some()
             && board::split(catalog, &release.product, cohort).is_none()
     };
-    let is_selective = graph::policy(catalog, &release.id).stages.last().is_some_and(|last| !last.selector.is_everybody());
+    let is_selective = policy_of(catalog, &release.id).stages.last().is_some_and(|last| !last.selector.is_everybody());
     is_split_off(&release.cohort) || is_selective && !release.rollout.was_completed
 }
 
@@ -92,7 +92,7 @@ pub fn to_all(catalog: &Catalog, release: &Release, environment: Option<&str>) -
     let Some(rule) = environment.map(environment::rule).filter(|rule| rules != std::slice::from_ref(rule)) else {
         return Ok(vec![Verb::Complete]);
     };
-    let stages = graph::policy(catalog, &release.id).stages;
+    let stages = &policy_of(catalog, &release.id).stages;
     let last = stages.iter().rposition(|stage| rule.covers(&stage.selector)).unwrap_or(0);
     let opened = stages.get(release.rollout.stage_index as usize + 1..=last).unwrap_or_default();
     if let Some(other) = opened.iter().find(|stage| !rule.covers(&stage.selector)) {

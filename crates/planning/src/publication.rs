@@ -9,7 +9,7 @@ use tidegate_machine::promotion::first_gate;
 use tidegate_machine::rollback::last_healthy;
 use tidegate_model::{
     BundleId, BundleState, Catalog, Cohort, CohortId, Command, Exposure, ObjectRef, OverrideId, Policy, ProductId, Release,
-    ReleaseId, RolloutState, Spec, StageState, Trigger, Updater, Urgency, Verb, pacing,
+    ReleaseId, RolloutState, Spec, StageState, Trigger, Updater, Urgency, Verb, pacing, stage_of, version_of,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -242,7 +242,7 @@ fn of_release(catalog: &Catalog, release: &Release) -> Option<Vec<Warning>> {
         if is_gated(catalog, release) { ungated_followers(catalog, release) } else { vec![Warning::NotGated(id.clone())] };
     warnings.extend((release.urgency != Urgency::Normal && is_gated(catalog, release)).then(|| Warning::SkipsStages(id.clone())));
     warnings.extend(offer_gaps(catalog, release));
-    let version = graph::version_of(catalog, release).filter(|_| release.next.is_none());
+    let version = version_of(catalog, release).filter(|_| release.next.is_none());
     let higher = version.and_then(|version| graph::higher(catalog, &target, version, None));
     warnings.extend(higher.map(|higher| Warning::BelowHigher(id.clone(), higher.id.clone())));
     let is_stopped = |other: &&Release| other.rollout.gate_failed || tidegate_controller::is_held_for_silence(other);
@@ -294,9 +294,8 @@ fn unpaced_resume(before: &Catalog, id: &ReleaseId) -> Option<Warning> {
 }
 
 fn skipped_gate(before: &Catalog, release: &ReleaseId) -> Option<Subject> {
-    let rollout = &before.releases().get(release)?.body.rollout;
-    let stage = before.policies().get(release)?.body.stages.get(rollout.stage_index as usize)?;
-    (stage.is_adaptive() && rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
+    let body = &before.releases().get(release)?.body;
+    (stage_of(before, body)?.is_adaptive() && body.rollout.evidence.is_empty()).then(|| Subject::Skipped(release.clone()))
 }
 
 /// How many stages have not passed, if the last has an adaptive gate that would decide by itself.

@@ -11,7 +11,7 @@ use tidegate_machine::settings::EXPOSURE_RULES;
 use tidegate_model::continuous::successors;
 use tidegate_model::{
     Catalog, CohortId, Command, HoldKind, HoldScope, Invalid, Ppm, ProductId, Release, ReleaseId, Rollback, RolloutState, Stage,
-    Transition, Updater, Verb, environment,
+    Transition, Updater, Verb, environment, policy_of, version_of,
 };
 
 use crate::graph;
@@ -174,7 +174,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
         );
         notices.extend(plan.passed_over.iter().map(|id| {
             let instead = match catalog.releases().get(id).map(|other| &other.body) {
-                Some(other) if tidegate_model::continuous::is_overtaken(other, &graph::policy(catalog, id)) => {
+                Some(other) if tidegate_model::continuous::is_overtaken(other, &policy_of(catalog, id)) => {
                     match (other.rollout.state, other.rollout.held()) {
                         (RolloutState::Active, Some(_)) => "; its rollout is held, but the devices that it has admitted still install it",
                         (RolloutState::Active, None) => "; its rollout continues, so more devices install it",
@@ -224,7 +224,7 @@ pub fn plan(catalog: &Catalog, release: &Release, options: &Options, cluster_ver
 }
 
 fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool {
-    let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
+    let (rule, policy) = (environment::rule(environment), policy_of(catalog, &release.id));
     let parent =
         tidegate_model::board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
     let cohort = catalog.cohorts().get(&(release.product.clone(), parent.clone()));
@@ -234,7 +234,7 @@ fn is_only_for(catalog: &Catalog, release: &Release, environment: &str) -> bool 
 
 /// Whether the release's last stage is only for this environment, or all that it has reached so far are.
 fn was_widened_to(catalog: &Catalog, release: &Release, environment: &str) -> bool {
-    let (rule, policy) = (environment::rule(environment), graph::policy(catalog, &release.id));
+    let (rule, policy) = (environment::rule(environment), policy_of(catalog, &release.id));
     let is_for_it = |stage: &Stage| rule.covers(&stage.selector);
     let mut reached = policy.stages.iter().take(release.rollout.stage_index as usize + 1);
     !release.rollout.was_completed && (policy.stages.last().is_some_and(is_for_it) || reached.all(is_for_it))
@@ -249,7 +249,7 @@ fn target_named(catalog: &Catalog, release: &Release, text: &str) -> Result<Rele
 
 fn is_named(catalog: &Catalog, release: &Release, text: &str) -> bool {
     let scheme = catalog.products().get(&release.product).map(|product| product.body.scheme()).unwrap_or_default();
-    release.id.as_str() == text || graph::version_of(catalog, release).is_some_and(|own| scheme.is_same(own.as_str(), text))
+    release.id.as_str() == text || version_of(catalog, release).is_some_and(|own| scheme.is_same(own.as_str(), text))
 }
 
 fn is_follower(catalog: &Catalog, release: &Release) -> bool {

@@ -5,9 +5,7 @@ use std::iter::once;
 use tidegate_eligibility::counts_as_required;
 use tidegate_eligibility::targets::can_revert_to;
 use tidegate_model::continuous::successors;
-use tidegate_model::{Catalog, Release, RolloutState, Scheme, Version, VersionText};
-
-use crate::graph;
+use tidegate_model::{Catalog, Release, RolloutState, Scheme, Version, VersionText, version_of};
 
 /// Versions whose upgrade path is followed. Those that a later release accepts directly do not count.
 const VERSIONS_MAX: usize = 64;
@@ -27,7 +25,7 @@ pub(crate) fn stranded_version(catalog: &Catalog, recalled: &Release) -> Option<
         releases.filter(|it| it.linked && (&it.product, &it.cohort) == (&recalled.product, &recalled.cohort))
     };
     let of_releases = cohort().filter_map(|it| {
-        let text = graph::version_of(catalog, it)?;
+        let text = version_of(catalog, it)?;
         Some((text.clone(), scheme.version(text.as_str())?, &catalog.releases().get(it.next.as_ref()?)?.body))
     });
     let lowest = LOWEST_VERSIONS.into_iter().find_map(|text| {
@@ -75,7 +73,7 @@ impl Paths<'_> {
     }
 
     fn version_of(&self, release: &Release) -> Option<Version> {
-        self.scheme.version(graph::version_of(self.catalog, release)?.as_str())
+        self.scheme.version(version_of(self.catalog, release)?.as_str())
     }
 }
 

@@ -8,7 +8,7 @@ use tidegate_machine::stages::{current_stage, last_stage_has_passed};
 use tidegate_model::{
     Artifact, Basis, Catalog, Cohort, CohortId, DefaultPolicy, Exposure, Feature, HoldScope, Invalid, Policy, Ppm, Product,
     Release, ReleaseId, ReleaseSpec, RolloutState, Scheme, Selector, Spec, Stage, Timestamp, VersionText, board, continuous,
-    environment,
+    environment, is_recalled, policy_of,
 };
 
 use crate::graph;
@@ -51,7 +51,7 @@ pub fn environment(
     let name = name.filter(|name| cohorts().all(|cohort| cohort.id != *name))?;
     let source = cohorts().find(|cohort| cohort.id == default.cohort)?;
     let latest = graph::constrained_latest(catalog, default, now)?;
-    let policy = graph::policy(catalog, &latest.id);
+    let policy = policy_of(catalog, &latest.id);
     let is_finished = latest.rollout.state == RolloutState::Active && last_stage_has_passed(latest, &policy, now);
     let is_own_rollout = !is_finished && current_stage(latest, &policy).is_some_and(|stage| rule.covers(&stage.selector));
     let exists = catalog.releases().contains_key(&default.release_id(version).ok()?);
@@ -165,14 +165,14 @@ fn offered_to(
     fits: impl Fn(&Release) -> bool,
 ) -> Vec<Release> {
     let is_limited = |release: &Release| {
-        let policy = graph::policy(catalog, &release.id);
+        let policy = policy_of(catalog, &release.id);
         let mut passed = release.rollout.passed.iter().zip(&policy.stages);
         (constrained.is_some_and(|latest| release.id == latest.id) || continuous::is_overtaken(release, &policy))
             && !passed
                 .any(|(passed, stage)| stage.selector.covers(rule) && passed.exposure.is_everybody(None, Timestamp::default()))
     };
     let candidate = |release: &Release| Release {
-        disabled: release.disabled || graph::is_recalled(catalog, release) || is_limited(release) || !fits(release),
+        disabled: release.disabled || is_recalled(catalog, &release.bundle) || is_limited(release) || !fits(release),
         ..release.clone()
     };
     let releases: Vec<Release> = graph::published(catalog, target).into_iter().map(candidate).collect();

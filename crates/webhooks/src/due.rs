@@ -3,7 +3,7 @@
 use tidegate_controller::status::Statuses;
 use tidegate_events::Page;
 use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
-use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp};
+use tidegate_model::{CatalogChange, DeviceKey, Object, ObjectRef, Release, Timestamp, stage_of};
 use tidegate_proto::admin::v1::EventFilter;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
@@ -111,9 +111,7 @@ impl Dispatcher {
 
     fn stage_of(&self, release: &Release) -> String {
         let published = self.replica.snapshots.load();
-        let policy = published.state.catalog().policies().get(&release.id);
-        let index = usize::try_from(release.rollout.stage_index).unwrap_or(usize::MAX);
-        policy.and_then(|policy| policy.body.stages.get(index)).map(|stage| stage.name.clone()).unwrap_or_default()
+        stage_of(published.state.catalog(), release).map(|stage| stage.name.clone()).unwrap_or_default()
     }
 
     /// The latest failure report among recent events, of a device that has not succeeded since.

@@ -2,8 +2,7 @@
 
 use tidegate_admin::{Admin, Caller};
 use tidegate_machine::limits::BATCH_MAX;
-use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, Transition, Verb, board};
-use tidegate_planning::graph;
+use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, Transition, Verb, board, version_of};
 use tidegate_planning::rollback::{self, Options, boards};
 use tidegate_replica::{RequestError, Result};
 
@@ -35,7 +34,7 @@ impl<'c> Version<'c> {
             return Err(RequestError::field("release", id.as_str(), "is in a cohort whose boards have no releases of their own"));
         }
         let cohort = board::split(catalog, product, cohort).map_or(cohort, |(parent, _)| parent);
-        let version = graph::version_of(catalog, release).map_or(id.as_str(), |version| version.as_str());
+        let version = version_of(catalog, release).map_or(id.as_str(), |version| version.as_str());
         Ok(Self {
             releases,
             name: format!("{product} {version} in {cohort}"),

@@ -2,7 +2,7 @@
 
 use tidegate_model::{
     Bundle, BundleState, CellState, CohortId, Command, GraphPlacement, ObjectRef, Ppm, Release, ReleaseId, RolloutState, Spec,
-    Stored, Transition, Verb, VersionScheme,
+    Stored, Transition, Verb, VersionScheme, policy_of,
 };
 use tidegate_planning::deployment::Intent;
 use tidegate_planning::{graph, promotion};
@@ -114,7 +114,7 @@ pub fn recall(cx: &Context<'_>, dialog: &mut Dialog<'_>) -> Result<Option<Plan>>
 
 /// What the controller may do next because of a verb: in words, and as the transition that admits the same devices, if there is one.
 fn consequence(cx: &Context<'_>, release: &Release, verb: &Verb) -> Option<(String, Option<Verb>)> {
-    let (policy, rollout) = (graph::policy(&cx.view.catalog, &release.id), &release.rollout);
+    let (policy, rollout) = (policy_of(&cx.view.catalog, &release.id), &release.rollout);
     let (stage, next_stage) =
         (policy.stages.get(rollout.stage_index as usize)?, policy.stages.get(rollout.stage_index as usize + 1));
     if let Verb::Advance { domain: Some(passed) } = verb {

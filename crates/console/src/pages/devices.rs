@@ -5,8 +5,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use http::StatusCode;
 use tidegate_controller::scans::{DeviceStatus, Hit, Query, SortBy};
 use tidegate_controller::{DeviceFilter, KnownDevice, known_device};
-use tidegate_model::{DeviceKey, ProductId, ReleaseId, pairs};
-use tidegate_planning::graph;
+use tidegate_model::{DeviceKey, ProductId, ReleaseId, pairs, version_of};
 use tidegate_platform::csv;
 use tidegate_replica::{RequestError, Result};
 
@@ -132,7 +131,7 @@ pub async fn export(cx: &Context<'_>) -> Result<Reply> {
                 &hit.error,
             ];
             let release = device.runs.as_ref().and_then(|id| catalog.releases().get(id));
-            let version = release.and_then(|stored| graph::version_of(&catalog, &stored.body)).map(|version| version.as_str());
+            let version = release.and_then(|stored| version_of(&catalog, &stored.body)).map(|version| version.as_str());
             csv::record(&mut out, &[&fields[..columns], &[version.or(device.version.as_deref()).unwrap_or_default()]].concat());
         }
         out

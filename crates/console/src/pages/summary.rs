@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use tidegate_controller::status::{Cause, Counters, State, Status};
 use tidegate_eligibility::Reason;
 use tidegate_machine::lifecycle::{self, Action, Step};
-use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState, pacing};
-use tidegate_planning::{RolloutView, graph, promotion};
+use tidegate_model::{CellState, DeviceKey, ProductId, Release, ReleaseId, RolloutState, is_recalled, pacing};
+use tidegate_planning::{RolloutView, promotion};
 
 use crate::context::Context;
 use crate::params::link;
@@ -97,7 +97,7 @@ pub fn widen_button(cx: &Context<'_>, release: &Release) -> Option<Button> {
 
 /// Promote, disable or enable, and recall.
 pub fn release_buttons(cx: &Context<'_>, release: &Release, has_other_cohort: bool) -> Vec<Button> {
-    if !cx.may_write() || graph::is_recalled(&cx.view.catalog, release) {
+    if !cx.may_write() || is_recalled(&cx.view.catalog, &release.bundle) {
         return Vec::new();
     }
     let (id, is_withdrawn) = (release.id.as_str(), release.rollout.state == RolloutState::RolledBack);

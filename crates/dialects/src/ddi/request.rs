@@ -22,7 +22,7 @@ pub fn may_run_another_version(reason: Reason, attributes: &[Fact], device: &Ddi
 pub fn is_version_awaited(catalog: &Catalog, attributes: &[Fact], device: &DdiDevice) -> bool {
     let installed = device.installed.as_ref().and_then(|action| catalog.releases().get(action.release.as_str()));
     installed.map(|stored| &stored.body).is_some_and(|release| {
-        let version = release.version.as_ref().or_else(|| catalog.bundles().get(&release.bundle)?.body.version.as_ref());
+        let version = tidegate_model::version_of(catalog, release);
         waitlist::is_watched(catalog, release)
             || version.is_some_and(|it| Some(bare(it.as_str())) != attribute(attributes, "version").map(bare))
     })

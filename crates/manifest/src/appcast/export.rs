@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_check::{Feed, FeedEntry, named_urls};
 use tidegate_eligibility::{Reason, Snapshot, Stamp};
 use tidegate_model::{
-    Artifact, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText,
+    Artifact, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText, full_files,
 };
 
 use self::write::Item;
@@ -111,7 +111,7 @@ fn versions_by_file<'c>(catalog: &'c Catalog, product: &ProductId) -> BTreeMap<&
     let mut versions = BTreeMap::new();
     for bundle in catalog.bundles().values().map(|stored| &stored.body).filter(|bundle| bundle.product == *product) {
         let Some(version) = &bundle.version else { continue };
-        for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
+        for file in full_files(&bundle.artifacts) {
             versions.entry(file.sha256.as_str()).or_insert(version);
         }
     }

@@ -1,6 +1,6 @@
 //! A version has one bundle, which all cohorts share.
 
-use tidegate_model::{Artifact, Bundle, BundleState, Invalid};
+use tidegate_model::{Artifact, Bundle, BundleState, Invalid, full_files};
 
 use super::{BundleConflict, NewRelease, Notice, Refusal, Request};
 use crate::release;
@@ -57,8 +57,4 @@ fn difference(bundle: &Bundle, file: &Artifact) -> Option<BundleConflict> {
         Some(_) if same().all(|own| own.url != file.url) => Some(BundleConflict::Url),
         Some(_) => (!same().any(is_described)).then(|| BundleConflict::Description { file: file.name.clone() }),
     }
-}
-
-fn full_files(artifacts: &[Artifact]) -> impl Iterator<Item = &Artifact> {
-    artifacts.iter().filter(|file| file.base_sha256.is_none())
 }

@@ -2,12 +2,12 @@
 
 use tidegate_model::{
     Command, Document, GraphPlacement, Invalid, Policy, Release, ReleaseSpec, RolloutState, Selector, Spec, Stage, Stored,
-    Transition, Verb, continuous, waitlist,
+    Transition, Verb, continuous, policy_of, waitlist,
 };
 
 use super::order::Allowed;
 use super::{Action, Count, Notice, Plan, Refusal, Request, bundle, policy, transition};
-use crate::{graph, staging, targeting};
+use crate::{staging, targeting};
 
 pub(super) fn plan(request: &Request<'_>, stored: &Stored<Release>) -> Result<Plan, Refusal> {
     let (Request { wanted, cx, environment, .. }, release @ Release { id, rollout, .. }) = (request, &stored.body);
@@ -53,7 +53,7 @@ fn require_same_release(request: &Request<'_>, release: &Release) -> Result<(), 
 /// Adds stages for the targets if the release lacks them.
 fn add_targets(request: &Request<'_>, stored: &Stored<Release>, plan: &mut Plan) -> Result<(), Refusal> {
     let (catalog, release @ Release { id, rollout, .. }) = (request.cx.catalog, &stored.body);
-    let (current, revision) = (graph::policy(catalog, id), catalog.policies().get(id).map_or(0, |policy| policy.version));
+    let (current, revision) = (policy_of(catalog, id), catalog.policies().get(id).map_or(0, |policy| policy.version));
     let is_limited =
         continuous::has_stages(catalog, release) && !matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack);
     // Without a policy, a draft would go to all devices at once, whatever the request says.

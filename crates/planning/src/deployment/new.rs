@@ -2,7 +2,9 @@
 
 use tidegate_machine::stages::can_continue_behind;
 use tidegate_model::withdrawal::rollback_since;
-use tidegate_model::{Command, Document, Release, RolloutState, Scheme, Spec, StageState, Transition, Verb, Version, continuous};
+use tidegate_model::{
+    Command, Document, Release, RolloutState, Scheme, Spec, StageState, Transition, Verb, Version, continuous, policy_of,
+};
 
 use super::order::{self, Allowed};
 use super::{Action, Notice, Plan, Refusal, Request, bundle, policy};
@@ -27,13 +29,13 @@ pub(super) fn plan(request: &Request<'_>) -> Result<Plan, Refusal> {
     let mut policy = if next.is_some() { None } else { policy::choose(request, &mut plan.notices)? };
     let becomes_latest = !wanted.draft && next.is_none();
     let constrained = graph::constrained_latest(cx.catalog, target, cx.now).filter(|_| !wanted.supersede);
-    let can_continue = |it: &&Release| can_continue_behind(it, &graph::policy(cx.catalog, &it.id), cx.now);
+    let can_continue = |it: &&Release| can_continue_behind(it, &policy_of(cx.catalog, &it.id), cx.now);
     if let Some(latest) = constrained.filter(|latest| becomes_latest && !can_continue(latest)) {
         let is_paused = latest.rollout.state == RolloutState::Paused;
         return Err(Refusal::LatestConstrained { latest: latest.id.clone(), cohort: latest.cohort.clone(), is_paused });
     }
     // A rollout also continues behind a latest release that was withdrawn.
-    let is_overtaken = |it: &&Release| continuous::is_overtaken(it, &graph::policy(cx.catalog, &it.id));
+    let is_overtaken = |it: &&Release| continuous::is_overtaken(it, &policy_of(cx.catalog, &it.id));
     let overtaken = graph::published(cx.catalog, target).into_iter().filter(is_overtaken);
     let behind = constrained.filter(can_continue).or_else(|| overtaken.max_by_key(|it| it.rollout.activated_at));
     if let Some(behind) = behind.filter(|_| next.is_none() && !wanted.supersede) {

@@ -1,7 +1,7 @@
 //! Keeps a lower version from becoming the latest release, where it would strand devices.
 
 use tidegate_machine::stages::is_limited_behind;
-use tidegate_model::{Artifact, ReleaseId, VersionText};
+use tidegate_model::{Artifact, ReleaseId, VersionText, policy_of};
 
 use super::{Action, Context, Notice, Plan, Refusal};
 use crate::graph;
@@ -29,9 +29,8 @@ pub(super) fn place(
     let is_inserted = allowed.insert_unphased && higher.is_some();
     if allowed.supersede && !is_inserted {
         plan.superseded = superseded.map(|release| release.id.clone());
-        let behind = graph::published(cx.catalog, target)
-            .into_iter()
-            .filter(|it| is_limited_behind(it, &graph::policy(cx.catalog, &it.id)));
+        let behind =
+            graph::published(cx.catalog, target).into_iter().filter(|it| is_limited_behind(it, &policy_of(cx.catalog, &it.id)));
         plan.notices.extend(behind.chain(superseded).map(|release| Notice::Supersedes(release.id.clone())));
     }
     let Some(version) = version else { return Ok(None) };

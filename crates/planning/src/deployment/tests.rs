@@ -10,6 +10,7 @@ use tidegate_eligibility::targets::{Targeting, Targets};
 use tidegate_machine::Impact;
 use tidegate_model::{
     Artifact, CatalogChange, DeviceKey, MaxUnavailable, ObjectRef, Ppm, Protocol, ReleaseSpec, Span, Transition, Urgency, Verb,
+    policy_of,
 };
 use tidegate_proto::types::v1 as types;
 
@@ -83,7 +84,7 @@ impl Cluster {
     }
 
     fn stages(&self, release: &str) -> Vec<tidegate_model::Stage> {
-        graph::policy(self.catalog(), &ReleaseId::new(release).unwrap()).stages
+        policy_of(self.catalog(), &ReleaseId::new(release).unwrap()).into_owned().stages
     }
 
     /// Production has finished 2.0.0, and got a cohort of its own for 3.0.0.
@@ -658,7 +659,7 @@ fn a_stage_has_passed_only_if_no_operator_is_known_to_have_skipped_it() {
             };
             cluster.run_at(command, NOW.plus(tidegate_model::Span::from_days(day))).unwrap();
         }
-        let policy = graph::policy(cluster.catalog(), &release);
+        let policy = policy_of(cluster.catalog(), &release);
         [0, 1].map(|index| StageEnd::of(&cluster.catalog().releases()[&release].body, &policy, index))
     };
     assert_eq!(ends_after(&[]), [None, None]);

@@ -4,7 +4,7 @@ use tidegate_machine::promotion::{self, admits_all_at_once};
 use tidegate_machine::settings::{ADAPTIVE_GATES, EXPOSURE_RULES};
 use tidegate_model::{
     Artifact, CohortId, Command, DefaultPolicy, Document, GraphPlacement, Invalid, ObjectRef, Policy, Release, ReleaseId,
-    ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Transition, Verb, VersionText, environment,
+    ReleaseSpec, Scheme, Selector, Span, Spec, Stored, Transition, Verb, VersionText, environment, policy_of,
 };
 
 use super::order::{self, Allowed};
@@ -15,7 +15,7 @@ use crate::{graph, staging, time_based};
 pub(super) fn plan(wanted: &Transition, cx: &Context<'_>) -> Result<Plan, Refusal> {
     let stored = cx.catalog.releases().get(&wanted.release);
     let stored = stored.ok_or_else(|| Refusal::NotFound(ObjectRef::Release(wanted.release.clone())))?;
-    let (source, policy) = (&stored.body, graph::policy(cx.catalog, &wanted.release));
+    let (source, policy) = (&stored.body, policy_of(cx.catalog, &wanted.release));
     let (mut plan, mut step) = (Plan::keep(source), wanted.clone());
     match &wanted.verb {
         &Verb::Publish { supersede, insert_unphased } => {

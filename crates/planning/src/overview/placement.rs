@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_controller::scans::Census;
-use tidegate_model::{Catalog, CohortId, Release, ReleaseId, board};
-
-use crate::graph;
+use tidegate_model::{Catalog, CohortId, Release, ReleaseId, board, version_of};
 
 /// Devices, counted in the cohort that they are in.
 #[derive(Default)]
@@ -19,7 +17,7 @@ pub struct Placement<'c> {
 impl<'c> Placement<'c> {
     /// `releases` are those of the census's product, oldest first. Devices on an unknown release are left out.
     pub fn of(catalog: &'c Catalog, releases: impl Iterator<Item = &'c Release>, census: &'c Census) -> Self {
-        let version = |release: &'c Release| graph::version_of(catalog, release).map_or(release.id.as_str(), |it| it.as_str());
+        let version = |release: &'c Release| version_of(catalog, release).map_or(release.id.as_str(), |it| it.as_str());
         let published = BTreeMap::from_iter(releases.filter(|it| it.linked).map(|it| ((&it.cohort, version(it)), &it.id)));
         let mut placement = Self::default();
         for ((cohort, runs), devices) in census {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, board};
+use tidegate_model::{Catalog, CohortId, Invalid, Release, RolloutState, Stored, board, version_of};
 
 use super::{Selection, is_named};
 use crate::graph;
@@ -10,7 +10,7 @@ use crate::graph;
 /// The releases of all boards that have the version of `release` in its cohort. Empty if boards have no releases of their own there.
 pub fn of_version<'c>(catalog: &'c Catalog, release: &Release) -> Result<Vec<&'c Release>, Invalid> {
     let cohort = board::split(catalog, &release.product, &release.cohort).map_or(&release.cohort, |(parent, _)| parent);
-    let version = graph::version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
+    let version = version_of(catalog, release).map_or(release.id.as_str(), |version| version.as_str());
     let selection = Selection {
         product: release.product.clone(),
         environment: None,
@@ -57,7 +57,7 @@ impl Selection {
             });
         }
         let latest = found.iter().filter(|it| it.body.next.is_none());
-        let latest = latest.filter_map(|it| Some((graph::version_of(catalog, &it.body)?.as_str(), it.created)));
+        let latest = latest.filter_map(|it| Some((version_of(catalog, &it.body)?.as_str(), it.created)));
         let first = graph::first_created(catalog, &found);
         let newest = latest.clone().map(|(version, _)| version).max_by_key(|version| first.get(version));
         let Some(version) = self.version.as_deref().or(newest) else {

@@ -8,10 +8,10 @@ use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
     Artifact, Bundle as Stored, BundleId, BundleState, Command, Document, Hold, ObjectKind, ObjectRef, ProductId, Spec,
-    missing_files,
+    full_files, missing_files,
 };
 
-use super::hosted::{Check, fetch, full_files, nodes};
+use super::hosted::{Check, fetch, nodes};
 use super::release::{require_product, target};
 use super::{apply, bundle_lock, deltas, upload};
 use crate::cli::bundle::{Bundle, Push};
@@ -85,7 +85,7 @@ async fn write(client: &Client, output: Output, bundle: Stored, request: &Reques
 
 /// Bundles are immutable. Checking first avoids a useless upload.
 async fn ensure_same_content(client: &Client, bundle: &Stored) -> Outcome {
-    let files = |bundle: &Stored| full_files(bundle).map(|artifact| artifact.sha256.clone()).collect::<BTreeSet<_>>();
+    let files = |bundle: &Stored| full_files(&bundle.artifacts).map(|artifact| artifact.sha256.clone()).collect::<BTreeSet<_>>();
     if lookup::find(client, &ObjectRef::Bundle(bundle.id.clone()))
         .await?
         .is_none_or(|stored| files(&stored.body) == files(bundle))

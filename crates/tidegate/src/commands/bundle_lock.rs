@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Bundle, Cohort, CohortId, ObjectKind, ObjectRef, ProductId, Release};
+use tidegate_model::{Bundle, Cohort, CohortId, ObjectKind, ObjectRef, ProductId, Release, full_files};
 
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
@@ -54,7 +54,7 @@ fn files(release: &Release, bundle: &Bundle) -> Vec<Value> {
             ("url", text(url)),
         ])
     };
-    let files = super::hosted::full_files(bundle);
+    let files = full_files(&bundle.artifacts);
     let rows: Vec<Value> =
         files.map(|file| row(&file.name, Some(file.size), &file.sha256, file.url.as_deref().unwrap_or_default())).collect();
     if rows.is_empty() { vec![row("", None, "", "")] } else { rows }

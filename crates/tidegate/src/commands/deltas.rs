@@ -11,9 +11,9 @@ use tidegate_delta::Format;
 use tidegate_model::limits::ARTIFACTS_MAX;
 use tidegate_model::platform::Platform;
 use tidegate_model::platform::parameter::BLOCK_MAP_SIZE;
-use tidegate_model::{Artifact, Bundle, BundleState, ObjectRef, PAYLOADS, ProductId, Release, ReleaseId};
+use tidegate_model::{Artifact, Bundle, BundleState, ObjectRef, PAYLOADS, ProductId, Release, ReleaseId, full_files};
 
-use super::hosted::{Check, fetch, full_files, nodes};
+use super::hosted::{Check, fetch, nodes};
 use super::upload;
 use crate::exit::Outcome;
 use crate::local_file::LocalFile;
@@ -30,13 +30,15 @@ const SECOND_FORMAT_PERCENT_MAX: u64 = 90;
 /// Adds deltas to a bundle whose files are uploaded. If the bundle exists with the same files, it keeps its artifacts. A delta is
 /// never a reason to fail: without it, devices download the full file.
 pub async fn add(client: &Client, bundle: &mut Bundle, files: &[LocalFile], count: usize) -> Outcome {
-    let existing = lookup::find(client, &ObjectRef::Bundle(bundle.id.clone())).await?;
-    let existing = existing.filter(|existing| full_files(&existing.body).eq(full_files(bundle)));
+    let existing = lookup::find::<Bundle>(client, &ObjectRef::Bundle(bundle.id.clone())).await?;
+    let existing = existing.filter(|existing| full_files(&existing.body.artifacts).eq(full_files(&bundle.artifacts)));
     if let Some(existing) = &existing {
         *bundle = Bundle { state: bundle.state, ..existing.body.clone() };
     }
     for file in files.iter().filter(|file| BYTES.contains(&file.size)) {
-        let Some(own) = full_files(bundle).find(|own| own.sha256 == hex::encode(file.sha256)).cloned() else { continue };
+        let Some(own) = full_files(&bundle.artifacts).find(|own| own.sha256 == hex::encode(file.sha256)).cloned() else {
+            continue;
+        };
         // Only the agent reads deltas, and the updaters of desktop apps run where it does not.
         let is_for_agent = own.signature.is_none()
             && !matches!(own.target().os, Some("macos" | "windows"))

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use tidegate_client::Client;
 use tidegate_client::admin::v1::GetPayloadRequest;
 use tidegate_client::edge::v1::FetchPieceRequest;
-use tidegate_model::{Artifact, Bundle};
+use tidegate_model::Artifact;
 
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
@@ -28,11 +28,6 @@ pub async fn fetch_piece(client: &Client, piece: [u8; 32], len: u64) -> Outcome<
         request.from = bytes.len() as u64;
     }
     Ok(bytes)
-}
-
-/// The artifacts of a bundle that are not deltas.
-pub(super) fn full_files(bundle: &Bundle) -> impl Iterator<Item = &Artifact> {
-    bundle.artifacts.iter().filter(|artifact| artifact.base_sha256.is_none())
 }
 
 /// How closely a file in a bucket is checked.

@@ -3,9 +3,9 @@
 use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb};
+use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, policy_of};
+use tidegate_planning::plural;
 use tidegate_planning::rollback::{boards, cohorts};
-use tidegate_planning::{graph, plural};
 
 use super::backup::abridged;
 use super::rollout::rollout;
@@ -61,8 +61,7 @@ async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
     rollout(client, output, &Rollout::Pause { on, repeat }).await?;
     let others =
         catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
-    let is_behind =
-        |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &graph::policy(&catalog, &it.id));
+    let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(&catalog, &it.id));
     for Release { id, product, .. } in others.filter(is_behind) {
         note(format!("warning: {id} is still rolling out; to stop it too: tidegate pause {product} --version {id}"));
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_client::Client;
 use tidegate_machine::retention::obsolete_bundles;
-use tidegate_model::{Artifact, Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, Scheme, VersionText};
+use tidegate_model::{Artifact, Bundle, BundleState, ObjectKind, ObjectRef, Product, Release, Scheme, VersionText, full_files};
 use tidegate_planning::graph;
 use tidegate_planning::release::version;
 use tidegate_tuf::{Statement, Target, Targets};
@@ -94,7 +94,7 @@ fn add(targets: &mut Targets, bundle: &Bundle, wanted: &Wanted<'_>, revert_to: B
     }
     let mut statement = Statement { revert_to, ..Statement::new(bundle.product.as_str(), version, wanted.scheme, epoch) };
     statement.sequence = statement.sequence.map(|_| targets.sequence(version, crate::time::now()));
-    for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
+    for file in full_files(&bundle.artifacts) {
         let (path, content) = ((version.to_owned(), file.name.clone()), (file.size, file.sha256.clone()));
         let is_signed = targets.files.get(&path).is_some_and(|signed| (signed.size, &signed.sha256) == (file.size, &file.sha256));
         if !is_signed && !wanted.files.contains(&content) {

@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use tidegate_controller::VersionChange;
-use tidegate_model::{Product, Span, Timestamp};
-use tidegate_planning::graph;
+use tidegate_model::{Product, Span, Timestamp, version_of};
 
 use crate::context::Context;
 use crate::widgets::{TimelineChart, VERSION_TONES};
@@ -33,8 +32,8 @@ pub fn adoption(cx: &Context<'_>, product: &Product) -> Option<TimelineChart> {
     let (mut counts, mut versions) = (BTreeMap::new(), BTreeMap::<_, (_, BTreeMap<_, u64>)>::new());
     for (at, runs, devices) in changes {
         let stored = runs.and_then(|id| catalog.releases().get(id));
-        let name = stored
-            .map_or("Other", |it| graph::version_of(catalog, &it.body).map_or(it.body.id.as_str(), |version| version.as_str()));
+        let name =
+            stored.map_or("Other", |it| version_of(catalog, &it.body).map_or(it.body.id.as_str(), |version| version.as_str()));
         let (_, sums) = versions.entry(name).or_insert_with(|| (stored.map(|it| it.created), BTreeMap::new()));
         let sum = sums.values().next_back().copied().unwrap_or(0) + devices;
         sums.insert(at, sum.saturating_sub(counts.insert(runs, devices).unwrap_or(0)));

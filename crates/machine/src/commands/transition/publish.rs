@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Exposure, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
+use tidegate_model::{Exposure, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger, full_files};
 
 use super::TransitionRequest;
 use crate::commands::{overtaken, stage_change};
@@ -166,7 +166,7 @@ fn warn_of_exclusions(edit: &mut Edit, draft: &Release, policy: &Policy) {
 fn warn_of_protocols(edit: &mut Edit, draft: &Release) {
     let (Some(product), Some(bundle)) = (edit.product(&draft.product), edit.bundle(&draft.bundle)) else { return };
     for protocol in &product.body.protocols {
-        let full = bundle.body.artifacts.iter().filter(|artifact| artifact.base_sha256.is_none());
+        let full = full_files(&bundle.body.artifacts);
         let fewest = full.map(|artifact| protocol.missing(artifact)).min_by_key(Vec::len);
         let missing = fewest.filter(|missing| !missing.is_empty()).map(|missing| missing.join(", "));
         if let Some(missing) = missing {

@@ -13,7 +13,7 @@ use tidegate_machine::settings::FLEET_LIMITS;
 use tidegate_model::limits::FORGOTTEN_DEVICES_MAX;
 use tidegate_model::{
     Catalog, Command, Delete, Device, DeviceKey, DeviceRecord, DeviceState, Digest, Document, HoldId, HoldScope, ObjectBody as _,
-    ObjectRef, Override, OverrideSpec, OverrideTarget, Product, Role, Spec, Stored,
+    ObjectRef, Override, OverrideSpec, OverrideTarget, Product, Role, Spec, Stored, abridged,
 };
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::{RequestError, Result};
@@ -169,10 +169,7 @@ impl Erasure {
 
     /// For the audit log.
     fn action(&self) -> String {
-        let named: Vec<&str> = self.keys.iter().take(AUDIT_NAMES_MAX).map(DeviceKey::as_str).collect();
-        let rest = self.keys.len() - named.len();
-        let more = if rest == 0 { String::new() } else { format!(" and {rest} more") };
-        format!("forget devices of product {}: {}{more}", self.product.id, named.join(", "))
+        format!("forget devices of product {}: {}", self.product.id, abridged(self.keys.iter(), AUDIT_NAMES_MAX))
     }
 }
 

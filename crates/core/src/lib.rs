@@ -3,6 +3,7 @@
 //! Unreleased crates import this crate as `tidegate_model`. A type that is defined here shadows the released one of the same
 //! name, which stays available under [`released`] and converts with `From`. See `docs/adr/0053-rust-api.md`.
 
+mod abridge;
 pub mod cadence;
 pub mod command;
 mod from_released;
@@ -18,6 +19,7 @@ pub mod roster;
 pub use tidegate_model as released;
 pub use tidegate_model::*;
 
+pub use self::abridge::{abridged, abridged_with_comma};
 pub use self::command::{Command, Entry, SettingsChange};
 pub use self::joining::JoinRole;
 pub use self::proposal::Proposal;

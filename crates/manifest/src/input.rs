@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::IgnoredAny;
-use tidegate_model::Invalid;
+use tidegate_model::{Invalid, abridged_with_comma};
 
 use crate::error::ManifestError;
 use crate::tree::{self, Data, Mark, Node};
@@ -76,9 +76,8 @@ pub fn unread(pages: &[Page<'_>]) -> Vec<String> {
 
 /// The warning about these fields, if there are any.
 pub fn not_imported(paths: BTreeSet<String>) -> Option<String> {
-    let more = (paths.len() > limits::ERRORS_MAX).then(|| format!("and {} more", paths.len() - limits::ERRORS_MAX));
-    let named: Vec<String> = paths.into_iter().take(limits::ERRORS_MAX).chain(more).collect();
-    (!named.is_empty()).then(|| format!("fields that are not imported: {}", named.join(", ")))
+    (!paths.is_empty())
+        .then(|| format!("fields that are not imported: {}", abridged_with_comma(paths.iter(), limits::ERRORS_MAX)))
 }
 
 /// A number of bytes, which tools write as `1002` or `1002.0`.

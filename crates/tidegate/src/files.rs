@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use tidegate_manifest::limits::MANIFEST_BYTES_MAX;
 use tidegate_manifest::text::{self, NotText};
 use tidegate_manifest::{Source, tree};
+use tidegate_model::abridged_with_comma;
 
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
@@ -183,9 +184,5 @@ fn names(paths: &[PathBuf]) -> String {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         if path.is_dir() { format!("{name}/") } else { name }
     };
-    let mut names: Vec<_> = paths.iter().take(SKIPPED_NAMES_MAX).map(name).collect();
-    if paths.len() > SKIPPED_NAMES_MAX {
-        names.push(format!("and {} more", paths.len() - SKIPPED_NAMES_MAX));
-    }
-    names.join(", ")
+    abridged_with_comma(paths.iter().map(name), SKIPPED_NAMES_MAX).to_string()
 }

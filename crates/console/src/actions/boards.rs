@@ -2,7 +2,7 @@
 
 use tidegate_admin::{Admin, Caller};
 use tidegate_machine::limits::BATCH_MAX;
-use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, Transition, Verb, board, version_of};
+use tidegate_model::{Catalog, Command, ObjectRef, Release, ReleaseId, Transition, Verb, abridged_with_comma, board, version_of};
 use tidegate_planning::rollback::{self, Options, boards};
 use tidegate_replica::{RequestError, Result};
 
@@ -140,6 +140,5 @@ fn batches(releases: &[&Release], verb: &Verb) -> Vec<Command> {
 }
 
 fn names(releases: &[&Release]) -> String {
-    let rest = (releases.len() > SUMMARY_ROWS).then(|| format!("and {} more", releases.len() - SUMMARY_ROWS));
-    Vec::from_iter(releases.iter().take(SUMMARY_ROWS).map(|release| release.id.to_string()).chain(rest)).join(", ")
+    abridged_with_comma(releases.iter().map(|release| &release.id), SUMMARY_ROWS).to_string()
 }

@@ -6,7 +6,7 @@ use tidegate_model::withdrawal::Withdrawal;
 use tidegate_model::{
     BundleState, CatalogChange, Command, ControllerStep, DeviceState, Document, Entry, FleetLimitOverrides, FleetLimitsChange,
     HoldKind, HoldScope, Object, ObjectRef, Principal, Rollback, RollbackSettings, RollbackSettingsChange, SettingsChange, Spec,
-    StepAction, TokenChange, Transition, Verb,
+    StepAction, TokenChange, Transition, Verb, abridged,
 };
 
 use crate::lifecycle::Action;
@@ -131,11 +131,7 @@ impl Summary<'_> {
     }
 
     fn text(&self) -> String {
-        let clauses = self.verbs.iter().map(|(verb, objects)| {
-            let (named, rest) = objects.split_at(objects.len().min(AUDIT_NAMES_MAX));
-            let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
-            format!("{verb} {}{more}", named.join(", "))
-        });
+        let clauses = self.verbs.iter().map(|(verb, objects)| format!("{verb} {}", abridged(objects.iter(), AUDIT_NAMES_MAX)));
         clauses.collect::<Vec<_>>().join("; ")
     }
 }

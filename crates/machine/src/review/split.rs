@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tidegate_model::withdrawal::{Withdrawal, rollback_since};
 use tidegate_model::{
     Bundle, BundleState, CatalogChange, Command, Delete, Entry, Hold, HoldId, HoldKind, Object, ObjectRef, Ppm, Release,
-    ReleaseId, Rollout, RolloutState, Stored, Verb,
+    ReleaseId, Rollout, RolloutState, Stored, Verb, abridged_with_comma,
 };
 
 use crate::commands::{halt, roll_back};
@@ -164,6 +164,5 @@ pub fn describe_stops(stops: &[CatalogChange]) -> String {
         };
         format!("{} is {state}", change.reference())
     };
-    let more = (stops.len() > AUDIT_NAMES_MAX).then(|| format!("and {} more", stops.len() - AUDIT_NAMES_MAX));
-    stops.iter().take(AUDIT_NAMES_MAX).map(describe).chain(more).collect::<Vec<_>>().join(", ")
+    abridged_with_comma(stops.iter().map(describe), AUDIT_NAMES_MAX).to_string()
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_model::{
-    IdentityMode, LoginRule, Product, ProductId, ProductTrust, Protocol, PublicKey, Repository, Timestamp, TrustTable,
+    IdentityMode, LoginRule, Product, ProductId, ProductTrust, Protocol, PublicKey, Repository, Timestamp, TrustTable, abridged,
 };
 use tidegate_proto::admin::v1::{GetTrustResponse, TokenInfo};
 use tidegate_proto::types::v1::Role;
@@ -114,9 +114,7 @@ pub fn of_review_quorum(response: &GetTrustResponse, tokens: &[TokenInfo], now: 
 
 /// A warning about these products or tokens, if there are any.
 fn naming(names: &[&str], about: &str, found: &str, advice: &str) -> Option<Finding> {
-    let more = if names.len() > NAMES_MAX { format!(" and {} more", names.len() - NAMES_MAX) } else { String::new() };
-    (!names.is_empty())
-        .then(|| Finding::warning(about, format!("{found}: {}{more}", names[..names.len().min(NAMES_MAX)].join(", ")), advice))
+    (!names.is_empty()).then(|| Finding::warning(about, format!("{found}: {}", abridged(names.iter(), NAMES_MAX)), advice))
 }
 
 fn of_tokens(tokens: &[TokenInfo]) -> Option<Finding> {

@@ -79,8 +79,7 @@ pub fn read(path: &Path) -> Outcome<(BackupHeader, State)> {
 
 /// The first items, and how many follow.
 pub fn abridged(items: &[impl Display]) -> String {
-    let named = items.iter().take(NAMED_MAX).map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    if items.len() > NAMED_MAX { format!("{named} and {} more", items.len() - NAMED_MAX) } else { named }
+    tidegate_model::abridged(items.iter(), NAMED_MAX).to_string()
 }
 
 async fn fetch_state(client: &Client, path: &Path, arguments: &Backup) -> Outcome<BackupFile> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tidegate_consensus::{MemberKind, Target};
+use tidegate_consensus::Target;
 use tidegate_keyring::AdminRequest;
 use tidegate_machine::settings::JOINING;
 use tidegate_model::{Digest, OperationStatus, Owner, Principal, Role, TokenGrant, TokenTerms, TrustChange};
@@ -63,7 +63,7 @@ async fn step(replica: &Replica) -> io::Result<()> {
 
 async fn grant(replica: &Replica, request: &AdminRequest, hash: Digest) -> Result<()> {
     let (status, digest) = (replica.consensus.status(), request.digest());
-    let voters = Vec::from_iter(status.members.iter().filter(|it| matches!(it.kind, MemberKind::Voter)).map(|it| it.member.id));
+    let voters = Vec::from_iter(status.voters());
     let ask = |node: u64| async move {
         let (question, deadline) = (question::Kind::AdminRequest(digest.0.to_vec().into()), Instant::now() + PEER_TIMEOUT);
         let response = peer::request(&replica.consensus, Target::Node(node), question, deadline).await;

@@ -122,6 +122,16 @@ impl Status {
     pub fn is_member(&self) -> bool {
         self.members.iter().any(|m| m.member.id == self.node)
     }
+
+    /// The ids of the other members.
+    pub fn peers(&self) -> impl Iterator<Item = u64> {
+        self.members.iter().map(|m| m.member.id).filter(|id| *id != self.node)
+    }
+
+    /// The ids of the voters.
+    pub fn voters(&self) -> impl Iterator<Item = u64> {
+        self.members.iter().filter(|m| m.kind == MemberKind::Voter).map(|m| m.member.id)
+    }
 }
 
 /// What an application needs to schedule its own snapshots.

@@ -89,7 +89,7 @@ impl Events {
     /// Requests the events after a position from each peer, until one has the very next event.
     pub(crate) async fn fetch_from_peers(&self, after: u64) -> Found {
         let status = self.log.status();
-        let peers: Vec<u64> = status.members.iter().map(|line| line.member.id).filter(|node| *node != status.node).collect();
+        let peers: Vec<u64> = status.peers().collect();
         let is_alone = peers.is_empty() && status.is_member();
         let mut found = if is_alone { Found::Nothing } else { Found::Unreachable };
         for node in peers {

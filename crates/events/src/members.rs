@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tidegate_consensus::{ChangeError, Handle, Member, MemberKind, MemberStatus, Target};
+use tidegate_consensus::{ChangeError, Handle, Member, MemberKind, Target};
 use tidegate_proto::peer::v1::{Change, change, question};
 use tidegate_replica::codec::encode_request;
 use tidegate_replica::limits::PEER_TIMEOUT;
@@ -134,16 +134,13 @@ impl Events {
 
     /// Whether the node has a vote in the event log.
     pub fn has_voter(&self, node: u64) -> bool {
-        self.log.status().members.iter().any(|line| line.member.id == node && line.kind == MemberKind::Voter)
+        self.log.status().voters().any(|voter| voter == node)
     }
 
     /// Whether the event log and the cluster have the same voters, ignoring `node`.
     pub fn has_voters_of(&self, cluster: &Handle, node: u64) -> bool {
-        let voters = |members: Vec<MemberStatus>| -> BTreeSet<u64> {
-            let voters = members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
-            voters.filter(|voter| *voter != node).collect()
-        };
-        voters(cluster.status().members) == voters(self.log.status().members)
+        let voters = |group: &Handle| BTreeSet::from_iter(group.status().voters().filter(|voter| *voter != node));
+        voters(cluster) == voters(&self.log)
     }
 
     /// Removes a node that left the cluster at once, while it may still be running and count for the quorum.

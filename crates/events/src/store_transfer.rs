@@ -47,7 +47,7 @@ pub(crate) fn fetch_through(wanted: mpsc::Sender<Wanted>, loading: Arc<Loading>)
 pub(crate) async fn receive(service: Arc<Events>, mut requests: mpsc::Receiver<Wanted>) {
     while let Some(wanted) = requests.recv().await {
         let status = service.replica.consensus.status();
-        let mut peers: Vec<u64> = status.members.iter().map(|line| line.member.id).filter(|node| *node != status.node).collect();
+        let mut peers: Vec<u64> = status.peers().collect();
         // A peer's own store may be damaged, so a retry must not always ask the same one.
         peers.sort_by_cached_key(|_| service.replica.platform.random.u64());
         let mut result = Err(io::Error::other("the cluster has no other node; restore a backup"));

@@ -1,7 +1,6 @@
 //! Finds the nodes that store a file, and rejects a ready bundle whose files are not durable.
 
 use futures_util::future::{BoxFuture, join_all};
-use tidegate_consensus::MemberKind;
 use tidegate_controller::FilePresence;
 use tidegate_model::{BundleState, Command, PAYLOADS, Spec};
 use tidegate_proto::peer::v1::{PayloadQuestion, answer, question};
@@ -47,9 +46,7 @@ impl Precondition for Payloads {
 impl Payloads {
     /// The holders of a file that every voter can serve.
     pub(crate) fn all_voters(&self) -> Holders {
-        let status = self.replica.consensus.status();
-        let voters = status.members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
-        let nodes: Vec<u64> = voters.collect();
+        let nodes: Vec<u64> = self.replica.consensus.status().voters().collect();
         Holders { needed: nodes.len() / 2 + 1, responded: nodes.len(), nodes }
     }
 

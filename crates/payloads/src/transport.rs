@@ -16,7 +16,7 @@ impl Transport {
     /// The other nodes; `None` until this node has joined the group.
     pub(crate) fn peers(&self) -> Option<Vec<u64>> {
         let status = self.0.get()?.status();
-        status.is_member().then(|| status.members.iter().map(|line| line.member.id).filter(|node| *node != status.node).collect())
+        status.is_member().then(|| status.peers().collect())
     }
 
     /// The response of `node`, if it arrives in time.

@@ -42,7 +42,7 @@ async fn fetch(replica: &Replica, gap: Gap) -> Option<Message> {
     if !status.is_member() {
         return None;
     }
-    let peers: Vec<u64> = status.members.iter().map(|member| member.member.id).filter(|id| *id != status.node).collect();
+    let peers: Vec<u64> = status.peers().collect();
     for &node in &peers {
         let request = wire::question::Kind::Rows(wire::RowsQuestion { from_index: gap.from, to_index: gap.to });
         let response = peer::request(&replica.consensus, Target::Node(node), request, Instant::now() + PEER_TIMEOUT).await;

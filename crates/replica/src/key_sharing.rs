@@ -99,7 +99,7 @@ async fn share(replica: &Replica, sent: &mut BTreeMap<u64, Arc<Keys>>) -> Result
         return Ok(true);
     }
     let status = replica.consensus.status();
-    let others = Vec::from_iter(status.members.iter().map(|it| it.member.id).filter(|node| *node != status.node));
+    let others = Vec::from_iter(status.peers());
     sent.retain(|node, confirmed| others.contains(node) && Arc::ptr_eq(confirmed, &keys));
     let keyring = &keys.keyring;
     let send = |node: u64| async move {

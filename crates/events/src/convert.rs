@@ -28,7 +28,7 @@ pub(crate) fn events_in(events: Vec<device::InstallEvent>, at: Timestamp) -> Res
 }
 
 /// Converts an event without checking the ingest limits, which may have been different when it entered the log.
-pub(crate) fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, Invalid> {
+pub fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, Invalid> {
     let invalid = |field: &'static str| move |invalid: Invalid| invalid.at(field);
     let no_kind = |kind: i32| Invalid::new("kind", kind.to_string(), "must be a kind of event");
     Ok(Event {

@@ -81,6 +81,7 @@ mod usage;
 mod verification;
 mod write_path;
 
+pub use convert::read_event;
 pub use downgrades::{Downgrade, SignedDowngrades};
 pub use erasures::Erasures;
 pub use events::Events;

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use tidegate_client::admin::v1::{EventFilter, KnownDevice, RecordedEvent};
 use tidegate_client::{Client, Consistency, DeviceFilter};
-use tidegate_controller::{Event, EventKind, Sighting};
-use tidegate_model::{BundleId, DeviceKey, Object, Policy, ProductId, Release, ReleaseId, Timestamp};
+use tidegate_controller::{Event, Sighting};
+use tidegate_model::{DeviceKey, Object, Policy, ProductId, Release, ReleaseId, Timestamp};
 use tidegate_simulator::{Replay, Stop};
 
 use super::simulate::policy_of;
@@ -63,22 +63,7 @@ async fn events(client: &Client, product: &ProductId, release: &ReleaseId, since
 /// `None` for an event that this build cannot decode.
 fn decode(recorded: RecordedEvent) -> Option<(Timestamp, Event)> {
     let at = Timestamp::from_millis(recorded.taken_in_at_ms);
-    let event = recorded.event?;
-    let kind = EventKind::parse(&event.kind().name())?;
-    let event = Event {
-        event_id: event.event_id,
-        product: ProductId::new(&event.product).ok()?,
-        device: DeviceKey::new(&event.device).ok()?,
-        release: event.release.as_deref().map(ReleaseId::new).transpose().ok()?,
-        bundle: event.bundle.as_deref().map(BundleId::new).transpose().ok()?,
-        version: event.version,
-        kind,
-        at: event.at_ms.map_or(at, Timestamp::from_millis),
-        code: event.code,
-        message: event.message,
-        run_minutes: event.run_minutes,
-    };
-    Some((at, event))
+    Some((at, tidegate_events::read_event(recorded.event?, at).ok()?))
 }
 
 fn sighting(product: &ProductId, device: KnownDevice) -> Option<Sighting> {

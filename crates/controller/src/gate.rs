@@ -108,7 +108,8 @@ fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
 }
 
 /// True if the gate has a limit or a sample, which an empty stage cannot satisfy. `fail_on_new_problem` is neither.
-pub(crate) fn requires_devices(gate: &Gate) -> bool {
+#[must_use]
+pub fn requires_devices(gate: &Gate) -> bool {
     let has_limit = gate.max_failure_share.is_some() || gate.max_failures.is_some() || gate.min_success_share.is_some();
     has_limit || gate.min_sample > 0 || gate.sequential_test.is_some()
 }

@@ -66,7 +66,7 @@ pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use event::{CheckTiming, Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use failure::Failure;
-pub use gate::Verdict;
+pub use gate::{Verdict, requires_devices};
 pub use gate_counts::Counts;
 pub use grace::{Outage, is_any_rollout_gated};
 pub use health::{Attribution, Checks, CrashStats, Finished, Health, VersionChange};

@@ -43,6 +43,11 @@ pub fn summary(catalog: &Catalog, status: &Status<'_>) -> RolloutSummary {
     out
 }
 
+/// Whether one of the conditions of a summary has this cause.
+pub fn has_cause(rollout: &RolloutSummary, cause: Cause) -> bool {
+    rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause))
+}
+
 fn condition(condition: &Condition) -> RolloutCondition {
     let mut out = RolloutCondition::default();
     out.cause = condition.cause.as_str().into();

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{
-    DefaultPolicy, Exposure, Gate, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage, Timestamp,
-};
+use tidegate_controller::requires_devices;
+use tidegate_model::{DefaultPolicy, Exposure, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage, Timestamp};
 
 use crate::RolloutView;
 use crate::staging::template;
@@ -91,10 +90,7 @@ fn gap(protocol: Protocol) -> Option<&'static str> {
 }
 
 fn needs_evidence(stage: &Stage) -> bool {
-    let has_limit =
-        |gate: &Gate| gate.max_failure_share.is_some() || gate.max_failures.is_some() || gate.min_success_share.is_some();
-    let counts_devices = |gate: &Gate| has_limit(gate) || gate.min_sample > 0 || gate.sequential_test.is_some();
-    matches!(stage.exposure, Exposure::Proven(_)) || stage.automatic_gate().is_some_and(counts_devices)
+    matches!(stage.exposure, Exposure::Proven(_)) || stage.automatic_gate().is_some_and(requires_devices)
 }
 
 #[cfg(test)]

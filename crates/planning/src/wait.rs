@@ -102,7 +102,7 @@ impl Stragglers {
 
     /// Whether more outcomes are expected. A device may have gone offline, so the wait ends when none has come for some time.
     pub fn are_updating(&mut self, rollout: &RolloutSummary, policy: &Policy, elapsed: Duration) -> bool {
-        let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+        let has = |cause| crate::status::has_cause(rollout, cause);
         let is_held = [Cause::NoReports, Cause::DownloadErrors, Cause::TooFewSuccesses].into_iter().any(has);
         let Some(counts) = rollout.total_counts.filter(|_| !(has(Cause::Waitlist) && is_held)) else {
             return false;

@@ -9,7 +9,7 @@ use super::Finding;
 /// Warns about a rollout in progress that is held or blocked, a release that fails late or lacks its signature, or a rollback that has stopped.
 pub fn of_held(rollout: &RolloutSummary) -> Option<Finding> {
     let RolloutSummary { release, cause, message, .. } = rollout;
-    let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+    let has = |cause| crate::status::has_cause(rollout, cause);
     let found = match (State::parse(&rollout.state)?, Cause::parse(cause)) {
         // These have checks of their own, and a freeze with an end is no fault.
         (_, Some(Cause::Frozen | Cause::FilesMissing)) => return None,

@@ -18,6 +18,7 @@ use tidegate_planning::diagnosis::{
     of_quota, of_reboot_groups, of_storage, of_task, of_trust,
 };
 use tidegate_planning::plural;
+use tidegate_planning::status::has_cause;
 use tidegate_platform::{Platform, access};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -186,8 +187,7 @@ async fn held_rollouts(client: &Client) -> Vec<Finding> {
 
 /// Warns about a rollback with devices that are not expected to go back by themselves.
 async fn stuck_rollback(client: &Client, rollout: &RolloutSummary) -> Option<Finding> {
-    let has = |cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
-    (has(Cause::RollbackIncomplete) && !has(Cause::RollbackFailed)).then_some(())?;
+    (has_cause(rollout, Cause::RollbackIncomplete) && !has_cause(rollout, Cause::RollbackFailed)).then_some(())?;
     let release = ReleaseId::new(&rollout.release).ok()?;
     let progress = Progress(tokio::time::timeout(CONNECT_TIMEOUT, client.rollback_progress(&release)).await.ok()?.ok()?);
     let found = format!("the rollback of {release} is stuck: {progress}");

@@ -12,6 +12,7 @@ use tidegate_model::{
     Catalog, CohortId, HoldKind, ObjectKind, Product, ProductId, ProposalState, Release, ReleaseId, RolloutState,
 };
 use tidegate_planning::overview::{self, Placement};
+use tidegate_planning::status::has_cause;
 use tidegate_planning::{diagnosis, holds};
 
 use super::rollout::{fetch, render};
@@ -147,7 +148,7 @@ fn shown_state(rollout: &RolloutSummary) -> &str {
 }
 
 fn needs_attention(release: &Release, rollout: &RolloutSummary) -> bool {
-    let has = |cause: Cause| rollout.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(cause));
+    let has = |cause: Cause| has_cause(rollout, cause);
     match State::parse(&rollout.state) {
         Some(State::Withdrawn) => has(Cause::RollbackIncomplete),
         // A freeze has a line of its own.

@@ -9,6 +9,7 @@ use tidegate_controller::status::{Cause, State};
 use tidegate_manifest::print::Value;
 use tidegate_model::{Policy, Release, ReleaseId};
 use tidegate_planning::plural;
+use tidegate_planning::status::has_cause;
 use tidegate_planning::wait::{Stragglers, Until};
 use tokio::time::Instant;
 
@@ -78,7 +79,7 @@ pub async fn wait_until(client: &Client, release: &ReleaseId, until: &Until, tim
                 }
                 // The gate samples no device once the rollout has completed.
                 are_devices_offline &= view.release.rollout.was_completed;
-                are_devices_offline |= summary.conditions.iter().any(|it| Cause::parse(&it.cause) == Some(Cause::DevicesOffline));
+                are_devices_offline |= has_cause(&summary, Cause::DevicesOffline);
                 let is_moving = stragglers.are_updating(&summary, &view.policy(), started.elapsed());
                 if is_reached && !(until == Until::Finished && is_moving) {
                     return Ok(Reached {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Followers, Guards, Origin, Scope, StampedCatalog, Stop, with_full_quota};
-use tidegate_eligibility::Stamp;
 use tidegate_events::Events;
 use tidegate_gateway::{DeviceToken, Gateway};
 use tidegate_payloads::Payloads;
@@ -66,8 +65,7 @@ impl Origin for EdgeOrigin {
     fn current_catalog(&self) -> Result<StampedCatalog, FollowError> {
         let published = self.replica.read_local().map_err(refused)?;
         let state = &published.state;
-        let stamp = Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() };
-        Ok(StampedCatalog { stamp, catalog: state.catalog().clone(), roots: published.roots.clone() })
+        Ok(StampedCatalog { stamp: state.stamp(), catalog: state.catalog().clone(), roots: published.roots.clone() })
     }
 
     fn guards(&self) -> Guards {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use tidegate_eligibility::Stamp;
 use tidegate_model::{Catalog, Command, Digest, FleetLimits, Principal, ProductId, Role, SettingsChange, Timestamp};
 
 use crate::audit::AuditHead;
@@ -82,6 +83,12 @@ impl State {
     #[must_use]
     pub fn config_version(&self) -> u64 {
         self.config_version
+    }
+
+    /// The stamp of a snapshot of this state.
+    #[must_use]
+    pub fn stamp(&self) -> Stamp {
+        Stamp { config_version: self.config_version, epoch: self.epoch(), applied_index: self.applied_index }
     }
 
     /// The fixed parameters of this epoch.

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use prost::Message;
 use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_distribution::{Batch, Roots};
-use tidegate_eligibility::{Snapshot, Stamp};
+use tidegate_eligibility::Snapshot;
 use tidegate_machine::{Genesis, State};
 use tidegate_model::{CatalogChange, Command, Object, ObjectRef, ProductId};
 use tidegate_proto::LogEntry;
@@ -59,7 +59,7 @@ impl ReplicatedState {
     #[must_use]
     pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch, bare_signatures: false });
-        let snapshot = Snapshot::of(state.catalog(), stamp(&state));
+        let snapshot = Snapshot::of(state.catalog(), state.stamp());
         Self {
             snapshots: Arc::new(SnapshotStore::new(state.clone(), snapshot.clone())),
             roots: Roots::of(state.catalog()),
@@ -202,7 +202,7 @@ impl Application for ReplicatedState {
         }
         let changes = std::mem::take(&mut self.changes);
         self.roots.update(self.state.catalog(), &std::mem::take(&mut self.touched));
-        let stamp = stamp(&self.state);
+        let stamp = self.state.stamp();
         self.snapshot = tidegate_eligibility::compile(&self.snapshot, self.state.catalog(), &changes, stamp);
         let (state, snapshot, roots) = (self.state.without_requests(), self.snapshot.clone(), self.roots.clone());
         let mut batches = std::mem::take(&mut self.batches);
@@ -224,7 +224,7 @@ impl Application for ReplicatedState {
             self.snapshots.poison(reason);
             return Ok(());
         }
-        let snapshot = Snapshot::of(state.catalog(), stamp(&state));
+        let snapshot = Snapshot::of(state.catalog(), state.stamp());
         self.journal.snapshot_installed(state.applied_index());
         self.changes.clear();
         self.batches.clear();
@@ -237,10 +237,6 @@ impl Application for ReplicatedState {
         self.share_requests();
         Ok(())
     }
-}
-
-fn stamp(state: &State) -> Stamp {
-    Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@
 use thiserror::Error;
 use tidegate_controller::status::{Counters, Statuses};
 use tidegate_controller::{Controller, Event, Health, ReleaseFinder, ReportedRelease, Sighting};
-use tidegate_eligibility::{Snapshot, Stamp, compile};
+use tidegate_eligibility::{Snapshot, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_machine::{Code, Genesis, Outcome, Rejection, State};
@@ -144,9 +144,7 @@ impl World {
         };
         let index = self.state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut self.state, index, &entry);
-        let (config_version, epoch) = (self.state.config_version(), self.state.epoch());
-        let stamp = Stamp { config_version, epoch, applied_index: index };
-        self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, stamp);
+        self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, self.state.stamp());
         self.health.apply_changes(&applied.changes, self.now);
         applied.result.map_err(Box::new)
     }

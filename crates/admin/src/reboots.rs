@@ -1,7 +1,7 @@
 //! Reboot slots for operators. Machines use the same registers through FleetLock.
 
 use prost::Message as _;
-use tidegate_dialects::fleet_lock::{self, RebootGroup, SLOTS_MAX};
+use tidegate_dialects::fleet_lock::{self, KEY_PREFIX, RebootGroup, SLOTS_MAX};
 use tidegate_model::Role;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::storage::v1::RegisterWrite;
@@ -10,8 +10,6 @@ use tidegate_replica::{RequestError, Result};
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 
-/// Key prefix of the groups' registers.
-const KEY_PREFIX: &str = "reboot/";
 /// Compare-and-set attempts on a contended group. Then `BUSY`.
 const ATTEMPTS_MAX: usize = 16;
 

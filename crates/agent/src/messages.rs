@@ -4,9 +4,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The attribute of a check that names the release on the device that is known not to be healthy.
-pub const UNHEALTHY_ATTRIBUTE: &str = "tidegate.unhealthy";
-
 /// Identifies installed or offered software.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {

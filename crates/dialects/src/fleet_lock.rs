@@ -6,6 +6,8 @@ pub use tidegate_proto::storage::v1::{RebootGroup, RebootHolder};
 
 pub use crate::cincinnati::error;
 
+/// Key prefix of the groups' registers.
+pub const KEY_PREFIX: &str = "reboot/";
 /// Maximum slots per group.
 pub const SLOTS_MAX: u32 = 10_000;
 /// Longest id of a machine, and name of a group.

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// Upstreams of one edge. More are a configuration error.
 pub const UPSTREAMS_MAX: usize = 64;
 /// Products of one edge. More are a configuration error; an edge of all products names none.
-pub const PRODUCTS_MAX: usize = 64;
+pub const PRODUCTS_MAX: usize = tidegate_distribution::limits::PRODUCTS_MAX;
 /// Longest name of an edge. A longer one is a configuration error.
 pub const NAME_BYTES_MAX: usize = 64;
 /// Concurrent followers (edges and SDK clients) of one edge. More are rejected with `BUSY`.

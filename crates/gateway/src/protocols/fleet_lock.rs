@@ -47,7 +47,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         return Err(Refusal::NotFound);
     }
     let now_ms = handler.checks.source().decision_now().as_millis();
-    let key = format!("reboot/{}", client.group);
+    let key = format!("{}{}", fleet_lock::KEY_PREFIX, client.group);
     for _ in 0..ATTEMPTS_MAX {
         let state = handler.checks.source().device_state(ReadConsistency::Linearizable).await;
         let Some((expected_revision, value)) = state.and_then(|state| state.register(&key)) else { return Ok(unavailable()) };

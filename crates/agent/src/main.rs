@@ -32,7 +32,9 @@ enum Output {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
-    tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr).with_max_level(cli.arguments.log_level).init();
+    let logs = tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr);
+    // A failed write (full disk) would be reported on stderr too, which panics.
+    logs.log_internal_errors(false).with_max_level(cli.arguments.log_level).init();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let exited = match runtime {
         Ok(runtime) => runtime.block_on(run(&cli.arguments, cli.output == Output::Json)),

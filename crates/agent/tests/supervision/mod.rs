@@ -208,3 +208,14 @@ async fn many_services_share_one_check_and_are_reloaded() {
         assert_eq!(device.log().len(), 8);
     }
 }
+
+#[tokio::test]
+async fn an_agent_that_cannot_write_its_log_keeps_running() {
+    let device = Device::service().await;
+    let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+    let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent"));
+    agent.arg("--dir").arg(&device.settings.dir).arg("--upstream").arg(device.settings.upstreams[1].to_string());
+    let agent = agent.args(RUN).stderr(full).kill_on_drop(true).spawn().unwrap();
+    device.until("it has checked", |device| !device.upstream.recorded.lock().unwrap().checks.is_empty()).await;
+    terminate(agent).await;
+}

@@ -6,8 +6,8 @@ use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, Rejection, State, apply};
 use tidegate_manifest::{ManifestError, Source};
 use tidegate_model::{
-    Command, ControllerStep, DeviceKey, Digest, Document, Entry, Policy, Principal, ProductId, ReleaseId, RequestId, Seed, Spec,
-    StepAction, Timestamp, Transition, Trigger, Verb,
+    Command, ControllerStep, DeviceKey, Digest, Document, Entry, Policy, Principal, ProductId, ReleaseId, RequestId, Salt, Seed,
+    Spec, StepAction, Timestamp, Transition, Trigger, Verb,
 };
 
 use crate::limits::COMMANDS_MAX;
@@ -41,8 +41,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster that publishes the release of `policy` at `now`, whatever its trigger.
-    pub(crate) fn new(policy: &Policy, seed: u64, now: Timestamp) -> Result<Self, SimulationError> {
+    /// A cluster that publishes the release of `policy` at `now`, whatever its trigger. Without a `salt`, the seed decides it.
+    pub(crate) fn new(policy: &Policy, seed: u64, salt: Option<Salt>, now: Timestamp) -> Result<Self, SimulationError> {
         let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
         let mut cluster = Self {
@@ -56,6 +56,11 @@ impl Cluster {
         };
         let policy = Policy { trigger: Trigger::Now, ..policy.clone() };
         let mut documents = catalog(&policy.release)?;
+        for document in &mut documents {
+            if let Spec::Cohort(cohort) = &mut document.spec {
+                cohort.fixed_salt = salt;
+            }
+        }
         documents.push(Document { spec: Spec::Policy(policy), expected_version: None });
         cluster.write("operator", Command::Apply(documents), now)?;
         cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, now)?;

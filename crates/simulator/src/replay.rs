@@ -1,7 +1,7 @@
 //! Replays the events of a past rollout under another policy.
 
 use tidegate_controller::{Event, Sighting};
-use tidegate_model::{Policy, RolloutState, Timestamp};
+use tidegate_model::{Policy, RolloutState, Salt, Timestamp};
 
 use crate::cluster::{Cluster, SimulationError};
 
@@ -32,16 +32,18 @@ pub struct Replay {
 }
 
 /// Replays events in ingestion order; `devices` supplies attributes and tags. Stages without a gate are never advanced.
+/// With the `salt` of the real rollout, stages admit the devices that have reported; others would count as pending, and so as healthy.
 ///
 /// # Errors
 /// The policy cannot be applied.
 pub fn replay(
     policy: &Policy,
     published_at: Timestamp,
+    salt: Option<Salt>,
     devices: &[Sighting],
     events: &[(Timestamp, Event)],
 ) -> Result<Replay, SimulationError> {
-    let mut cluster = Cluster::new(policy, 0, published_at)?;
+    let mut cluster = Cluster::new(policy, 0, salt, published_at)?;
     let product = cluster.product.clone();
     for device in devices {
         cluster.health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);

@@ -52,7 +52,7 @@ struct Simulation<'a> {
 
 impl<'a> Simulation<'a> {
     fn new(run: &'a Run) -> Result<Self, SimulationError> {
-        let cluster = Cluster::new(&run.policy, run.seed, START)?;
+        let cluster = Cluster::new(&run.policy, run.seed, None, START)?;
         Ok(Self {
             run,
             devices: Devices::new(&run.fleet, &cluster, run.seed),

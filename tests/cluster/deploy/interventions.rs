@@ -69,3 +69,21 @@ async fn skipping_a_gate_names_the_failures_so_far() {
         assert_has(&site.run(command, 0).await.1, &["FAILURES_SKIPPED", "1 of 1 devices"]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_of_the_own_policy_stops_like_the_gate() {
+    let site = Site::start("").await;
+    let names: Vec<String> = (100..200).map(|number| format!("d{number}")).collect();
+    site.introduce(&Vec::from_iter(names.iter().map(String::as_str))).await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    wait::until("the gate fails", TIMEOUT, || async {
+        for device in &names {
+            if site.is_offered(device).await {
+                site.report(device, "failed").await;
+            }
+        }
+        site.run("rollout status app-2.0.0", 0).await.0.contains("GATE_FAILED").then_some(())
+    })
+    .await;
+    assert_has(&site.run("rollout replay app-2.0.0", 0).await.0, &["in stage canary (GATE_FAILED)"]);
+}

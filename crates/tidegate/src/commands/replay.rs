@@ -36,7 +36,7 @@ pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy
     let events = events(client, product, release, published_at).await?;
     let known = client.known_devices(product, &DeviceFilter::default(), DEVICES_MAX, Consistency::Linearizable).await?;
     let devices: Vec<Sighting> = known.into_iter().filter_map(|device| sighting(product, device)).collect();
-    let replayed = tidegate_simulator::replay(&policy, published_at, &devices, &events);
+    let replayed = tidegate_simulator::replay(&policy, published_at, stored.body.rollout.salt, &devices, &events);
     show(output, &replayed.map_err(|error| Failure::usage(error.to_string()))?, published_at);
     Ok(())
 }

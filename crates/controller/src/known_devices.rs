@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_eligibility::Membership;
-use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, CohortId, DeviceFacts, DeviceKey, Product, ProductId, ReleaseId, Timestamp};
 
 use crate::fleet::{Known, Loaded, has_few_records, records};
 use crate::health::Health;
@@ -111,6 +111,15 @@ pub fn known_device(catalog: &Catalog, health: &Health, product: &Product, key: 
     let known = loaded.known();
     let is_known = known.record.is_some() || known.seen.is_some();
     is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort_of(known.record, &known)))
+}
+
+/// The attributes that a registered device reports, and that decisions ignore because its record lacks them.
+#[must_use]
+pub fn ignored_attributes(catalog: &Catalog, health: &Health, product: &ProductId, key: &DeviceKey) -> Vec<String> {
+    let loaded = Loaded::find(catalog, health, product, key);
+    let known = loaded.known();
+    let reported = known.seen.into_iter().flat_map(|seen| seen.facts.attributes());
+    reported.filter(|(name, _)| known.resolved_attribute(name).is_none()).map(|(name, value)| format!("{name}={value}")).collect()
 }
 
 /// Counts known devices by release (`None` if unreported) and attribute value.

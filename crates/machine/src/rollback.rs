@@ -51,7 +51,7 @@ pub enum Refusal {
     #[error("{0} was paused when it was superseded. To go back to it anyway, add --acknowledge")]
     Suspect(ReleaseId),
     #[error(
-        "{0} is still rolling out, so only its own canaries could go back to it. Roll back without --to, or with an earlier version"
+        "{0} is still rolling out, so only its own canaries could go back to it. Choose an earlier version with --to, or first offer it to all: tidegate rollout complete {0} --reason TEXT"
     )]
     RollingOut(ReleaseId),
     #[error("the gate of {0} has failed too. To go back further, roll that back with --version {0}")]
@@ -81,7 +81,10 @@ pub fn plan(catalog: &Catalog, release: &Release, to: Target<'_>, acknowledge: b
         .as_ref()
         .filter(|id| has_begun || history.find(id).is_some_and(|it| history.is_available(it) && !history.is_overtaken(it)));
     let id = match to {
-        Target::Default => stored.or(healthy).ok_or(Refusal::NoTarget)?,
+        Target::Default => stored.or(healthy).ok_or_else(|| {
+            let unfinished = history.earlier.iter().find(|other| history.is_available(other) && history.is_overtaken(other));
+            unfinished.map_or(Refusal::NoTarget, |other| Refusal::RollingOut(other.id.clone()))
+        })?,
         Target::Chosen(id) | Target::Planned(id) => id,
     };
     let target = history.find(id).ok_or_else(|| Refusal::NotEarlier(id.clone()))?;

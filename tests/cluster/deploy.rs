@@ -418,7 +418,7 @@ async fn a_hotfix_fails_until_the_targets_on_a_higher_bad_version_are_reverted()
                 "which then get it: tidegate rollback app --version app-3.0.0",
             ],
         );
-        site.run("rollout undo app-3.0.0 --revert", 0).await;
+        site.run("rollout withdraw app-3.0.0 --revert", 0).await;
         assert_has(&site.run(&line, 1).await.1, &["canary is offered a revert"]);
         canary_runs("app-2.0.0").await;
         assert_has(&site.run(&line, 0).await.1, &["runs on 6 of 6 targets"]);
@@ -456,7 +456,7 @@ async fn a_hotfix_does_not_pass_its_gates_while_most_targets_are_stranded() {
     site.run("rollout undo app-3.0.0", 0).await;
     let (_, err, _) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "succeeded").await;
     assert_has(&err, &["cannot reach most", "stage 1 of 2", "tidegate rollback app --version app-3.0.0"]);
-    site.run("rollout undo app-3.0.0 --revert", 0).await;
+    site.run("rollout withdraw app-3.0.0 --revert", 0).await;
     assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ACTIVE"]);
 }
 

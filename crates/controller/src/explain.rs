@@ -296,7 +296,7 @@ fn waits(
         }
         Cause::GateFailed => {
             let cause = pause_cause(round.reports.health, view, counts) + &status.in_slice();
-            let back = if status.no_rollback().is_some() { "rollout undo" } else { "rollback" };
+            let back = if status.no_rollback().is_some() { "rollout withdraw" } else { "rollback" };
             let blames_devices =
                 !matches!(ReasonCode::of(view.release()), Some(ReasonCode::QueryFailed | ReasonCode::MetricFailed));
             let again = view.rollout().acknowledged_at.filter(|_| blames_devices);

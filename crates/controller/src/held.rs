@@ -41,7 +41,7 @@ impl Finding {
         let Some(suspicion) = self.suspicion else { return self.held };
         let advice = match rollback::plan(catalog, release, rollback::Target::Default, false) {
             Ok(_) => format!("run `tidegate rollback {product} --version {id}`"),
-            Err(_) => format!("withdraw it with `tidegate rollout undo {id}`"),
+            Err(_) => format!("withdraw it with `tidegate rollout withdraw {id}`"),
         };
         Held { message: format!("{}. If the release {suspicion}, {advice}", self.held.message), ..self.held }
     }

@@ -138,7 +138,7 @@ fn a_withdrawn_release_says_how_far_its_revert_reaches() {
     let mut runner = Runner::with(gated());
     assert!(message(runner.act("r1", revert("r0", 20))).contains("20% of the devices that installed it are offered r0 at"));
     assert_eq!(status(runner.act("r0", Verb::Disable), "r1"), "WITHDRAWN WITHDRAWN,REVERT_BLOCKED");
-    assert!(status(runner.act("r1", revert("r0", 100)), "r1").ends_with("REVERT_BLOCKED tidegate rollout undo r1 --revert"));
+    assert!(status(runner.act("r1", revert("r0", 100)), "r1").ends_with("REVERT_BLOCKED tidegate rollout withdraw r1 --revert"));
     assert!(message(&runner).ends_with("its revert target r0 cannot be offered."));
     let policy = Policy { release: release_id("r2"), ..gated() };
     runner.apply(vec![Spec::Bundle(bundle("b2")), Spec::Release(release(2).into()), Spec::Policy(policy)]).act("r2", PUBLISH);

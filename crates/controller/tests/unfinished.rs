@@ -61,7 +61,7 @@ fn a_hold_suggests_a_rollback_only_if_devices_can_go_back() {
     let mut fleet = Fleet::continuous(5);
     assert!(hold(fleet.play(24 * 10, |_| HANGS)).message.ends_with("run `tidegate rollback os --version r1`"));
     let message = fleet.runner.act("r0", tidegate_model::Verb::Disable).explain("r1").held.unwrap().message;
-    assert!(message.ends_with("withdraw it with `tidegate rollout undo r1`"), "{message}");
+    assert!(message.ends_with("withdraw it with `tidegate rollout withdraw r1`"), "{message}");
 }
 
 #[test]

@@ -138,6 +138,7 @@ fn find<'v>(value: &'v Value, path: &str) -> Option<&'v Value> {
 fn cell(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => "-".to_owned(),
+        Some(Value::List(items)) if items.is_empty() => "-".to_owned(),
         Some(Value::Bool(flag)) => (if *flag { "yes" } else { "no" }).to_owned(),
         Some(Value::Number(text) | Value::Text(text)) => terminal_line(text),
         Some(Value::List(items)) => items.iter().map(|item| cell(Some(item))).collect::<Vec<_>>().join(","),
@@ -153,5 +154,6 @@ mod tests {
     fn a_cell_is_one_line_without_control_characters() {
         let shown = |written: &str| cell(Some(&Value::text(written)));
         assert_eq!([shown("=1+1"), shown("a\n\u{1b}[31mb"), shown("Käpt")], ["=1+1", "a\\n\\u{1b}[31mb", "Käpt"]);
+        assert_eq!(cell(Some(&Value::List(Vec::new()))), "-");
     }
 }

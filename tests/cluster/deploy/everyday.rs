@@ -1,9 +1,10 @@
 //! `status`, `promote` and `freeze`, which need no release ID.
 
 use serde_json::Value;
-use tidegate_harness::fleet;
+use tidegate_harness::cluster::Cluster;
+use tidegate_harness::{fleet, wait};
 
-use super::{ACTIVE, DEPLOY, Site, assert_has};
+use super::{ACTIVE, DEPLOY, Site, TIMEOUT, assert_has};
 
 /// `COHORT VERSION STATE DEVICES` of each row, and the number of things that need attention.
 async fn status(site: &Site) -> (Vec<String>, usize) {
@@ -161,6 +162,7 @@ async fn a_mistyped_device_or_release_is_named() {
     let site = Site::start("").await;
     site.run(&format!("{DEPLOY} --no-wait"), 0).await;
     assert_has(&site.run("check --product app --device nobody", 0).await.1, &["device nobody is not known in product app"]);
+    assert_has(&site.run("events tail --product ap", 0).await.1, &["product ap does not exist"]);
     let (_, stderr) = site.run("device simulate --product app --devices 1 --on app-9 --for 100ms", 0).await;
     assert_has(&stderr, &["product app has no release app-9"]);
 }
@@ -193,4 +195,63 @@ async fn a_truncated_image_is_refused() {
     std::fs::write(&image, "07070100000001").expect("it is writable");
     let (_, stderr) = site.run(&format!("deploy {} --product app --version 2.0.0 --no-wait", image.display()), 2).await;
     assert_has(&stderr, &["is truncated"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_that_drops_the_reported_environment_warns() {
+    let site = Site::of(Cluster::start(1).await);
+    site.cluster
+        .apply("[{kind: product, id: app, default_cohort: all, allow_unregistered: true}, {kind: cohort, id: all, product: app}]")
+        .await;
+    let check = serde_json::json!({"product": "app", "device": "d1", "attributes": {"env": "test", "model": "pi"}});
+    site.cluster.device(0).check(&check, TIMEOUT).await.expect("it responds");
+    let is_known = || async { site.run("device list --known --product app", 0).await.0.contains("d1").then_some(()) };
+    wait::until("the device is known", TIMEOUT, is_known).await;
+    let manifest = site.cluster.folder.path().join("device.yaml");
+    for (verb, attributes, warns) in [("diff", "", true), ("apply", "", true), ("apply", "env: test", false)] {
+        let device = format!("{{kind: device, id: d1, product: app, attributes: {{{attributes}}}}}");
+        std::fs::write(&manifest, device).expect("it is writable");
+        let (_, stderr) = site.run(&format!("{verb} -f {}", manifest.display()), 0).await;
+        assert_eq!(
+            stderr.contains("ATTRIBUTE_IGNORED: device d1 reports env=test, which"),
+            warns,
+            "{verb} {attributes}: {stderr}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_of_all_boards_names_the_version_that_continues() {
+    let site = Site::start("").await;
+    let file = site.cluster.folder.path().join("app.bin");
+    for (version, board) in [("2.0.0", "pi"), ("2.0.0", "gw"), ("3.0.0", "pi"), ("3.0.0", "gw")] {
+        site.run(&format!("deploy {},board={board} --product app --version {version} --no-wait", file.display()), 0).await;
+    }
+    // The first board's 2.0.0 is still the latest release of the parent cohort, so it is paused too.
+    assert_has(&site.run("pause app", 0).await.1, &["paused 3 rollouts", "to stop it too: tidegate pause app --version 2.0.0\n"]);
+    assert!(!site.run("pause app --version 2.0.0", 0).await.1.contains("warning"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_leads_back_to_a_first_release_that_is_still_rolling_out() {
+    let site = Site::start("").await;
+    for version in ["1.0.0", "2.0.0"] {
+        site.run(&format!("deploy FILE --product new --version {version} --no-wait"), 0).await;
+    }
+    for command in ["rollback new --no-wait", "rollback new --to 1.0.0 --no-wait"] {
+        assert_has(&site.run(command, 1).await.1, &["tidegate rollout complete new-1.0.0 --reason TEXT"]);
+    }
+    site.run("rollout complete new-1.0.0 --reason healthy", 0).await;
+    site.run("rollback new --no-wait", 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn devices_that_stay_on_a_withdrawn_version_need_attention() {
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    site.run("rollout withdraw app-2.0.0", 0).await;
+    assert_eq!(status(&site).await.1, 0);
+    site.check("d1", "app-2.0.0").await;
+    let is_named = || async { site.run("status", 0).await.0.contains("devices that installed it keep it").then_some(()) };
+    wait::until("the status names the device", TIMEOUT, is_named).await;
 }

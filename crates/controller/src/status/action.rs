@@ -152,9 +152,9 @@ impl Status<'_> {
             Action::Resume => format!("resume {} --version {id}", self.release.product),
             Action::Enable => format!("rollout enable {id}"),
             // A superseded release names its successor.
-            Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout undo {} --revert", self.release.id),
+            Action::Undo if self.has(Cause::RevertBlocked) => format!("rollout withdraw {} --revert", self.release.id),
             Action::Undo if self.no_rollback().is_some() && self.cause() != Cause::TargetsStranded => {
-                format!("rollout undo {}", self.release.id)
+                format!("rollout withdraw {}", self.release.id)
             }
             Action::Undo => {
                 let id = if matches!(self.state(), State::Withdrawn | State::Completed) { self.release.id.as_str() } else { id };

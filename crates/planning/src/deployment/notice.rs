@@ -72,9 +72,9 @@ pub enum Notice {
         version = ADAPTIVE_GATES
     )]
     GatesNotAdaptive { is_manual: bool },
-    #[error("--bake {bake} is less than three check intervals; the product's poll_interval is {interval}")]
+    #[error("a bake of {bake} is less than three check intervals; the product's poll_interval is {interval}")]
     BakeBelowInterval { bake: Span, interval: Span },
-    #[error("--bake {bake} can pass a build that hangs; an agent needs up to {needed} to report that")]
+    #[error("a bake of {bake} can pass a build that hangs; an agent needs up to {needed} to report that")]
     BakeMissesHangs { bake: Span, needed: Span },
     #[error("the deadline {0} has passed, so devices install this release without asking")]
     DeadlinePassed(Timestamp),
@@ -82,7 +82,7 @@ pub enum Notice {
     StageSkipped { stage: String },
     #[error("{version} is below {higher}: as the latest release of cohort {cohort}, it would keep devices from getting that one")]
     BelowHigher { version: VersionText, higher: ReleaseId, cohort: CohortId },
-    #[error("devices that run {higher} do not go down to {version}; to revert them: tidegate rollout undo {higher} --revert")]
+    #[error("devices that run {higher} do not go down to {version}; to revert them: tidegate rollout withdraw {higher} --revert")]
     Stranded { higher: ReleaseId, version: VersionText },
     #[error("{next} follows {release}, and devices do not go back; `tidegate rollback` sends them back")]
     NotLatest { release: ReleaseId, next: ReleaseId },

@@ -767,7 +767,7 @@ fn the_copy_of_a_paused_release_is_no_revert_target() {
     assert_eq!(cluster.offer("m1", "prod", "3.0.0"), "-");
     let (catalog, statuses) = (cluster.catalog(), Statuses::of_catalog(cluster.catalog().clone(), Default::default(), NOW));
     let withdrawn = &catalog.releases()["web-prod-3.0.0"].body;
-    assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout undo web-prod-3.0.0 --revert");
+    assert_eq!(statuses.of(withdrawn, None).command().unwrap(), "tidegate rollout withdraw web-prod-3.0.0 --revert");
     let target = graph::revert_to(catalog, withdrawn, tidegate_machine::settings::CLUSTER_VERSION_MAX);
     assert_eq!(target.unwrap().as_str(), "web-1.0.0@prod");
 }

@@ -22,7 +22,7 @@ pub struct Promote {
     /// Cohort that gets the version, or an environment such as env=prod
     #[arg(long, value_name = "TARGET", group = "destination")]
     pub to: Option<String>,
-    /// Skip the remaining stages and their gates, and offer the version to its entire cohort
+    /// Skip the remaining stages and their gates, and offer the version to its entire cohort; needs --reason
     #[arg(long, group = "destination", conflicts_with = "supersede")]
     pub full: bool,
     /// Also withdraw the target's releases that are paused or only partly rolled out

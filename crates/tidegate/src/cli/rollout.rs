@@ -48,6 +48,9 @@ pub enum Rollout {
     Withdraw {
         #[command(flatten)]
         on: TransitionArgs,
+        /// Revert devices that installed it to the previous release
+        #[arg(long, conflicts_with_all = ["revert_to", "revert_percent", "open_barrier"])]
+        revert: bool,
         /// Revert devices that installed it to this release
         #[arg(long, value_name = "RELEASE")]
         revert_to: Option<String>,

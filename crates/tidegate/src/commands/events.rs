@@ -4,14 +4,15 @@ use tidegate_client::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_client::device::v1::InstallEventKind;
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
+use tidegate_model::{ObjectRef, Product, ProductId};
 
 use super::export_events;
 use crate::cli::Output;
 use crate::cli::{self, events::Events};
 use crate::event_format::view;
 use crate::exit::{Failure, Outcome};
-use crate::output::{columns, print_documents, print_item};
-use crate::stdio;
+use crate::output::{columns, note, print_documents, print_item};
+use crate::{lookup, stdio};
 
 const COLUMNS: &str = "position, taken_in_at, product, device, release, kind, code";
 
@@ -27,6 +28,11 @@ pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outc
         Some(after) => return read_all(client, Some(*after), &filter).await.map(|events| show(output, false, events)),
         None => {
             let newest = client.newest_events(&filter, usize::try_from(*lines).unwrap_or(usize::MAX)).await?;
+            if let Some(Ok(product)) = filter.product.as_deref().map(ProductId::new).filter(|_| newest.events.is_empty())
+                && let Ok(None) = lookup::find::<Product>(client, &ObjectRef::Product(product.clone())).await
+            {
+                note(format!("warning: product {product} does not exist"));
+            }
             show(output, *follow, newest.events);
             newest.next
         }

@@ -1,9 +1,11 @@
 //! `pause` and `resume`: the commands of `rollout` for a product's newest release. Repeating them changes nothing.
 
+use std::collections::BTreeSet;
+
 use tidegate_client::{Client, Run};
 use tidegate_machine::limits::BATCH_MAX;
 use tidegate_model::continuous::is_overtaken;
-use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, policy_of};
+use tidegate_model::{Catalog, Command, Release, RolloutState, Transition, Verb, policy_of, version_of};
 use tidegate_planning::plural;
 use tidegate_planning::rollback::{boards, cohorts};
 
@@ -22,7 +24,9 @@ pub async fn pause(client: &Client, output: Output, which: &Which) -> Outcome {
         [one] => which::only(which, one),
         several => {
             let steps = |_: &Release| vec![Verb::Pause];
-            return transition_all(client, output, which, &boards::to_pause(several), (steps, "paused")).await;
+            transition_all(client, output, which, &boards::to_pause(several), (steps, "paused")).await?;
+            warn_of_others(&which::catalog(client, &several[0].product).await?, several);
+            return Ok(());
         }
     };
     pause_one(client, output, which).await
@@ -59,16 +63,26 @@ async fn pause_one(client: &Client, output: Output, which: &Which) -> Outcome {
     let (catalog, release) = resolve(client, which).await?;
     let (on, repeat) = (transition_args(which, &release), IfNeeded { if_needed: true });
     rollout(client, output, &Rollout::Pause { on, repeat }).await?;
-    let others =
-        catalog.releases().values().map(|stored| &stored.body).filter(|it| it.cohort == release.cohort && it.id != release.id);
-    let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(&catalog, &it.id));
-    for Release { id, product, .. } in others.filter(is_behind) {
-        note(format!("warning: {id} is still rolling out; to stop it too: tidegate pause {product} --version {id}"));
+    warn_of_others(&catalog, &[release]);
+    Ok(())
+}
+
+/// Names the older versions that a pause does not stop, and the rollbacks that it does.
+fn warn_of_others(catalog: &Catalog, paused: &[Release]) {
+    let is_beside = |it: &&Release| paused.iter().any(|own| it.cohort == own.cohort && it.id != own.id);
+    let is_behind = |it: &&Release| it.rollout.state == RolloutState::Active && is_overtaken(it, &policy_of(catalog, &it.id));
+    let behind = catalog.releases().values().map(|stored| &stored.body).filter(is_behind).filter(is_beside);
+    // The releases of all boards share one version.
+    let name = |it: &Release| version_of(catalog, it).filter(|_| paused.len() > 1).map_or(it.id.to_string(), ToString::to_string);
+    for name in BTreeSet::from_iter(behind.map(name)) {
+        note(format!(
+            "warning: {name} is still rolling out; to stop it too: tidegate pause {} --version {name}",
+            paused[0].product
+        ));
     }
-    if let Some(returning) = cohorts::returning_to(&catalog, &release) {
+    if let Some((returning, release)) = paused.iter().find_map(|it| Some((cohorts::returning_to(catalog, it)?, it))) {
         note(format!("warning: the rollback of {} waits until you resume {}", returning.id, release.id));
     }
-    Ok(())
 }
 
 pub async fn resume(client: &Client, output: Output, Resume { which, acknowledge, yes }: &Resume) -> Outcome {

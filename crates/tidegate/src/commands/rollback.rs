@@ -201,7 +201,7 @@ async fn dry_run(client: &Client, request: &RollbackRequest, count_devices: bool
 
 fn failure(error: Error) -> Failure {
     if error.code() == "UNIMPLEMENTED" {
-        return Failure::Refused(format!("{error}\n  until all nodes are upgraded: tidegate rollout undo RELEASE --revert"));
+        return Failure::Refused(format!("{error}\n  until all nodes are upgraded: tidegate rollout withdraw RELEASE --revert"));
     }
     release::operation::failure(error)
 }

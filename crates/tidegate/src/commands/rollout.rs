@@ -47,14 +47,16 @@ pub async fn rollout(client: &Client, output: Output, command: &Rollout) -> Outc
             return wait(client, output, &id(release)?, until, max_wait.as_deref()).await;
         }
         Rollout::Ramp { release, bake, request } => return ramp::ramp(client, output, &id(release)?, bake, request).await,
-        Rollout::Undo { on, revert } => return undo(client, output, on, *revert).await,
+        Rollout::Undo { on, revert } | Rollout::Withdraw { on, revert: revert @ true, .. } => {
+            return undo(client, output, on, *revert).await;
+        }
         Rollout::Replay { release, policy } => return replay(client, output, &id(release)?, policy.as_deref()).await,
         Rollout::Publish { on, supersede, insert_unphased, .. } => {
             (on, Verb::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
         }
         Rollout::Pause { on, .. } => (on, Verb::Pause),
         Rollout::Resume { on, acknowledge, .. } => (on, Verb::Resume { acknowledge: *acknowledge }),
-        Rollout::Withdraw { on, revert_to, revert_percent, open_barrier } => {
+        Rollout::Withdraw { on, revert: false, revert_to, revert_percent, open_barrier } => {
             let revert_to = flags::optional("--revert-to", revert_to.as_deref(), ReleaseId::new)?;
             let revert_share = flags::percent("--revert-percent", revert_percent)?;
             (on, Verb::Withdraw { revert_to, revert_share, open_barrier: *open_barrier })
@@ -192,7 +194,7 @@ async fn announce(client: &Client, output: Output, transition: &Transition, move
                 Ok(None) => "devices that installed it keep it, and no earlier release is on offer: deploy a fix".to_owned(),
                 Ok(Some(_)) | Err(_) => {
                     format!(
-                        "devices that installed it keep it; to revert them: tidegate rollout undo {} --revert",
+                        "devices that installed it keep it; to revert them: tidegate rollout withdraw {} --revert",
                         transition.release
                     )
                 }

@@ -112,7 +112,9 @@ async fn of_product(client: &Client, output: Output, product: &ProductId) -> Out
             _ => String::new(),
         };
         report.rows.push(row([&line.place(), line.version, state(line.releases[0]), &stage], line.devices));
-        let stuck = own.iter().filter(|(release, rollout)| needs_attention(release, rollout));
+        let stuck = own.iter().filter(|(release, rollout)| {
+            needs_attention(release, rollout, placement.own.get(&release.id).is_some_and(|devices| *devices > 0))
+        });
         report.attention.extend(
             stuck.map(|(release, rollout)| {
                 format!("{product} {} in {}: {}", line.version, release.cohort, render::advice(rollout))
@@ -147,9 +149,10 @@ fn shown_state(rollout: &RolloutSummary) -> &str {
     if is_frozen { &rollout.cause } else { &rollout.state }
 }
 
-fn needs_attention(release: &Release, rollout: &RolloutSummary) -> bool {
+fn needs_attention(release: &Release, rollout: &RolloutSummary, is_installed: bool) -> bool {
     let has = |cause: Cause| has_cause(rollout, cause);
     match State::parse(&rollout.state) {
+        Some(State::Withdrawn) if release.next.is_none() && release.rollout.revert_to.is_none() => is_installed,
         Some(State::Withdrawn) => has(Cause::RollbackIncomplete),
         // A freeze has a line of its own.
         _ if has(Cause::Frozen) && release.rollout.state != RolloutState::Paused => false,

@@ -7,15 +7,15 @@
 
 use std::collections::VecDeque;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use arc_swap::ArcSwap;
 use tidegate_distribution::{Batch, RecentBatches, Roots};
 use tidegate_eligibility::Snapshot;
 use tidegate_machine::{RequestTable, State};
 use tidegate_model::Digest;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, SetOnce, watch};
 
 use crate::limits::RECENT_DIGESTS_MAX;
 
@@ -30,22 +30,6 @@ pub struct Published {
     pub roots: Roots,
 }
 
-/// Counts one reader that waits for the request table.
-struct Waiter<'a>(&'a AtomicUsize);
-
-impl<'a> Waiter<'a> {
-    fn register(count: &'a AtomicUsize) -> Self {
-        count.fetch_add(1, Ordering::AcqRel);
-        Self(count)
-    }
-}
-
-impl Drop for Waiter<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::AcqRel);
-    }
-}
-
 /// Holds the newest [`Published`].
 pub struct SnapshotStore {
     /// Set once this node's digest differed from the leader's at the same config version. Never cleared.
@@ -57,15 +41,14 @@ pub struct SnapshotStore {
     requests: Mutex<Option<(u64, RequestTable)>>,
     /// Wakes readers that wait for the request table.
     requests_shared: Notify,
-    /// The number of those readers. While there are any, the table stays shared.
-    waiters: AtomicUsize,
+    /// Each of those readers holds a clone. While there are any, the table stays shared.
+    waiters: Arc<()>,
     /// Epoch and config version of `current`; wakes watchers.
     version: watch::Sender<(u64, u64)>,
     /// Generation of the tokens of `current`. Token changes do not move the config version.
     auth_epoch: watch::Sender<u64>,
     /// Set when an entry cannot be applied. Nothing may be served afterwards.
-    poison: OnceLock<String>,
-    poisoned: Notify,
+    poison: SetOnce<String>,
 }
 
 impl SnapshotStore {
@@ -80,12 +63,11 @@ impl SnapshotStore {
             auth_epoch: watch::Sender::new(state.auth_epoch()),
             requests: Mutex::new(Some((state.applied_index(), state.requests().clone()))),
             requests_shared: Notify::new(),
-            waiters: AtomicUsize::new(0),
+            waiters: Arc::default(),
             current: ArcSwap::from_pointee(Published { state: state.without_requests(), snapshot, roots }),
             recent: Mutex::new(recent),
             digests: Mutex::new(VecDeque::new()),
-            poison: OnceLock::new(),
-            poisoned: Notify::new(),
+            poison: SetOnce::new(),
         }
     }
 
@@ -139,7 +121,7 @@ impl SnapshotStore {
 
     /// Drops the shared request table, unless a reader waits for it.
     pub(crate) fn unshare_requests(&self) {
-        if self.waiters.load(Ordering::Acquire) == 0 {
+        if Arc::strong_count(&self.waiters) == 1 {
             let taken = lock(&self.requests).take();
             drop(taken);
         }
@@ -147,7 +129,7 @@ impl SnapshotStore {
 
     /// The newest state with its request table. Waits for the current batch to end; `None` if the store is poisoned first.
     pub async fn load_with_requests(&self) -> Option<Published> {
-        let _waiter = Waiter::register(&self.waiters);
+        let _waiter = Arc::clone(&self.waiters);
         loop {
             let mut requests_shared = pin!(self.requests_shared.notified());
             requests_shared.as_mut().enable();
@@ -205,7 +187,6 @@ impl SnapshotStore {
     /// Stops all serving because this node cannot apply its log: an entry is unsupported, or the state is unreadable.
     pub fn poison(&self, reason: String) {
         if self.poison.set(reason).is_ok() {
-            self.poisoned.notify_waiters();
             self.requests_shared.notify_waiters();
         }
     }
@@ -218,13 +199,7 @@ impl SnapshotStore {
 
     /// Resolves when the store is poisoned.
     pub async fn when_poisoned(&self) -> String {
-        loop {
-            let notified = self.poisoned.notified();
-            if let Some(reason) = self.poison_reason() {
-                return reason.to_owned();
-            }
-            notified.await;
-        }
+        self.poison.wait().await.clone()
     }
 
     /// Whether the state may be served at all.

@@ -117,7 +117,7 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Bundle(command) => commands::bundle::bundle(&client()?, output, command).await,
         Command::Release(command) => commands::release::release(&client()?, output, command).await,
         Command::Check(arguments) => commands::check::check(&client()?, output, arguments).await,
-        Command::Test(arguments) => commands::test::test(output, arguments),
+        Command::Test(arguments) => commands::test::test(output, arguments).await,
         Command::Simulate(arguments) => commands::simulate::simulate(output, arguments),
         Command::Import(command) => commands::import::import(&client()?, output, command).await,
         Command::Login(arguments) => commands::login::login(&cli.global, arguments).await,

@@ -1,16 +1,17 @@
 //! `test`: finds rollout tests, runs them in parallel with `tidegate-scenario`, and reports the results.
 mod junit;
 
+use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_manifest::print::Value;
 use tidegate_manifest::{ManifestError, Source};
 use tidegate_planning::plural;
 use tidegate_scenario::{Report, load_with_files, run};
+use tokio::task::spawn_blocking;
 
 use crate::cli::{Output, Test};
 use crate::exit::{Failure, Outcome};
@@ -35,7 +36,7 @@ pub(crate) enum Verdict {
 }
 
 /// Runs all tests. Exits with 1 if one fails, and with 2 if one is invalid.
-pub fn test(output: Output, arguments: &Test) -> Outcome {
+pub async fn test(output: Output, arguments: &Test) -> Outcome {
     let began = Instant::now();
     let mut skipped = 0;
     let mut sources = Vec::new();
@@ -45,7 +46,7 @@ pub fn test(output: Output, arguments: &Test) -> Outcome {
     if sources.is_empty() {
         return Err(Failure::usage("no rollout tests found: a test is a .yaml, .yml or .json file with name, start and steps"));
     }
-    let results = run_all(&sources);
+    let results = run_all(sources).await;
     let elapsed = began.elapsed();
     if output == Output::Table {
         results.iter().flat_map(|file| lines(file, arguments.verbose)).for_each(|line| println!("{line}"));
@@ -117,23 +118,11 @@ fn is_manifest(source: &Source) -> bool {
 }
 
 /// Runs the files in parallel and returns the results in input order.
-fn run_all(sources: &[Source]) -> Vec<FileResult> {
-    let next = AtomicUsize::new(0);
-    let slots: Vec<OnceLock<FileResult>> = sources.iter().map(|_| OnceLock::new()).collect();
-    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX).min(sources.len());
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| {
-                while let Some((source, slot)) = {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
-                    sources.get(index).zip(slots.get(index))
-                } {
-                    slot.get_or_init(|| run_file(source));
-                }
-            });
-        }
-    });
-    slots.into_iter().map(|slot| slot.into_inner().expect("every index is taken by one thread")).collect()
+async fn run_all(sources: Vec<Source>) -> Vec<FileResult> {
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
+    let runs = stream::iter(sources).enumerate().map(|(at, source)| spawn_blocking(move || (at, run_file(&source))));
+    let results: BTreeMap<_, _> = runs.buffer_unordered(threads).try_collect().await.expect("a test run has panicked");
+    results.into_values().collect()
 }
 
 fn run_file(source: &Source) -> FileResult {

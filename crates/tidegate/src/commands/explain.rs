@@ -27,7 +27,7 @@ const TABLES: [(&str, &str, &str); 6] = [
 ];
 
 struct Topic {
-    name: &'static str,
+    name: String,
     /// Category in the topic list.
     kind: &'static str,
     text: String,
@@ -46,26 +46,20 @@ pub fn explain(output: Output, query: Option<&str>) -> Outcome {
         return Ok(());
     };
     let wanted = key(query);
-    let mut found: Vec<&Topic> = topics.iter().filter(|topic| key(topic.name) == wanted).collect();
+    let mut found: Vec<Topic> = topics.into_iter().filter(|topic| key(&topic.name) == wanted).collect();
     // The exact spelling tells the runbook page `disk-full` from the agent's code `DISK_FULL`.
     if found.iter().any(|topic| topic.name == query) {
         found.retain(|topic| topic.name == query);
     }
     if found.is_empty() {
-        let Some((name, page)) = fields::find(query) else { return Err(unknown(query)) };
-        match output {
-            Output::Table => print_text(&page),
-            _ => {
-                print_documents(output, vec![map([("topic", text(name)), ("kind", text("manifest")), ("text", text(page))])], &[])
-            }
-        }
-        return Ok(());
+        let (name, text) = fields::find(query).ok_or_else(|| unknown(query))?;
+        found.push(Topic { name, kind: "manifest", text });
     }
     if output == Output::Table {
         let texts: Vec<&str> = found.iter().map(|topic| topic.text.as_str()).collect();
         print_text(&texts.join("\n"));
     } else {
-        let page = |topic: &&Topic| map([("topic", text(topic.name)), ("kind", text(topic.kind)), ("text", text(&topic.text))]);
+        let page = |topic: &Topic| map([("topic", text(&topic.name)), ("kind", text(topic.kind)), ("text", text(&topic.text))]);
         print_documents(output, found.iter().map(page).collect(), &[]);
     }
     Ok(())
@@ -75,26 +69,22 @@ pub fn explain(output: Output, query: Option<&str>) -> Outcome {
 pub fn explained(failure: &Failure) -> Option<String> {
     let text = failure.to_string();
     let code = text.split_once(':')?.0;
-    has_page(code).then(|| code.to_owned())
+    pages::ERRORS.iter().any(|(name, _)| *name == code).then(|| code.to_owned())
 }
 
 /// Names of all topics.
 pub fn names() -> Vec<String> {
-    topics().iter().map(|topic| topic.name.to_owned()).chain(fields::names()).collect()
-}
-
-fn has_page(code: &str) -> bool {
-    pages::ERRORS.iter().any(|(name, _)| *name == code)
+    topics().into_iter().map(|topic| topic.name).chain(fields::names()).collect()
 }
 
 fn topics() -> Vec<Topic> {
-    let page = |kind| move |&(name, page): &(&'static str, &'static str)| Topic { name, kind, text: plain(page) };
+    let page = |kind| move |&(name, page): &(&str, &str)| Topic { name: name.to_owned(), kind, text: plain(page) };
     let in_tables = TABLES.into_iter().flat_map(rows);
     let mut topics: Vec<Topic> =
         pages::ERRORS.iter().map(page("error")).chain(pages::RUNBOOK.iter().map(page("runbook"))).chain(in_tables).collect();
     // A status reuses other codes in their meaning.
     for topic in [(STATUS, "State", "rollout status"), (STATUS, "Cause", "status cause")].into_iter().flat_map(rows) {
-        if topics.iter().all(|other| key(other.name) != key(topic.name)) {
+        if topics.iter().all(|other| key(&other.name) != key(&topic.name)) {
             topics.push(topic);
         }
     }
@@ -106,7 +96,7 @@ fn row(topic: &Topic) -> Value {
     let mut lines = topic.text.lines().filter(|line| !line.is_empty());
     let title = lines.next().map_or("", |line| line.trim_start_matches("# "));
     let about = if topic.kind == "runbook" { title } else { lines.next().unwrap_or_default() };
-    map([("topic", text(topic.name)), ("kind", text(topic.kind)), ("about", text(about))])
+    map([("topic", text(&topic.name)), ("kind", text(topic.kind)), ("about", text(about))])
 }
 
 /// Normalizes a topic name: ignores case, directories, `.md` and surrounding punctuation.
@@ -157,7 +147,7 @@ fn topic(name: &'static str, kind: &'static str, header: &[&str], cells: &[&str]
     if let Some(remedy) = reason.and_then(|reason| reason.remedy()) {
         text.push_str(&format!("It changes when {remedy}.\n"));
     }
-    Topic { name, kind, text }
+    Topic { name: name.to_owned(), kind, text }
 }
 
 /// The cells of a line of a table; `None` for any other line.
@@ -193,13 +183,13 @@ mod tests {
     use super::*;
 
     fn find(name: &str) -> Vec<Topic> {
-        topics().into_iter().filter(|topic| key(topic.name) == key(name)).collect()
+        topics().into_iter().filter(|topic| key(&topic.name) == key(name)).collect()
     }
 
     #[test]
     fn every_code_has_a_topic() {
         for code in Code::ALL {
-            assert!(has_page(code.as_str()), "{}", code.as_str());
+            assert!(pages::ERRORS.iter().any(|(name, _)| *name == code.as_str()), "{}", code.as_str());
         }
         for reason in Reason::ALL {
             assert!(find(reason.as_str()).iter().any(|topic| topic.kind == "answer"), "{}", reason.as_str());

@@ -232,8 +232,7 @@ async fn verify(client: &Client, output: Output) -> Outcome {
         for node in response.nodes.iter().filter(has_store_error).filter(|node| warned.insert(node.node)) {
             note(format!("warning: node {} {}; its log names any damaged file", node.node, node.error));
         }
-        let has_diverged = diverged_pair(&response.nodes).or_else(|| diverged_fleet_pair(&response.nodes)).is_some();
-        if response.agree || has_diverged || Instant::now() >= deadline {
+        if response.agree || divergence(&response.nodes).is_some() || Instant::now() >= deadline {
             break response;
         }
         throttle.note(|| format!("waiting: {}", not_compared(&response.nodes)));
@@ -263,19 +262,17 @@ fn fleet_state(node: &admin::NodeDigest) -> String {
     }
 }
 
+/// The first two nodes whose states differ, and in what.
+fn divergence(nodes: &[admin::NodeDigest]) -> Option<((u64, u64), &'static str)> {
+    let config = diverged_pair(nodes).zip(Some("digests at the same config version"));
+    config.or_else(|| diverged_fleet_pair(nodes).zip(Some("fleet state at the same index of the event log")))
+}
+
 /// Distinguishes divergence from an incomplete comparison, which is no reason to discard a node's data.
 fn disagreement(nodes: &[admin::NodeDigest]) -> Failure {
-    if let Some((one, other)) = diverged_pair(nodes) {
-        return Failure::Refused(format!(
-            "DIVERGED: nodes {one} and {other} have different digests at the same config version\n  see \
-             docs/runbook/divergence-alarm.md"
-        ));
-    }
-    if let Some((one, other)) = diverged_fleet_pair(nodes) {
-        return Failure::Refused(format!(
-            "DIVERGED: nodes {one} and {other} have different fleet state at the same index of the event log\n  see \
-             docs/runbook/divergence-alarm.md"
-        ));
+    if let Some(((one, other), what)) = divergence(nodes) {
+        let runbook = "docs/runbook/divergence-alarm.md";
+        return Failure::Refused(format!("DIVERGED: nodes {one} and {other} have different {what}\n  see {runbook}"));
     }
     let agreed = match nodes.iter().filter(|node| !node.digest.is_empty()).count() {
         0 => "nothing was compared",

@@ -95,7 +95,7 @@ pub async fn candidates(
             let product = ProductId::new(product).map_err(Failure::flag("--product"))?;
             return Ok(vec![within(kind, product, id)?]);
         }
-        None if !is_in_product => return Ok(vec![parse(kind, id)?]),
+        None if !is_in_product => return Ok(vec![ObjectRef::parse(kind, id).map_err(Failure::flag("ID"))?]),
         None => {}
     }
     let products = client.list(ObjectKind::Product, None, consistency).await?.value;
@@ -128,11 +128,6 @@ fn within(kind: ObjectKind, product: ProductId, id: &str) -> Outcome<ObjectRef> 
         DeviceKey::new(id).map(|key| ObjectRef::Device(product, key))
     };
     name.map_err(Failure::flag("ID"))
-}
-
-/// Parses a full reference: `PRODUCT/ID` for cohorts and devices, `BUNDLE/TYPE/BY` for attestations.
-fn parse(kind: ObjectKind, id: &str) -> Outcome<ObjectRef> {
-    ObjectRef::parse(kind, id).map_err(Failure::flag("ID"))
 }
 
 /// The object that a document describes. Attestations without an author use `anonymous`.

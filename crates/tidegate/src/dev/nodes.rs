@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use tidegate_http::{Request, Timeouts, Url};
 use tidegate_platform::{StdVfs, Vfs as _};
 use tokio::io::AsyncReadExt as _;
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::ports::Ports;
@@ -29,8 +29,6 @@ pub struct Node {
     /// Process id.
     pub pid: u32,
     child: Child,
-    /// The node writes here once it has bound its ports; `None` after that.
-    started: Option<ChildStdout>,
     is_reported: bool,
 }
 
@@ -45,7 +43,7 @@ impl Node {
         let output =
             File::options().create(true).append(true).open(&log).with_context(|| format!("cannot write {}", log.display()))?;
         StdVfs.make_private(&home, &|name| matches!(name, "node.toml" | "log.txt" | "data"));
-        let mut child = Command::new(std::env::current_exe().context("cannot locate the tidegate binary")?)
+        let child = Command::new(std::env::current_exe().context("cannot locate the tidegate binary")?)
             .args(["serve", "--stop-with-stdin", "--tell-start", "--config"])
             .arg(&config)
             .stdin(Stdio::piped())
@@ -56,26 +54,21 @@ impl Node {
             .spawn()
             .context("cannot start a node")?;
         let pid = child.id().context("the node exited immediately")?;
-        let started = child.stdout.take();
-        Ok(Self { id, config, log, pid, child, started, is_reported: false })
+        Ok(Self { id, config, log, pid, child, is_reported: false })
     }
 
-    /// Waits until this process has bound its ports. Before that, any response on them comes from another process.
+    /// Waits for the byte that the node writes once it has bound its ports. Before that, any response comes from another process.
     async fn wait_listening(&mut self, deadline: Instant) -> anyhow::Result<()> {
-        if let Some(mut stdout) = self.started.take() {
-            let mut byte = [0];
-            match timeout_at(deadline, stdout.read(&mut byte)).await {
-                Ok(Ok(1)) => return Ok(()),
-                Ok(_) => {
-                    // The pipe closed because the process is exiting.
-                    let status =
-                        timeout_at(deadline, self.child.wait()).await.context("timed out waiting for a node to exit")??;
-                    bail!(self.exit_message(status));
-                }
-                Err(_) => bail!("node {} did not start listening in time; see {}", self.id, self.log.display()),
+        let mut stdout = self.child.stdout.take().expect("it is piped, and read only here");
+        match timeout_at(deadline, stdout.read_u8()).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(_)) => {
+                // The pipe closed because the process is exiting.
+                let status = timeout_at(deadline, self.child.wait()).await.context("timed out waiting for a node to exit")??;
+                bail!(self.exit_message(status))
             }
+            Err(_) => bail!("node {} did not start listening in time; see {}", self.id, self.log.display()),
         }
-        Ok(())
     }
 
     /// The exit status, with the last error in the log.

@@ -28,10 +28,10 @@ const DOWNLOADS_MAX: usize = 4;
 /// The local disk failed. Stored pieces stay, and the next run continues from them.
 pub async fn download(client: &Client, store: &PieceStore, files: &[RequiredFile]) -> Outcome<Vec<RequiredFile>> {
     let wanted = absent(store, files)?;
-    let mut download = Download { client, store, progress: progress::counter("copying files", &wanted), bytes: 0 };
+    let (mut progress, mut transferred) = (progress::counter("copying files", &wanted), 0);
     let mut missing = Vec::new();
     for file in &wanted {
-        match download.file(file.id).await {
+        match download_file(client, store, file.id, &mut progress, &mut transferred).await {
             Ok(()) => {}
             Err(failure @ Failure::Local(_)) => return Err(failure),
             // One lost file must not keep the others out of the backup.
@@ -43,7 +43,7 @@ pub async fn download(client: &Client, store: &PieceStore, files: &[RequiredFile
         }
     }
     let (copied, unchanged) = (wanted.len() - missing.len(), files.len() - wanted.len());
-    note(format!("files: {copied} copied ({} KiB transferred), {unchanged} unchanged", download.bytes >> 10));
+    note(format!("files: {copied} copied ({} KiB transferred), {unchanged} unchanged", transferred >> 10));
     Ok(missing)
 }
 
@@ -67,42 +67,39 @@ pub fn absent(store: &PieceStore, files: &[RequiredFile]) -> Outcome<Vec<Require
     Ok(absent)
 }
 
-struct Download<'a, P> {
-    client: &'a Client,
-    store: &'a PieceStore,
-    progress: P,
-    /// Transferred so far.
-    bytes: u64,
-}
-
-impl<P: FnMut(u64)> Download<'_, P> {
-    async fn file(&mut self, file: ContentId) -> Outcome {
-        let corrupt = || Failure::Refused("the cluster's copy does not match its SHA-256".to_owned());
-        let list = self.client.piece_list(file.0).await?;
-        let list = PieceList::from_ids(file, list.size, list.piece_bytes, &list.pieces).ok_or_else(corrupt)?;
-        let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
-        for (number, &piece) in (0..).zip(list.pieces()) {
-            if seen.insert(piece) && !self.store.has_intact(piece).map_err(local)? {
-                wanted.push((piece, list.piece_len(number)));
-            } else {
-                (self.progress)(list.piece_len(number));
-            }
+/// Adds the bytes that it fetches to `transferred`, even if it fails later.
+async fn download_file(
+    client: &Client,
+    store: &PieceStore,
+    file: ContentId,
+    progress: &mut impl FnMut(u64),
+    transferred: &mut u64,
+) -> Outcome {
+    let corrupt = || Failure::Refused("the cluster's copy does not match its SHA-256".to_owned());
+    let list = client.piece_list(file.0).await?;
+    let list = PieceList::from_ids(file, list.size, list.piece_bytes, &list.pieces).ok_or_else(corrupt)?;
+    let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
+    for (number, &piece) in (0..).zip(list.pieces()) {
+        if seen.insert(piece) && !store.has_intact(piece).map_err(local)? {
+            wanted.push((piece, list.piece_len(number)));
+        } else {
+            progress(list.piece_len(number));
         }
-        let client = &self.client.for_files();
-        let fetches = stream::iter(wanted).map(|(piece, len)| async move { (piece, fetch_piece(client, piece.0, len).await) });
-        let mut fetches = fetches.buffer_unordered(DOWNLOADS_MAX);
-        while let Some((piece, bytes)) = fetches.next().await {
-            let bytes = bytes?;
-            if !self.store.put_as(piece, &bytes).map_err(local)? {
-                return Err(corrupt());
-            }
-            self.bytes += bytes.len() as u64;
-            (self.progress)(bytes.len() as u64);
-        }
-        self.store.put_list(&list).map_err(local)?;
-        // Reading it back adds no bytes, but keeps the progress line alive.
-        self.store.verified_list(file, &mut |_| (self.progress)(0)).map_err(local)?.map(drop).ok_or_else(corrupt)
     }
+    let client = &client.for_files();
+    let fetches = stream::iter(wanted).map(|(piece, len)| async move { (piece, fetch_piece(client, piece.0, len).await) });
+    let mut fetches = fetches.buffer_unordered(DOWNLOADS_MAX);
+    while let Some((piece, bytes)) = fetches.next().await {
+        let bytes = bytes?;
+        if !store.put_as(piece, &bytes).map_err(local)? {
+            return Err(corrupt());
+        }
+        *transferred += bytes.len() as u64;
+        progress(bytes.len() as u64);
+    }
+    store.put_list(&list).map_err(local)?;
+    // Reading it back adds no bytes, but keeps the progress line alive.
+    store.verified_list(file, &mut |_| progress(0)).map_err(local)?.map(drop).ok_or_else(corrupt)
 }
 
 /// `cluster restore-files`: uploads what the cluster lacks from a backup, a backup directory or a node's data directory.

@@ -31,25 +31,16 @@ pub use trust::{of_review_quorum, of_reviewers, of_trust};
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.
 pub const START_NODES: &str = "start the stopped nodes first: tidegate explain nodes-down";
 
-/// Severity of a finding, in ascending order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
-    /// The check passed.
-    Ok,
-    /// Needs attention, but the cluster works.
-    Warning,
-    /// Needs action now.
-    Problem,
-}
-
-impl Severity {
-    /// The label in reports.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ok => "ok",
-            Self::Warning => "warning",
-            Self::Problem => "PROBLEM",
-        }
+tidegate_model::named_enum! {
+    /// Severity of a finding, in ascending order.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Severity {
+        /// The check passed.
+        Ok = "ok",
+        /// Needs attention, but the cluster works.
+        Warning = "warning",
+        /// Needs action now.
+        Problem = "PROBLEM",
     }
 }
 

@@ -6,15 +6,17 @@ use tidegate_model::{Exposure, Policy, Release, RolloutState, StageState, pacing
 use crate::targeting::SKIPPED;
 use crate::wait::was_gate_skipped;
 
-/// How a stage has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StageEnd {
-    /// By its gate, or by an operator if it has no automatic one.
-    Passed,
-    /// By an operator, without the verdict of its gate.
-    Skipped,
-    /// In either way. A rollout keeps only its last verdict; the audit log has the others.
-    Ended,
+tidegate_model::named_enum! {
+    /// How a stage has ended.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum StageEnd {
+        /// By its gate, or by an operator if it has no automatic one.
+        Passed = "passed",
+        /// By an operator, without the verdict of its gate.
+        Skipped = "skipped",
+        /// In either way. A rollout keeps only its last verdict; the audit log has the others.
+        Ended = "ended",
+    }
 }
 
 impl StageEnd {
@@ -45,14 +47,5 @@ impl StageEnd {
         } else {
             Self::Passed
         })
-    }
-
-    /// The word for it.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Passed => "passed",
-            Self::Skipped => "skipped",
-            Self::Ended => "ended",
-        }
     }
 }

@@ -15,15 +15,17 @@ use crate::output::note;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How far a board is.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Progress {
-    Finished,
-    Running,
-    Held,
-    Stopped,
-    /// Its rollout starts when a device of the board appears.
-    Unused,
+tidegate_model::named_enum! {
+    /// How far a board is.
+    #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+    enum Progress {
+        Finished = "finished",
+        Running = "running",
+        Held = "held",
+        Stopped = "stopped",
+        /// Its rollout starts when a device of the board appears.
+        Unused = "without devices",
+    }
 }
 
 impl Progress {
@@ -35,16 +37,6 @@ impl Progress {
             _ if rollout.targets == Some(0) => Self::Unused,
             Some(State::Held | State::Blocked) => Self::Held,
             _ => Self::Running,
-        }
-    }
-
-    const fn label(self) -> &'static str {
-        match self {
-            Self::Finished => "finished",
-            Self::Running => "running",
-            Self::Held => "held",
-            Self::Stopped => "stopped",
-            Self::Unused => "without devices",
         }
     }
 }
@@ -65,7 +57,7 @@ pub async fn wait(client: &Client, product: &str, boards: &[BoardRelease], timeo
             Err(error) => note(format!("their status is unknown: {error}")),
         }
         let line =
-            Vec::from_iter(states.iter().map(|(state, releases)| format!("{} {}", releases.len(), state.label()))).join(", ");
+            Vec::from_iter(states.iter().map(|(state, releases)| format!("{} {}", releases.len(), state.as_str()))).join(", ");
         if !states.is_empty() && line != std::mem::replace(&mut shown, line.clone()) {
             note(format!("boards: {line}"));
         }

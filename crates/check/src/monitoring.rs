@@ -1,6 +1,5 @@
 //! Fails closed: a gated rollout is offered only with a recent proof that device reports are recorded and judged.
 
-use std::fmt;
 use std::time::Duration;
 
 use tidegate_eligibility::{Decision, Source, needs_monitoring};
@@ -9,21 +8,14 @@ use tidegate_model::{Catalog, ReleaseId, waitlist};
 use crate::limits::MONITORING_BOUND_MIN;
 
 /// The part of monitoring that has no recent proof.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MonitoringGap {
     /// Reports do not reach the event log.
+    #[error("device reports cannot be recorded")]
     NotRecorded,
     /// The controller does not evaluate them, or cannot write its verdict.
+    #[error("device reports cannot be judged")]
     NotJudged,
-}
-
-impl fmt::Display for MonitoringGap {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NotRecorded => "device reports cannot be recorded",
-            Self::NotJudged => "device reports cannot be judged",
-        })
-    }
 }
 
 /// Whether a proof of monitoring is recent enough for a process with this staleness bound. A product's tighter bound does not apply:

@@ -31,12 +31,16 @@ pub struct OmahaRequest {
 pub struct App {
     /// Verbatim, because the response echoes it.
     pub appid: String,
-    version: String,
-    device: String,
+    /// The installed version.
+    pub version: String,
+    /// The device key; may be empty.
+    pub device: String,
     attributes: Vec<(String, String)>,
     has_ping: bool,
-    has_updatecheck: bool,
-    is_on_demand: bool,
+    /// Whether the app requests an update check.
+    pub has_updatecheck: bool,
+    /// Whether a user has started the check.
+    pub is_on_demand: bool,
     events: Vec<RawEvent>,
     /// Session or boot id, which distinguishes otherwise equal events.
     session: String,
@@ -111,34 +115,10 @@ impl App {
         id.strip_prefix('{').and_then(|id| id.strip_suffix('}')).unwrap_or(id)
     }
 
-    /// Whether the app requests an update check.
-    #[must_use]
-    pub fn wants_update(&self) -> bool {
-        self.has_updatecheck
-    }
-
-    /// Whether a user has started the check.
-    #[must_use]
-    pub fn is_on_demand(&self) -> bool {
-        self.is_on_demand
-    }
-
     /// Whether the app reports events.
     #[must_use]
     pub fn has_events(&self) -> bool {
         !self.events.is_empty()
-    }
-
-    /// The device key; may be empty.
-    #[must_use]
-    pub fn device(&self) -> &str {
-        &self.device
-    }
-
-    /// The installed version.
-    #[must_use]
-    pub fn version(&self) -> &str {
-        &self.version
     }
 
     /// The equivalent check request.

@@ -131,7 +131,7 @@ mod tests {
     #[test]
     fn apps_are_read_however_their_numbers_are_written() {
         let request = read(FUCHSIA).unwrap();
-        assert_eq!((request.apps[0].wants_update(), request.apps[1].wants_update()), (true, false));
+        assert_eq!((request.apps[0].has_updatecheck, request.apps[1].has_updatecheck), (true, false));
         let codes: Vec<String> = request.apps[0].update_events().into_iter().map(|event| event.code).collect();
         assert_eq!(codes, ["", "omaha-7"]);
         assert_eq!(request.apps[0].to_check("app").unwrap().attribute("cohort"), Some("stable"));

@@ -138,7 +138,10 @@ mod tests {
     fn identity_and_events_are_parsed() {
         let request = read(FLATCAR);
         let [app] = request.apps.as_slice() else { panic!("there is one app") };
-        assert_eq!((app.product(), app.device(), app.wants_update()), ("E96281A6-d1af-4bde-9a0a-97b76e56dc57", "m1", true));
+        assert_eq!(
+            (app.product(), app.device.as_str(), app.has_updatecheck),
+            ("E96281A6-d1af-4bde-9a0a-97b76e56dc57", "m1", true)
+        );
         let check = app.to_check("os").unwrap();
         assert_eq!(
             (check.attribute("cohort"), check.attribute("arch"), check.version.as_deref()),
@@ -181,7 +184,7 @@ mod tests {
         for alias in ["Tom & Jerry", "a < b", "&bad;", "é"] {
             let text = FLATCAR.replace("oem=\"qemu\"", &format!("machinealias=\"{alias}\" oem=\"qemu\""));
             let request = read(&text);
-            assert!(request.apps.len() == 1 && request.apps[0].wants_update(), "{alias}: {request:?}");
+            assert!(request.apps.len() == 1 && request.apps[0].has_updatecheck, "{alias}: {request:?}");
         }
     }
 

@@ -129,8 +129,8 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
     let has_file = |offer: &Offer<'_>| usable(offer.artifacts(), Protocol::Omaha).next().is_some();
-    let abilities = Abilities { asks_user: app.is_on_demand(), ..Abilities::default() };
-    Some(if app.wants_update() {
+    let abilities = Abilities { asks_user: app.is_on_demand, ..Abilities::default() };
+    Some(if app.has_updatecheck {
         view.check_if(&check, abilities, has_file)
     } else {
         view.decide(&check, Query::Update, abilities)
@@ -140,22 +140,22 @@ fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &A
 /// Converts an app's events. They probably concern the offered release, or the running one after the update.
 fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> Vec<InstallEvent> {
     let updates = app.update_events();
-    let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device().is_empty());
+    let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device.is_empty());
     let Some(product) = known else { return Vec::new() };
     let Ok(check) = app.to_check(product.id.as_str()) else { return Vec::new() };
     // Only an update that the user has started can have events while it needs agreement.
-    let abilities = Abilities { asks_user: app.is_on_demand(), ..Abilities::default() };
+    let abilities = Abilities { asks_user: app.is_on_demand, ..Abilities::default() };
     let offered = view.decide(&check, Query::Update, abilities).offer.and_then(|offer| offer.release());
-    let runs = running(view.catalog(), product, app.version(), check.attribute("cohort"));
+    let runs = running(view.catalog(), product, &app.version, check.attribute("cohort"));
     let event = |update: tidegate_dialects::omaha::UpdateEvent| {
         let release = if update.is_after_update { Some(runs.clone()?) } else { offered.map(str::to_owned) };
         Some(InstallEvent {
-            event_id: event_id(UNNAMED_RELEASE, &[app.device(), &update.id, release.as_deref().unwrap_or_default()]),
+            event_id: event_id(UNNAMED_RELEASE, &[&app.device, &update.id, release.as_deref().unwrap_or_default()]),
             bundle: release.is_none().then(|| UNKNOWN_BUNDLE.to_owned()),
             product: product.id.to_string(),
-            device: app.device().to_owned(),
+            device: app.device.clone(),
             release,
-            version: Some(app.version().to_owned()),
+            version: Some(app.version.clone()),
             kind: update.kind.into(),
             code: update.code,
             ..InstallEvent::default()

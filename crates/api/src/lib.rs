@@ -12,7 +12,6 @@ mod limits;
 mod listen;
 mod login;
 mod metrics;
-mod open_api;
 mod routes;
 mod status;
 

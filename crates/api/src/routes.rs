@@ -3,14 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::routing::MethodRouter;
+use axum::routing::{MethodRouter, get};
 use futures_util::{StreamExt as _, TryStreamExt as _};
+use http::StatusCode;
 use tidegate_admin::{Action, Admin};
 
 use crate::grpc::{Rpc, decode, encode, with_warnings};
+use crate::http_response::uncached;
 use crate::limits::{ADMIN_MESSAGE_BYTES_MAX, UPLOAD_MESSAGE_BYTES_MAX};
 use crate::login::{self, LoginRpc};
-use crate::{http_events, http_manifests, open_api};
+use crate::{http_events, http_manifests};
+
+/// The description of the HTTP endpoints.
+const OPEN_API: &str = include_str!("../assets/openapi.json");
 
 /// How a path is served and authorized.
 #[derive(Clone, Copy)]
@@ -47,7 +52,7 @@ pub(crate) fn endpoints() -> [(&'static str, Action<'static>, MethodRouter<Arc<A
         ("/v1/apply", Action::WriteCatalog, http_manifests::apply_route()),
         ("/v1/objects", Action::ReadCatalog, http_manifests::objects_route()),
         ("/v1/events", Action::ReadFleet, http_events::route()),
-        ("/openapi.json", Action::ReadCluster, open_api::route()),
+        ("/openapi.json", Action::ReadCluster, get(async || uncached(StatusCode::OK, "application/json", OPEN_API.to_owned()))),
     ]
 }
 
@@ -187,7 +192,7 @@ mod tests {
 
     #[test]
     fn the_openapi_document_has_exactly_the_http_endpoints() {
-        let document: serde_json::Value = serde_json::from_str(open_api::DOCUMENT).unwrap();
+        let document: serde_json::Value = serde_json::from_str(OPEN_API).unwrap();
         let described = document["paths"].as_object().unwrap().keys().map(String::as_str);
         assert_eq!(
             std::collections::BTreeSet::from_iter(described),

@@ -175,7 +175,7 @@ impl CheckService {
 
     /// Seconds until a device checks again, with jitter.
     pub(crate) fn retry_after_s(&self, interval: Span) -> u64 {
-        self.jitter.retry_after_s(interval.as_millis())
+        self.draw_jitter().retry_after_s(interval.as_millis())
     }
 
     pub(crate) fn not_ready(&self) -> Refusal {

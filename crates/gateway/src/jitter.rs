@@ -13,11 +13,6 @@ impl Jitter {
         Self(AtomicU64::new(random.u64()))
     }
 
-    /// See [`Draw::retry_after_s`].
-    pub(crate) fn retry_after_s(&self, middle_ms: u64) -> u64 {
-        self.draw().retry_after_s(middle_ms)
-    }
-
     /// SplitMix64.
     pub(crate) fn draw(&self) -> Draw {
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -57,7 +52,7 @@ mod tests {
         let jitter = Jitter::new(&SeededRandom::new(1));
         let mut tenths = [0u32; 10];
         for _ in 0..10_000 {
-            let s = jitter.retry_after_s(300_000);
+            let s = jitter.draw().retry_after_s(300_000);
             assert!((150..=450).contains(&s), "{s}");
             let tenth = usize::try_from((s - 150) / 30).expect("at most 10").min(9);
             tenths[tenth] += 1;
@@ -68,7 +63,7 @@ mod tests {
     #[test]
     fn the_delay_is_never_zero_and_never_overflows() {
         let jitter = Jitter::new(&SeededRandom::new(1));
-        assert!((0..100).all(|_| jitter.retry_after_s(0) == 1));
-        assert!(jitter.retry_after_s(u64::MAX) >= 1);
+        assert!((0..100).all(|_| jitter.draw().retry_after_s(0) == 1));
+        assert!(jitter.draw().retry_after_s(u64::MAX) >= 1);
     }
 }

@@ -71,7 +71,10 @@ impl Admin {
             let past = since.map(|since| (health.past_versions(&product.id, since), since));
             let past = past.into_iter().flat_map(|(changes, since)| changes.into_iter().map(move |change| (change, since)));
             admin::CountVersionsResponse {
-                now: now.into_iter().map(|((runs, value), devices)| count_out(runs.as_ref(), value, devices)).collect(),
+                now: now
+                    .into_iter()
+                    .map(|((runs, value), devices)| admin::VersionCount { release: name(runs.as_ref()), value, devices })
+                    .collect(),
                 past: past
                     .map(|(change, since)| admin::VersionChange {
                         release: name(change.runs.as_ref()),
@@ -182,8 +185,4 @@ fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {
 
 fn name(release: Option<&ReleaseId>) -> String {
     release.map(ReleaseId::to_string).unwrap_or_default()
-}
-
-fn count_out(runs: Option<&ReleaseId>, value: String, devices: u64) -> admin::VersionCount {
-    admin::VersionCount { release: name(runs), value, devices }
 }
